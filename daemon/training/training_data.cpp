@@ -453,8 +453,6 @@ ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& s
     obstacle = "--l1 is one strength for all weights";
   } else if (settings.is_sharded) {
     obstacle = "no member of --shard knows the columns of the others";
-  } else if (train.rows.unchecked().byte_count() > available_bytes() / 2) {
-    obstacle = "the memory does not hold the rows twice";
   }
   // What is not centred is as large as it is.
   sgd::Standardization columns =
@@ -471,33 +469,30 @@ ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& s
   return {.columns = std::move(columns)};
 }
 
+void apply_columns(sgd::Standardization columns, unsigned threads, TrainingData& data) {
+  const auto room = [] {
+    return sgd::ChangeRoom{available_bytes() / 2, room_for_rows().new_file, end_without_rows};
+  };
+  if (data.test) sgd::standardize(*data.test, columns, threads, room());
+  sgd::standardize(*data.train, columns, threads, room());
+  data.columns = std::move(columns);
+}
+
 }  // namespace
 
 void change_columns_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data) {
   ColumnPlan plan = plan_columns(*data.train, settings);
   data.column_warning = std::move(plan.warning);
-  if (!plan.columns.changes_rows()) return;
-  sgd::standardize(*data.train, plan.columns, threads);
-  if (data.test) sgd::standardize(*data.test, plan.columns, threads);
-  data.columns = std::move(plan.columns);
+  if (plan.columns.changes_rows()) apply_columns(std::move(plan.columns), threads, data);
 }
 
 ColumnChange change_columns(const TrainingData& data, const sgd::RunSettings& settings,
                             unsigned threads) {
   ColumnPlan plan = plan_columns(*data.train, settings);
   ColumnChange change{.warning = std::move(plan.warning)};
-  if (!plan.columns.changes_rows()) return change;
-  TrainingData& changed = change.data.emplace();
-  changed.train = sgd::standardized(*data.train, plan.columns, threads);
-  if (data.test) changed.test = sgd::standardized(*data.test, plan.columns, threads);
-  changed.columns = std::move(plan.columns);
-  changed.test_fingerprint = data.test_fingerprint;
-  changed.unknown_test_entries = data.unknown_test_entries;
-  changed.unknown_test_labels = data.unknown_test_labels;
-  changed.test_source = data.test_source;
-  changed.load_s = data.load_s;
-  changed.recipe = data.recipe;
+  if (plan.columns.changes_rows())
+    apply_columns(std::move(plan.columns), threads, change.data.emplace(data));
   return change;
 }
 

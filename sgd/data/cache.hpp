@@ -17,9 +17,6 @@
 
 namespace hogwild::sgd {
 
-/// Told of damage that is found while a cache is in use, from any thread. It must not return.
-using OnDamage = std::function<void(const DataError&)>;
-
 /// A data set in a file, laid out for training: our binary cache, `.hwd`.
 ///
 /// The file is mapped and its rows are used where they lie: training starts as soon as the hashes

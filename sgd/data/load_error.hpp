@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,10 @@ struct DataError {
 
   friend bool operator==(const DataError&, const DataError&) = default;
 };
+
+/// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must
+/// not return.
+using OnDamage = std::function<void(const DataError&)>;
 
 /// A file among several whose texts are one data set.
 struct SourceFile {

@@ -1,6 +1,7 @@
 #include "sgd/data/training_rows.hpp"
 
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <atomic>
@@ -8,6 +9,7 @@
 #include <cmath>
 #include <utility>
 
+#include "sgd/data/lazy_rows.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/training_builder.hpp"
 
@@ -68,36 +70,77 @@ Dataset part_of(const Dataset& dataset, std::size_t first, std::size_t last) {
 }  // namespace
 
 TrainingRows::TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count)
-    : rows_(std::move(rows)), labels_(std::move(labels)), feature_count_(feature_count) {
-  assert(labels_.row_count() == rows_.row_count());
+    : rows_(std::make_shared<SparseRows>(std::move(rows))),
+      labels_(std::make_shared<const RowLabels>(std::move(labels))),
+      row_count_(rows_->row_count()),
+      feature_count_(feature_count) {
+  assert(labels_->row_count() == row_count_);
+}
+
+TrainingRows::TrainingRows(std::shared_ptr<const LazyRows> rows, const TrainingRows& like)
+    : lazy_(std::move(rows)),
+      labels_(like.labels_),
+      row_count_(lazy_->row_count()),
+      feature_count_(like.feature_count_) {}
+
+std::uint64_t TrainingRows::nonzero_count() const {
+  return lazy_ ? lazy_->nonzero_count() : rows_->nonzero_count();
+}
+
+TrainingRows::Place TrainingRows::find(std::uint64_t row) const {
+  return lazy_ ? lazy_->find(row) : Place{*this, row};
+}
+
+bool TrainingRows::has_read(std::uint64_t row) const {
+  return lazy_ ? lazy_->has(row) : !check_ || check_->is_checked(row);
 }
 
 std::vector<std::uint64_t> TrainingRows::hashes(unsigned threads) const {
-  if (!check_) return stretch_hashes(rows_, threads);
+  if (!check_) return stretch_hashes(unchecked(), threads);
   return {check_->hashes().begin(), check_->hashes().end()};
 }
 
 void TrainingRows::read_by_range() {
-  assert(!rows_.is_own());
-  asked_for_ = std::make_shared<std::atomic<std::uint64_t>>(0);
-  advise(std::as_bytes(rows_.feature()), MADV_RANDOM);
-  advise(std::as_bytes(rows_.value()), MADV_RANDOM);
+  assert(!unchecked().is_own());
+  paging_ = std::make_shared<Paging>();
+  advise(std::as_bytes(rows_->feature()), MADV_RANDOM);
+  advise(std::as_bytes(rows_->value()), MADV_RANDOM);
 }
 
-void TrainingRows::ask_for(std::uint64_t first, std::uint64_t count) const {
-  const auto starts = rows_.starts();
-  const std::uint64_t begin = starts[first];
-  const std::uint64_t size = starts[first + count] - begin;
-  advise(std::as_bytes(rows_.feature().subspan(begin, size)), MADV_WILLNEED);
-  advise(std::as_bytes(rows_.value().subspan(begin, size)), MADV_WILLNEED);
-  if (!asked_for_) return;
-  // When the system takes back pages that are mapped, it interrupts all processors for each few of
-  // them. So now and then all are unmapped at once; those in use are mapped again without reading.
+void TrainingRows::will_read(std::uint64_t first, std::uint64_t count) const {
+  if (count == 0) return;
+  if (lazy_) {
+    if (!has_read(first)) return;
+    const auto [segment, row] = find(first);
+    return segment.will_read(row, std::min(count, segment.row_count() - row));
+  }
+  if (!paging_ && has_read(first)) return;
+  // The system cuts each request to the read-ahead of the disk, which is 128 KiB by default.
+  constexpr std::uint64_t kAtOnce = (124U << 10U) / sizeof(float);
+  const std::uint64_t begin = rows_->starts()[first];
+  const std::uint64_t end = rows_->starts()[first + count];
+  for (std::uint64_t entry = begin; entry < end; entry += kAtOnce) {
+    const std::uint64_t size = std::min(kAtOnce, end - entry);
+    advise(std::as_bytes(rows_->feature().subspan(entry, size)), MADV_WILLNEED);
+    advise(std::as_bytes(rows_->value().subspan(entry, size)), MADV_WILLNEED);
+  }
+  if (paging_) unmap_now_and_then(end - begin);
+}
+
+// When the system takes back pages that are mapped, it interrupts all processors for each few of
+// them. So while rows come from the disk, all are unmapped at once now and then. The pages in use
+// are mapped again without reading.
+void TrainingRows::unmap_now_and_then(std::uint64_t entries) const {
   constexpr std::uint64_t kStep = std::uint64_t{1} << 21U;
-  const std::uint64_t before = asked_for_->fetch_add(size, std::memory_order_relaxed);
-  if (before / kStep == (before + size) / kStep) return;
-  advise(std::as_bytes(rows_.feature()), MADV_DONTNEED);
-  advise(std::as_bytes(rows_.value()), MADV_DONTNEED);
+  constexpr std::int64_t kFewBlocks = 256;  // of 512 bytes
+  const std::uint64_t before = paging_->entries.fetch_add(entries, std::memory_order_relaxed);
+  if (before / kStep == (before + entries) / kStep) return;
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  const std::int64_t read = usage.ru_inblock;
+  if (read - paging_->disk_blocks.exchange(read, std::memory_order_relaxed) < kFewBlocks) return;
+  advise(std::as_bytes(rows_->feature()), MADV_DONTNEED);
+  advise(std::as_bytes(rows_->value()), MADV_DONTNEED);
 }
 
 RowScale scale_of_norms(std::vector<double> norms) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -21,51 +22,73 @@
 
 namespace hogwild::sgd {
 
+class LazyRows;
+
 /// Rows as the learner reads them: features are ranks, in no order; values are scaled; each
 /// row has a sign, or the columns in which it is positive. Labels are not folded into the values.
 ///
-/// Owns its rows; moves, never copies. Threads: const, any. Rows of a cache are checked before they
-/// are given away for the first time.
+/// The entries are in three arrays, or in the segments of LazyRows. Copies share them, and the
+/// labels. Rows of a cache are checked before they are first returned. Threads: const, any.
 class TrainingRows {
  public:
   /// No rows.
-  TrainingRows() = default;
+  TrainingRows() : TrainingRows(SparseRows(), RowLabels(), 0) {}
   /// REQUIRES: labels for each row; every feature < feature_count.
   TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count);
   /// Two classes: a sign a row.
   TrainingRows(SparseRows rows, std::vector<float> sign, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(sign)), feature_count) {}
+  /// Rows that are made on demand, with the labels and the number of features of `like`. If `like`
+  /// has no rows, only the results of find() have labels.
+  TrainingRows(std::shared_ptr<const LazyRows> rows, const TrainingRows& like);
 
-  [[nodiscard]] std::uint64_t row_count() const { return rows_.row_count(); }
-  [[nodiscard]] std::uint64_t nonzero_count() const { return rows_.nonzero_count(); }
+  [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
+  [[nodiscard]] std::uint64_t nonzero_count() const;
   /// Ranks, used in these rows or not: the size of a weight vector.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
+
+  /// A row among rows that are in three arrays.
+  struct Place {
+    const TrainingRows& rows;
+    std::uint64_t row;
+  };
+  /// Returns where a row is. The next rows follow it, up to the end of `rows`.
+  [[nodiscard]] Place find(std::uint64_t row) const;
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {
-    check(row, 1);
-    return rows_.features(row);
+    const Place place = find_checked(row);
+    return place.rows.rows_->features(place.row);
   }
   [[nodiscard]] std::span<const float> values(std::uint64_t row) const {
-    check(row, 1);
-    return rows_.values(row);
+    const Place place = find_checked(row);
+    return place.rows.rows_->values(place.row);
   }
   /// Columns of a model of these rows: 1 for two classes.
-  [[nodiscard]] std::uint32_t column_count() const { return labels_.column_count(); }
+  [[nodiscard]] std::uint32_t column_count() const { return labels_->column_count(); }
   /// +1 or −1. REQUIRES: column_count() == 1.
-  [[nodiscard]] float sign(std::uint64_t row) const { return labels_.sign(row); }
+  [[nodiscard]] float sign(std::uint64_t row) const { return labels_->sign(row); }
   /// The positive columns of a row, ascending, none or several. REQUIRES: column_count() > 1.
   [[nodiscard]] std::span<const std::uint32_t> positives(std::uint64_t row) const {
-    return labels_.positives(row);
+    return labels_->positives(row);
   }
   /// How much each row counts beside the others; empty where all count alike.
-  [[nodiscard]] std::span<const float> weights() const { return labels_.weights(); }
-  /// The same rows as three arrays. Cost: all have to be checked.
+  [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
+  /// The same rows as three arrays. REQUIRES: they are not lazy. Cost: all have to be checked.
   [[nodiscard]] const SparseRows& sparse() const {
     check(0, row_count());
-    return rows_;
+    return unchecked();
   }
-  [[nodiscard]] SparseRows take_sparse() && { return std::move(rows_); }
   /// The same without a check, for rows that went through check(), or for what is no entry.
-  [[nodiscard]] const SparseRows& unchecked() const { return rows_; }
+  [[nodiscard]] const SparseRows& unchecked() const {
+    assert(!lazy_);
+    return *rows_;
+  }
+  /// Whether the entries are in memory that neither a file nor a copy of this object shares.
+  [[nodiscard]] bool is_own() const { return rows_.use_count() == 1 && rows_->is_own(); }
+  /// All values, to change them in place. REQUIRES: is_own().
+  [[nodiscard]] std::span<float> own_values() {
+    assert(is_own());
+    return rows_->value();
+  }
   /// Makes sure that `count` rows from `first` on are what was written.
   void check(std::uint64_t first, std::uint64_t count) const {
     if (check_) check_->check(first, count);
@@ -74,39 +97,47 @@ class TrainingRows {
   void check_by(std::shared_ptr<const RowCheck> check) { check_ = std::move(check); }
   /// stretch_hashes(), which are known of rows of a cache.
   [[nodiscard]] std::vector<std::uint64_t> hashes(unsigned threads) const;
-  [[nodiscard]] const RowLabels& labels() const { return labels_; }
+  [[nodiscard]] const RowLabels& labels() const { return *labels_; }
   /// All signs; empty with several columns.
-  [[nodiscard]] std::span<const float> signs() const { return labels_.signs(); }
+  [[nodiscard]] std::span<const float> signs() const { return labels_->signs(); }
 
   /// The same rows for a larger model. REQUIRES: no fewer features than now.
   void reshape(std::uint32_t feature_count) { feature_count_ = feature_count; }
   /// And with other labels. REQUIRES: one for each row.
   void reshape(RowLabels labels, std::uint32_t feature_count) {
-    labels_ = std::move(labels);
+    labels_ = std::make_shared<const RowLabels>(std::move(labels));
     feature_count_ = feature_count;
   }
 
-  /// For rows of a mapped file that do not fit into memory: the system reads what will_read()
+  /// For rows of a mapped file that may not fit into memory: the system reads what will_read()
   /// names, and not what lies around it (up to some megabytes for each block of rows, of which
   /// little is used before it has to make room again). REQUIRES: rows of a mapped file.
   void read_by_range();
-  /// Rows from `first` on are read soon. Costs a branch, but after read_by_range(), and for rows of
-  /// a cache that nobody has read yet.
-  void will_read(std::uint64_t first, std::uint64_t count) const {
-    if (count > 0 && (asked_for_ || (check_ && !check_->is_checked(first)))) {
-      ask_for(first, count);
-    }
-  }
+  /// Asks the disk for rows that are read soon: after read_by_range(), or if they were never read.
+  void will_read(std::uint64_t first, std::uint64_t count) const;
+  /// Whether this process has read a row from its source.
+  [[nodiscard]] bool has_read(std::uint64_t row) const;
 
  private:
-  void ask_for(std::uint64_t first, std::uint64_t count) const;
+  [[nodiscard]] Place find_checked(std::uint64_t row) const {
+    check(row, 1);
+    return lazy_ ? find(row) : Place{*this, row};
+  }
+  void unmap_now_and_then(std::uint64_t entries) const;
 
-  SparseRows rows_;
-  RowLabels labels_;
-  std::uint32_t feature_count_ = 0;
+  /// The state of read_by_range(). Any thread, relaxed: it changes nothing but speed.
+  struct Paging {
+    std::atomic<std::uint64_t> entries{0};     ///< that were asked for
+    std::atomic<std::int64_t> disk_blocks{0};  ///< that this process had read at the last look
+  };
+
+  std::shared_ptr<SparseRows> rows_;      ///< null if the rows are lazy
+  std::shared_ptr<const LazyRows> lazy_;  ///< null if they are not
+  std::shared_ptr<const RowLabels> labels_;
+  std::uint64_t row_count_;
+  std::uint32_t feature_count_;
   std::shared_ptr<const RowCheck> check_;  ///< null: nothing to check
-  /// Entries so far, after read_by_range(); else null.
-  std::shared_ptr<std::atomic<std::uint64_t>> asked_for_;
+  std::shared_ptr<Paging> paging_;         ///< null before read_by_range()
 };
 
 /// The power of two by which all values of a run are multiplied, so that rows have a norm of about

@@ -92,9 +92,6 @@ std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
   const bool has_columns = data.changed && data.changed->column_factor == constants.column_factor &&
                            data.changed->column_mean == constants.column_mean;
   if (!constants.has_changed_columns() || has_columns) return {};
-  if (info.settings.bias == own.options.settings.bias) {
-    return "the run trains on scaled columns, and the memory here is too small to scale them";
-  }
   return "the run's columns are scaled for its --bias=" +
          std::string(info.settings.bias ? "true" : "false") + "; expected the same --bias here";
 }
