@@ -103,6 +103,16 @@ std::expected<sgd::RowRoom, std::string> room_for_rows(const sgd::DataSource& so
       space.available >> 20U));
 }
 
+std::string disk_complaint(const std::string& what, std::uint64_t needed) {
+  const std::filesystem::path directory = or_temporary({});
+  std::error_code error;
+  const auto space = std::filesystem::space(directory, error);
+  const std::uint64_t available = error ? 0 : space.available;
+  if (needed <= available) return "";
+  return fmt::format("{} takes {} MiB on disk, and {} has {} MiB; expected more room, see TMPDIR",
+                     what, (needed >> 20U) + 1, directory.string(), available >> 20U);
+}
+
 std::string memory_complaint(const std::string& purpose, std::uint64_t needed,
                              std::uint64_t available) {
   if (needed <= available) return "";

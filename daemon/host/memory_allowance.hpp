@@ -25,6 +25,9 @@ namespace hogwild::daemon {
 [[nodiscard]] std::expected<sgd::RowRoom, std::string> room_for_rows(
     const sgd::DataSource& source, std::filesystem::path directory = {});
 
+/// Why the temporary directory cannot take `needed` bytes of `what`; empty if it can.
+[[nodiscard]] std::string disk_complaint(const std::string& what, std::uint64_t needed);
+
 /// Why `needed` bytes for `purpose` are too many; empty where they are not.
 [[nodiscard]] std::string memory_complaint(const std::string& purpose, std::uint64_t needed,
                                            std::uint64_t available);

@@ -116,6 +116,9 @@ void Node::on_run_event(sgd::RunEvent& event) {
       base_.log.warning("part_gone",
                         {{"name", base_.core->name_of(event.peer)}, {"rows", event.detail}});
       break;
+    case Type::kSurvey:
+      data_.survey();
+      break;
     case Type::kStartTraining:
       training_.start(data_.of_run()->train->rows, rule_, [this] { wake_.raise(); });
       break;

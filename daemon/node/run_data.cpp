@@ -9,6 +9,8 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/messages.hpp"
+#include "daemon/training/split_text.hpp"
+#include "sgd/data/cache.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -24,6 +26,18 @@ std::string_view name_of(sgd::DataPart part) {
   return part == sgd::DataPart::kTrain ? "train" : "test";
 }
 
+/// Prepares data other than split text for --split.
+void keep_to_share(const LearnOptions& learn, const std::string& obstacle, TrainingData& data) {
+  if (!data.train->rows.is_own()) data.train->rows.read_by_range();
+  if (learn.held_out_share()) {
+    data.notes.emplace_back(
+        "--split: each node reads all rows to hold some out; name a file in --test to avoid this");
+  } else if (!sgd::is_cache_file(learn.train)) {
+    data.notes.push_back("--split: each node reads all rows, because " + obstacle +
+                         "; train on a cache to avoid this, see hogwild data convert");
+  }
+}
+
 }  // namespace
 
 void RunData::load(const sgd::RunSettings& settings) {
@@ -36,6 +50,8 @@ void RunData::load(const sgd::RunSettings& settings) {
   }
   begin([learn = std::move(learn), initial = initial_,
          settings](sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
+    const std::string obstacle = settings.is_split ? obstacle_to_split(learn, settings) : "";
+    if (settings.is_split && obstacle.empty()) return list_text(learn, progress);
     auto data = settings.is_sharded ? load_training_data(learn, learn.threads, progress)
                                     : load_all_training_data(learn, progress);
     if (!data) return data;
@@ -45,6 +61,11 @@ void RunData::load(const sgd::RunSettings& settings) {
                         " has weights of rows, which no member of --shard can compare with those "
                         "of the others; expected rows without weights, or no --shard"});
     }
+    if (settings.is_sharded) {
+      data->part = std::make_shared<const sgd::PartSummary>(
+          sgd::summary_of(*data->train, data->test_fingerprint));
+    }
+    if (settings.is_split) keep_to_share(learn, obstacle, *data);
     ColumnChange change = change_columns(*data, settings, learn.threads);
     data->column_warning = std::move(change.warning);
     if (initial != nullptr) {
@@ -108,12 +129,12 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
                      {"features", rows.feature_count()},
                      {"fingerprint", fmt::format("{:016x}", loaded->train->fingerprint)},
                      {"seconds", loaded->load_s}});
-    if (!loaded->column_warning.text.empty()) {
-      node_.log.show_data_text(LogLevel::kMinimal, "columns_unlike", "reason",
-                               loaded->column_warning);
-    }
     const auto complaint = held_back_complaint(node_.options.learn, rows.row_count());
     if (!complaint.empty()) return refuse(complaint, kBadData);
+  }
+  if (!loaded->column_warning.text.empty()) {
+    node_.log.show_data_text(LogLevel::kMinimal, "columns_unlike", "reason",
+                             loaded->column_warning);
   }
   if (loaded->unknown_test_entries > 0) {
     node_.log.event(LogLevel::kMembership, "test_entries_unknown",
@@ -127,24 +148,30 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
   offer();
   // Two islands may have met while a part was laid out for the run of one.
   const sgd::RunInfo* info = node_.core->run().info();
-  if (info != nullptr && info->settings.is_sharded) get_part(*info);
+  if (info != nullptr && info->is_of_parts()) get_part(*info);
+  survey();  // the members may have changed meanwhile
+}
+
+void RunData::survey() {
+  const sgd::SurveyShare share = node_.core->run().wanted_share();
+  if (is_loading_ || share.count == 0 || (data_->part && data_->part->share == share)) return;
+  node_.log.event(LogLevel::kMembership, "surveying_text",
+                  {{"share", share.index + 1}, {"of", share.count}});
+  begin([listed = data_, share, learn = node_.options.learn](sgd::LoadProgress* progress) {
+    return survey_text(*listed, share, learn, progress);
+  });
 }
 
 /// What the run has to know of the rows.
 sgd::LocalData RunData::describe(const TrainingData& loaded) {
-  sgd::LocalData data{.has_train = loaded.train.has_value(),
-                      .has_test = loaded.test.has_value(),
+  sgd::LocalData data{.has_train = loaded.train || !loaded.text.empty(),
+                      .has_test = loaded.test_fingerprint != 0,
                       .test_fingerprint = loaded.test_fingerprint,
+                      .text_id = text_id_of(loaded.text),
+                      .part = loaded.part,
                       .laid_out_for = laid_out_for_,
                       .test_source = loaded.test_source,
                       .recipe = loaded.recipe};
-  if (node_.options.shard && loaded.train) {
-    if (!part_) {
-      part_ = std::make_shared<const sgd::PartSummary>(
-          sgd::summary_of(*loaded.train, loaded.test_fingerprint));
-    }
-    data.part = part_;
-  }
   if (loaded.train && laid_out_for_ == 0) {
     const TrainingData& trained = loaded.changed ? *loaded.changed : loaded;
     data.constants = run_constants(loaded);
@@ -166,7 +193,7 @@ void RunData::enter_run() {
 
 void RunData::get_missing() {
   const sgd::RunInfo& info = *node_.core->run().info();
-  if (info.settings.is_sharded) return get_part(info);
+  if (info.is_of_parts()) return get_part(info);
   if (data_ || is_loading_ || !node_.options.learn.train.empty()) return;
   learn_of_run_ = learn_of(info);
   learn_of_run_.train = info.settings.train_source;
@@ -195,6 +222,15 @@ LearnOptions RunData::learn_of(const sgd::RunInfo& info) const {
 // it.
 void RunData::get_part(const sgd::RunInfo& info) {
   if (is_loading_ || laid_out_for_ == info.id) return;
+  if (data_ && !data_->text.empty()) {
+    laid_out_for_ = info.id;
+    return begin(
+        [listed = data_, learn = learn_of(info), constants = info.constants,
+         members = std::max<std::size_t>(node_.core->run().peers().size() + 1,
+                                         info.settings.expect)](sgd::LoadProgress* progress) {
+          return lay_out_text(*listed, learn, constants, members, progress);
+        });
+  }
   if (!data_ || !data_->train) {
     learn_of_run_ = learn_of(info);
     if (data_ || learn_of_run_.test.empty() || !node_.options.learn.train.empty()) return;
@@ -306,7 +342,7 @@ std::shared_ptr<const TrainingData> RunData::of_run() const {
 // What anybody can make needs no giving.
 void RunData::offer() {
   const sgd::RunInfo* info = node_.core->run().info();
-  if (info == nullptr || !data_ || offered_run_ == info->id || info->settings.is_sharded) return;
+  if (info == nullptr || !data_ || offered_run_ == info->id || info->is_of_parts()) return;
   offered_run_ = info->id;
   const bool is_train_needed = info->settings.train_source.empty();
   const bool is_test_needed = info->settings.test_source.empty();

@@ -28,6 +28,8 @@ class RunData {
 
   /// Loads what the user named. `settings`: of a run that this node creates.
   void load(const sgd::RunSettings& settings);
+  /// Surveys the share of split text that the run wants, unless that is done.
+  void survey();
   /// This node is in another run: gets what it lacks of its data, and offers what it has.
   void enter_run();
   /// Stores a piece that another member gave.
@@ -77,7 +79,6 @@ class RunData {
   std::uint32_t fetched_badly_ = 0;                    ///< times that it was no data of the run
   LearnOptions learn_of_run_;  ///< the user's, and what the run says where that is silent
   sgd::RunId offered_run_ = 0;
-  std::shared_ptr<const sgd::PartSummary> part_;  ///< of --shard
   sgd::RunId laid_out_for_ = 0;  ///< run whose features data_ has, of private parts; 0 none
 };
 

@@ -38,6 +38,7 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   settings.broadcast_interval = to_interval(options.broadcast_interval);
   settings.expect = options.expect;
   settings.is_sharded = options.shard;
+  settings.is_split = options.split;
   settings.seed = learn.seed.value_or(seed);
   for (const auto& [name, value] : settings.items()) {
     // `idle` is a role of this node, which contradicts no run.

@@ -83,10 +83,11 @@ std::optional<std::string> Waiting::text() const {
                        live, options.expect);
   }
   std::string loading;
-  bool has_data = data_.loaded() && data_.loaded()->train;
+  bool has_data = data_.loaded() && !options.learn.train.empty();
   bool has_run = false;
   for (const auto& [id, peer] : run.peers()) {
-    if (!peer.status.is_loaded) loading = node_.core->name_of(id);
+    const bool surveys = peer.status.survey_id != 0 && peer.status.surveyed.count == 0;
+    if (!peer.status.is_loaded || surveys) loading = node_.core->name_of(id);
     has_data = has_data || peer.status.has_train;
     has_run = has_run || peer.status.run != 0;
   }

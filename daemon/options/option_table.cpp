@@ -197,6 +197,10 @@ constexpr OptionSpec kTable[] = {
      "--train is the private part of this node. Its rows never leave the node, and other nodes "
      "do not train on them. --expect is the number of parts.",
      into<&Values::node, &NodeOptions::shard>()},
+    {"split", {}, kNodes, {}, "every node holds all rows",
+     "All nodes name the same files, and each one reads and keeps only its share. Use it if the "
+     "rows do not fit into the memory of one machine. Set --expect to the number of nodes.",
+     into<&Values::node, &NodeOptions::split>()},
     {"expect", "N", kNodes, "1", {},
      "Start training when N members are there.",
      into<&Values::node, &NodeOptions::expect>(), Range{1, 1000}},

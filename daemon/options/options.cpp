@@ -245,6 +245,11 @@ void check_loss(const LearnOptions& learn, Violations& violations) {
 }
 
 void check_shard(const NodeOptions& node, Violations& violations) {
+  if (node.shard && node.split) {
+    violations.push_back(
+        "--shard and --split: expected --shard if each node has its own files, or --split if all "
+        "have the same ones");
+  }
   if (node.shard && node.learn.class_weight.text() == "balanced") {
     violations.push_back(
         "--shard and --class-weight balanced: no node knows how many rows of a class all parts "

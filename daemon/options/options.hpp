@@ -115,6 +115,7 @@ struct NodeOptions {
   Interval loss_interval;
   Interval broadcast_interval;
   bool shard = false;
+  bool split = false;
   unsigned expect = 1;
   std::optional<double> rate;  ///< updates a second
   std::uint64_t bandwidth_bits_per_second = 0;

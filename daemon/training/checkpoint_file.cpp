@@ -13,7 +13,7 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::string_view kMagic = "hwckpt3\n";
+constexpr std::string_view kMagic = "hwckpt4\n";
 /// All versions of the format begin with it.
 constexpr std::string_view kAnyMagic = "hwckpt";
 constexpr std::size_t kHead = 3 * sizeof(std::uint64_t);

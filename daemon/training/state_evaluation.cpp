@@ -38,6 +38,24 @@ void measure_candidates(const sgd::SumsImage& image, const sgd::Rule& rule,
   }
 }
 
+/// The mean loss of the segments that this node has read. It stands for that of all split rows.
+double loss_of_share(const sgd::Weights& weights, const sgd::TrainingRows& rows,
+                     const sgd::RunInfo& info, const sgd::Rule& rule, unsigned threads) {
+  double losses = 0;
+  double measured = 0;
+  std::uint64_t end = 0;
+  for (const std::uint64_t count : info.segment_rows()) {
+    end += count;
+    if (count == 0 || !rows.has_read(end - 1)) continue;
+    const auto [segment, first] = rows.find(end - count);
+    const auto fit = sgd::evaluate(weights, segment, {first, first + count}, rule.loss, threads,
+                                   rule.class_weight);
+    losses += fit.mean_loss * static_cast<double>(count);
+    measured += static_cast<double>(count);
+  }
+  return measured > 0 ? losses / measured : sgd::kUnknown;
+}
+
 }  // namespace
 
 sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
@@ -52,9 +70,12 @@ sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
   if (data->train && !info.settings.is_sharded) {
     const sgd::TrainingRows& rows = data->train->rows;
     const sgd::RowSpan calibrating = held_back(info);
-    const auto fit =
-        sgd::evaluate(weights, rows, {0, calibrating.first}, rule.loss, threads, rule.class_weight);
-    report.objective = sgd::objective(weights, rule, fit.mean_loss, report.candidate);
+    const double loss = info.settings.is_split
+                            ? loss_of_share(weights, rows, info, rule, threads)
+                            : sgd::evaluate(weights, rows, {0, calibrating.first}, rule.loss,
+                                            threads, rule.class_weight)
+                                  .mean_loss;
+    report.objective = sgd::objective(weights, rule, loss, report.candidate);
     if (calibrating.count() > 0) {
       report.sigmoids = sgd::fit_sigmoids(weights, rows, calibrating);
     }

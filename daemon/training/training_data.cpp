@@ -31,18 +31,9 @@ double seconds_since(Clock::time_point start) {
   return std::chrono::duration<double>(Clock::now() - start).count();
 }
 
-std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
-  return std::unexpected(DataFailure{kBadData, error.message()});
-}
-std::unexpected<DataFailure> bad_data(const sgd::DataError& error, const sgd::DataSource& source) {
+std::unexpected<DataFailure> bad_source(const sgd::DataError& error,
+                                        const sgd::DataSource& source) {
   return std::unexpected(DataFailure{kBadData, sgd::explained(error, source)});
-}
-
-/// Rows of a cache are read while workers train on them. If they are damaged, this process has
-/// nothing to go on with.
-void end_without_rows(const sgd::DataError& error) {
-  say(stderr, "hogwild: {}\n", error.message());
-  ::_exit(kBadData);
 }
 
 /// How `learn` has raw data read. Rows without a label teach nothing and test nothing.
@@ -64,16 +55,16 @@ void note_left_out(const std::string& data, sgd::RawReading& raw) {
                   left_out.count, left_out.first_line));
 }
 
-std::expected<sgd::Dataset, DataFailure> read_test(const LearnOptions& learn, unsigned threads,
-                                                   sgd::LoadProgress* progress,
-                                                   sgd::RawReading& raw) {
+std::expected<sgd::Dataset, DataFailure> read_test_as(const LearnOptions& learn, unsigned threads,
+                                                      sgd::LoadProgress* progress,
+                                                      sgd::RawReading& raw) {
   const auto source = sgd::parse_data_source(learn.test, learn.from);
   if (!source) return std::unexpected(DataFailure{kUsage, source.error()});
   auto room = room_for_rows(*source);
   if (!room) return std::unexpected(DataFailure{kFailed, std::move(room.error())});
   auto dataset = sgd::load_data(*source, sgd::DataPart::kTest, threads, progress, &raw,
                                 {.room = std::move(*room)});
-  if (!dataset) return bad_data(dataset.error(), *source);
+  if (!dataset) return bad_source(dataset.error(), *source);
   note_left_out(learn.test, raw);
   return std::move(*dataset);
 }
@@ -106,9 +97,7 @@ std::expected<void, DataFailure> add_test(sgd::Dataset test, const sgd::FeatureO
 std::expected<void, DataFailure> add_named_test(const LearnOptions& learn, unsigned threads,
                                                 sgd::LoadProgress* progress, TrainingData& data) {
   if (learn.test.empty()) return {};
-  auto raw = reading_of(learn);
-  if (!raw) return std::unexpected(raw.error());
-  auto test = read_test(learn, threads, progress, *raw);
+  auto test = read_test(learn, progress);
   if (!test) return std::unexpected(test.error());
   const sgd::TrainingSet& train = *data.train;
   return add_test(std::move(*test), train.order, train.labels, train.scale, threads, data);
@@ -127,19 +116,6 @@ std::expected<sgd::TrainingSet, DataFailure> open_cache(const std::string& path,
   return cache->training_set();
 }
 
-std::expected<void, DataFailure> check_memory(const std::string& what,
-                                              const sgd::TrainingSet& train,
-                                              const LearnOptions& learn, unsigned threads) {
-  const std::uint64_t columns = learn.lambda.size() * train.labels.column_count();
-  const std::uint64_t needed = sgd::learner_bytes(train.rows.feature_count(), columns, threads);
-  auto complaint = memory_complaint("training on " + what + " with " +
-                                        std::to_string(train.rows.feature_count()) +
-                                        " features and " + std::to_string(threads) + " threads",
-                                    needed, available_bytes());
-  if (complaint.empty()) return {};
-  return std::unexpected(DataFailure{kFailed, complaint + "; expected fewer threads or features"});
-}
-
 /// Training rows, wherever they came from, that fit with what training on them takes. Where the
 /// rows themselves are more than the memory they are read as they are needed.
 std::expected<void, DataFailure> take(const std::string& what, sgd::TrainingSet train,
@@ -155,6 +131,10 @@ std::expected<void, DataFailure> take(const std::string& what, sgd::TrainingSet 
 std::unexpected<DataFailure> other_data(std::string_view what) {
   return std::unexpected(DataFailure{
       kBadData, "the " + std::string(what) + " that came from other members is not the run's"});
+}
+
+sgd::ChangeRoom room_for_change() {
+  return {available_bytes() / 2, room_for_rows().new_file, end_without_rows};
 }
 
 sgd::RowScale scale_of(const sgd::RunConstants& constants) {
@@ -178,6 +158,49 @@ sgd::TrainingRows with_all_labels(const sgd::TrainingRows& rows, std::shared_ptr
 }
 
 }  // namespace
+
+std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
+  return std::unexpected(DataFailure{kBadData, error.message()});
+}
+
+void end_without_rows(const sgd::DataError& error) {
+  say(stderr, "hogwild: {}\n", error.message());
+  ::_exit(kBadData);
+}
+
+std::expected<void, DataFailure> check_memory(const std::string& what,
+                                              const sgd::TrainingSet& train,
+                                              const LearnOptions& learn, unsigned threads) {
+  const std::uint64_t columns = learn.lambda.size() * train.labels.column_count();
+  const std::uint64_t needed = sgd::learner_bytes(train.rows.feature_count(), columns, threads);
+  auto complaint = memory_complaint("training on " + what + " with " +
+                                        std::to_string(train.rows.feature_count()) +
+                                        " features and " + std::to_string(threads) + " threads",
+                                    needed, available_bytes());
+  if (complaint.empty()) return {};
+  return std::unexpected(DataFailure{kFailed, complaint + "; expected fewer threads or features"});
+}
+
+sgd::Standardization column_change_of(const sgd::RunConstants& constants) {
+  sgd::Standardization change{.mean = constants.column_mean, .factor = constants.column_factor};
+  for (float& mean : change.mean) mean = std::ldexp(mean, constants.scale_exponent);
+  return change;
+}
+
+std::unexpected<DataFailure> hardly_classes(const std::string& data, std::uint64_t labels,
+                                            std::uint64_t rows) {
+  return bad_data({.file = data,
+                   .reason = fmt::format("{} different labels in {} rows; expected --loss squared "
+                                         "to predict numbers, or a few classes",
+                                         labels, rows)});
+}
+
+std::expected<sgd::Dataset, DataFailure> read_test(const LearnOptions& learn,
+                                                   sgd::LoadProgress* progress) {
+  auto raw = reading_of(learn);
+  if (!raw) return std::unexpected(raw.error());
+  return read_test_as(learn, learn.threads, progress, *raw);
+}
 
 std::expected<NamedData, DataFailure> read_named_data(const LearnOptions& learn, unsigned threads,
                                                       sgd::LoadProgress* progress) {
@@ -205,18 +228,18 @@ std::expected<NamedData, DataFailure> read_named_data(const LearnOptions& learn,
       .kind = learn.label_kind(), .room = std::move(*room), .on_damage = end_without_rows};
   if (const auto share = learn.held_out_share()) {
     auto divided = sgd::load_divided(*source, *share, threads, progress, &*raw, form);
-    if (!divided) return bad_data(divided.error(), *source);
+    if (!divided) return bad_source(divided.error(), *source);
     take_train(std::move(divided->train));
     named.test = std::move(divided->test);
     note_left_out(learn.train, *raw);
   } else {
     auto train = sgd::load_training(*source, threads, progress, &*raw, form);
-    if (!train) return bad_data(train.error(), *source);
+    if (!train) return bad_source(train.error(), *source);
     take_train(std::move(*train));
     note_left_out(learn.train, *raw);
     raw->options.reset();  // test data never decide how they are read
     if (!learn.test.empty()) {
-      auto test = read_test(learn, threads, progress, *raw);
+      auto test = read_test_as(learn, threads, progress, *raw);
       if (!test) return std::unexpected(test.error());
       named.test = std::move(*test);
     }
@@ -246,10 +269,7 @@ std::expected<TrainingData, DataFailure> load_training_data(const LearnOptions& 
   const std::size_t labels = named->train.labels.labels.size();
   if (!named->train.labels.is_multilabel && learn.shape.labels.empty() &&
       sgd::are_hardly_classes(labels, named->train.rows.row_count())) {
-    return std::unexpected(DataFailure{
-        kBadData, fmt::format("{}: {} different labels in {} rows; expected --loss squared to "
-                              "predict numbers, or a few classes",
-                              learn.train, labels, named->train.rows.row_count())});
+    return hardly_classes(learn.train, labels, named->train.rows.row_count());
   }
   if (look_measured(named->train.labels)) {
     data.notes.push_back(fmt::format(
@@ -289,14 +309,14 @@ std::expected<TrainingData, DataFailure> load_test_data(const LearnOptions& lear
                                                         sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   TrainingData data;
-  auto raw = reading_of(learn);
-  if (!raw) return std::unexpected(raw.error());
-  auto test = read_test(learn, threads, progress, *raw);
+  auto test = read_test(learn, progress);
   if (!test) return std::unexpected(test.error());
   const auto order = sgd::FeatureOrder::of_features(constants.file_index);
   const auto added =
       add_test(std::move(*test), order, constants.labels, scale_of(constants), threads, data);
   if (!added) return std::unexpected(added.error());
+  if (constants.has_changed_columns())
+    sgd::standardize(*data.test, column_change_of(constants), threads, room_for_change());
   data.load_s = seconds_since(start);
   return data;
 }
@@ -374,6 +394,7 @@ std::expected<TrainingData, DataFailure> lay_out_part(const TrainingData& own,
     return std::unexpected(fits.error());
   }
   data.train = std::move(*part);
+  data.part = own.part;
   if (const auto added = add_named_test(learn, threads, progress, data); !added) {
     return std::unexpected(added.error());
   }
@@ -469,12 +490,12 @@ ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& s
   return {.columns = std::move(columns)};
 }
 
-void apply_columns(sgd::Standardization columns, unsigned threads, TrainingData& data) {
-  const auto room = [] {
-    return sgd::ChangeRoom{available_bytes() / 2, room_for_rows().new_file, end_without_rows};
-  };
-  if (data.test) sgd::standardize(*data.test, columns, threads, room());
-  sgd::standardize(*data.train, columns, threads, room());
+void apply_columns(sgd::Standardization columns, const sgd::RunSettings& settings, unsigned threads,
+                   TrainingData& data) {
+  if (data.test) sgd::standardize(*data.test, columns, threads, room_for_change());
+  sgd::ChangeRoom room = room_for_change();
+  if (settings.is_split) room.memory = 0;  // only this node's share is read
+  sgd::standardize(*data.train, columns, threads, room);
   data.columns = std::move(columns);
 }
 
@@ -484,7 +505,7 @@ void change_columns_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data) {
   ColumnPlan plan = plan_columns(*data.train, settings);
   data.column_warning = std::move(plan.warning);
-  if (plan.columns.changes_rows()) apply_columns(std::move(plan.columns), threads, data);
+  if (plan.columns.changes_rows()) apply_columns(std::move(plan.columns), settings, threads, data);
 }
 
 ColumnChange change_columns(const TrainingData& data, const sgd::RunSettings& settings,
@@ -492,7 +513,7 @@ ColumnChange change_columns(const TrainingData& data, const sgd::RunSettings& se
   ColumnPlan plan = plan_columns(*data.train, settings);
   ColumnChange change{.warning = std::move(plan.warning)};
   if (plan.columns.changes_rows())
-    apply_columns(std::move(plan.columns), threads, change.data.emplace(data));
+    apply_columns(std::move(plan.columns), settings, threads, change.data.emplace(data));
   return change;
 }
 

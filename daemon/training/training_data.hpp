@@ -12,8 +12,10 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/load_progress.hpp"
 #include "sgd/data/standardization.hpp"
+#include "sgd/data/text_segments.hpp"
 #include "sgd/data/training_rows.hpp"
 #include "sgd/learn/evaluate.hpp"
+#include "sgd/replica/part.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/transfer.hpp"
 
@@ -24,6 +26,19 @@ struct DataFailure {
   int exit_code;
   DataText message;
 };
+
+/// The failure for unusable data: exit code 3.
+[[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
+/// The failure for labels that sgd::are_hardly_classes().
+[[nodiscard]] std::unexpected<DataFailure> hardly_classes(const std::string& data,
+                                                          std::uint64_t labels, std::uint64_t rows);
+/// Prints the error and exits with code 3. For rows that are read while workers train on them.
+void end_without_rows(const sgd::DataError& error);
+/// Fails with exit code 1 if the memory does not hold the model of `train`, which is called `what`.
+[[nodiscard]] std::expected<void, DataFailure> check_memory(const std::string& what,
+                                                            const sgd::TrainingSet& train,
+                                                            const LearnOptions& learn,
+                                                            unsigned threads);
 
 /// Training and test data as a user named them.
 struct NamedData {
@@ -41,6 +56,10 @@ struct NamedData {
                                                                     unsigned threads,
                                                                     sgd::LoadProgress* progress);
 
+/// Reads the test data alone. Errors: as read_named_data().
+[[nodiscard]] std::expected<sgd::Dataset, DataFailure> read_test(const LearnOptions& learn,
+                                                                 sgd::LoadProgress* progress);
+
 /// The training and test rows of one process, laid out as runs need them.
 struct TrainingData {
   std::optional<sgd::TrainingSet> train{};
@@ -57,6 +76,8 @@ struct TrainingData {
   std::shared_ptr<const sgd::StartingPoint> initial{};  ///< of a run; null: zeros
   std::string recipe{};                                 ///< see NamedData
   std::vector<DataText> notes{};                        ///< see NamedData
+  std::vector<sgd::TextSegment> text{};                 ///< if the training data are split text
+  std::shared_ptr<const sgd::PartSummary> part{};       ///< see sgd::LocalData
 };
 
 /// Loads the data that `learn` names, with `threads` threads, and blocks meanwhile. `progress` may
@@ -89,6 +110,9 @@ struct ColumnChange {
 /// The same, but changes `data` itself.
 void change_columns_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data);
+
+/// The change of columns in a run, for rows that have its scale already.
+[[nodiscard]] sgd::Standardization column_change_of(const sgd::RunConstants& constants);
 
 /// Test rows alone, laid out for a run whose training data is elsewhere.
 [[nodiscard]] std::expected<TrainingData, DataFailure> load_test_data(

@@ -21,3 +21,5 @@ data:
   HOGWILD_INSECURE: "true"
   HOGWILD_OUT: /var/lib/hogwild/out
   HOGWILD_STATE: /var/lib/hogwild/state
+  # For rows that do not fit into memory, and for the share of a pod with HOGWILD_SPLIT.
+  TMPDIR: /var/lib/hogwild

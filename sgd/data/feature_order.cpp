@@ -160,7 +160,7 @@ FeatureOrder FeatureOrder::of_features(std::span<const std::uint32_t> features) 
   FeatureOrder order;
   order.feature_of_rank_.assign(features.begin(), features.end());
   const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
-  if (table_size <= kSmallTable) {
+  if (table_size <= std::max(kSmallTable, 32 * features.size())) {
     order.rank_.assign(table_size, kNoRank);
     for (std::uint32_t rank = 0; rank < order.size(); ++rank) order.rank_[features[rank]] = rank;
     return order;

@@ -71,6 +71,12 @@ std::vector<std::string> files_of(const std::string& path) {
   return files;
 }
 
+std::uint64_t size_of(const std::string& file) {
+  std::error_code error;
+  const auto size = std::filesystem::file_size(file, error);
+  return error ? 0 : size;
+}
+
 std::expected<std::shared_ptr<const Text>, DataError> map_file(const std::string& path) {
   const auto file = OpenFile::open(path);
   if (!file) return std::unexpected(file.error());
@@ -105,6 +111,28 @@ Input::Input(OpenFile file, std::string name, LoadProgress* progress)
   if (progress_ != nullptr) progress_->total_bytes += file_.size().value_or(0);
 }
 
+/// The first beginning of a line from `offset` on, or the end of the file.
+std::uint64_t Input::line_from(std::uint64_t offset) {
+  constexpr std::size_t kAtOnce = 4096;
+  if (offset == 0) return 0;
+  for (--offset;;) {
+    const ssize_t got =
+        pread(file_.descriptor(), buffer_.data(), kAtOnce, static_cast<off_t>(offset));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) error_ = errno;
+    if (got <= 0) return offset;
+    const std::string_view bytes(buffer_.data(), static_cast<std::size_t>(got));
+    if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
+    offset += bytes.size();
+  }
+}
+
+void Input::keep_lines(std::uint64_t first, std::uint64_t last) {
+  offset_ = line_from(first);
+  left_ = std::max(line_from(last), offset_) - offset_;
+  if (lseek(file_.descriptor(), static_cast<off_t>(offset_), SEEK_SET) < 0) error_ = errno;
+}
+
 std::expected<std::string_view, DataError> Input::peek(std::size_t wanted) {
   assert(wanted <= kBufferBytes);
   if (last_ - first_ < wanted && first_ > 0) {
@@ -135,12 +163,14 @@ std::expected<std::size_t, DataError> Input::read(std::span<char> room) {
 std::expected<std::size_t, DataError> Input::read_file(std::span<char> room) {
   ssize_t got = -1;
   do {
-    got = ::read(file_.descriptor(), room.data(), room.size());
+    got = ::read(file_.descriptor(), room.data(), std::min<std::uint64_t>(room.size(), left_));
   } while (got < 0 && errno == EINTR);
-  if (got < 0) {
+  if (got < 0) error_ = errno;
+  if (error_ != 0) {
     return std::unexpected(DataError{
-        .file = name_, .reason = "cannot be read: " + std::generic_category().message(errno)});
+        .file = name_, .reason = "cannot be read: " + std::generic_category().message(error_)});
   }
+  left_ -= static_cast<std::uint64_t>(got);
   if (got == 0 && file_.has_shrunk()) {
     return std::unexpected(DataError{.file = name_, .reason = "became shorter while it was read"});
   }

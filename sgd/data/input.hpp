@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <span>
@@ -52,6 +53,9 @@ inline constexpr std::string_view kWeightEnding = ".weight";
 /// begins with a dot or an underscore.
 [[nodiscard]] std::vector<std::string> files_of(const std::string& path);
 
+/// The bytes of a regular file; 0 of anything else.
+[[nodiscard]] std::uint64_t size_of(const std::string& file);
+
 /// Maps a whole file. Errors: what the system reports; a pipe or an empty file.
 [[nodiscard]] std::expected<std::shared_ptr<const Text>, DataError> map_file(
     const std::string& path);
@@ -69,6 +73,10 @@ class Input {
   /// `progress` counts the bytes that are read; it may be null.
   Input(OpenFile file, std::string name, LoadProgress* progress);
 
+  /// Leaves out all but the lines that begin in the bytes [first, last).
+  /// REQUIRES: a regular file, of which nothing was read.
+  void keep_lines(std::uint64_t first, std::uint64_t last);
+
   /// Bytes that come next: at least `wanted` of them where the file has so many, none at its end.
   /// Valid until the next call. REQUIRES: wanted <= kBufferBytes.
   [[nodiscard]] std::expected<std::string_view, DataError> peek(std::size_t wanted);
@@ -81,6 +89,7 @@ class Input {
   [[nodiscard]] const std::string& name() const { return name_; }
 
  private:
+  [[nodiscard]] std::uint64_t line_from(std::uint64_t offset);
   std::expected<std::size_t, DataError> read_file(std::span<char> room);
 
   OpenFile file_;
@@ -90,6 +99,8 @@ class Input {
   std::size_t first_ = 0;
   std::size_t last_ = 0;
   std::uint64_t offset_ = 0;
+  std::uint64_t left_ = std::numeric_limits<std::uint64_t>::max();  ///< bytes that may be read
+  int error_ = 0;                                                   ///< errno of a call that failed
 };
 
 }  // namespace hogwild::sgd

@@ -36,6 +36,7 @@ void Admission::entered() {
   parts_.clear();
   unfit_.clear();
   wanted_part_ = 0;
+  wanted_share_ = {};
   checkpoint_.reset();
 }
 
@@ -51,9 +52,12 @@ std::optional<UserSettings::Agreed> Admission::agreed_settings() const {
   };
   return user_settings_.agree(standing, [this](const RunSettings& settings) {
     const RunSettings& own = own_.options.settings;
+    const bool is_text = own_.data->text_id != 0;
     const bool has_columns =
-        !own_.data->changed || (settings.bias == own.bias && settings.l1 == own.l1);
-    return has_columns && settings.shape == own.shape && settings.init == own.init &&
+        !(own_.data->changed || is_text) || (settings.bias == own.bias && settings.l1 == own.l1);
+    if (is_text && !settings.option_that_needs_all_rows().empty()) return false;
+    return has_columns && is_numeric(settings.loss) == is_numeric(own.loss) &&
+           settings.shape == own.shape && settings.init == own.init &&
            settings.recipe == own.recipe && settings.is_sharded == own.is_sharded;
   });
 }
@@ -65,6 +69,12 @@ std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
   const RunConstants& constants = info.constants;
   if (data.has_train && info.settings.is_sharded) {
     return "the run has private parts; expected --shard here, too";
+  }
+  if (data.has_train && data.text_id != constants.text_id) {
+    if (data.text_id == 0) return "the run splits text; expected --split and the same files here";
+    if (constants.text_id == 0)
+      return "the run does not split text; expected the --train and --test of the other nodes";
+    return "the files of --train differ from those of the run in number or size";
   }
   if (!data.constants) return {};
   if (data.constants->labels.is_numeric() != constants.labels.is_numeric()) {
@@ -110,7 +120,7 @@ std::string contradiction(const LocalMember& own, const RunInfo& info) {
            " in the run";
   }
   if (!own.data) return {};
-  if (!own.data->part) {
+  if (!own.data->part || own.data->text_id != 0) {
     if (std::string why = contradiction_of_rows(own, info); !why.empty()) return why;
   }
   const std::uint64_t test_fingerprint = info.constants.test_fingerprint;
@@ -143,6 +153,7 @@ bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
   if (!peer.status.has_train || peer.status.is_part != own_.options.settings.is_sharded) {
     return false;
   }
+  if (peer.status.survey_id != own_.data->survey_id()) return false;
   const bool gives_its_part = !peer.failing_since || now - *peer.failing_since < kLongestClaim;
   return !peer.status.is_part || (gives_its_part && !unfit_.contains(id));
 }
@@ -170,14 +181,16 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
     const bool is_before = std::pair(peer.start_time, id) < std::pair(own_.start_time, own_.id);
     if (is_before) patience += kLongestCreation;
   }
-  if (ready < agreed->settings.expect) {
+  std::ranges::sort(founders);
+  const bool is_text = own_.data->text_id != 0;
+  const auto with_parts = is_text ? surveyors_of(founders, agreed->settings.expect) : founders;
+  if (ready < agreed->settings.expect || (is_text && !follow_survey(with_parts))) {
     due_since_.reset();
     return std::nullopt;
   }
   if (!due_since_) due_since_ = now;
   if (now - *due_since_ < patience) return std::nullopt;
-  std::ranges::sort(founders);
-  if (!has_parts_of(founders, random)) return std::nullopt;
+  if (!has_parts_of(with_parts, random)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
   do {
@@ -185,6 +198,34 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   } while (info->id == 0);
   info->founders = std::move(founders);
   return std::move(*info);
+}
+
+// The founders that started first, in this order. Later ones change nobody's share.
+std::vector<PeerId> Admission::surveyors_of(std::vector<PeerId> founders,
+                                            std::uint32_t expected) const {
+  std::ranges::stable_sort(founders, {}, [this](PeerId id) {
+    return id == own_.id ? own_.start_time : own_.peers.find(id)->start_time;
+  });
+  founders.resize(std::min<std::size_t>(founders.size(), std::max(expected, 1U)));
+  return founders;
+}
+
+// Each surveyor reads one share of the text. Returns true if all have, and this member is one of
+// them.
+bool Admission::follow_survey(const std::vector<PeerId>& surveyors) {
+  const auto count = static_cast<std::uint32_t>(surveyors.size());
+  wanted_share_ = {};
+  bool is_complete = true;
+  for (std::uint32_t index = 0; index < count; ++index) {
+    const PeerId id = surveyors[index];
+    const SurveyShare share{index, count};
+    if (id == own_.id) wanted_share_ = share;
+    if (parts_.contains(id) && parts_.at(id).share != share) parts_.erase(id);
+    is_complete &=
+        share == (id == own_.id ? own_.data->surveyed() : own_.peers.find(id)->status.surveyed);
+  }
+  if (!is_complete) wanted_part_ = 0;
+  return is_complete && wanted_share_.count > 0;
 }
 
 std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agreed) const {
@@ -206,12 +247,13 @@ std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agr
     auto constants = constants_of(parts, info.settings.shape);
     if (!constants) return std::unexpected(constants.error());
     info.constants = std::move(*constants);
+    info.constants.text_id = data.text_id;
   } else {
     info.settings.train_source = data.train_source;
     info.constants = data.changed ? *data.changed : *data.constants;
   }
   info.settings.choose_missing(agreed.given, nonzeros, info.constants.labels.column_count());
-  if (std::string complaint = info.size_complaint(); !complaint.empty()) {
+  if (std::string complaint = model_complaint(info); !complaint.empty()) {
     return std::unexpected(std::move(complaint));
   }
   return info;
@@ -220,8 +262,9 @@ std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agr
 // A run of private parts has constants of all of them; they are asked for one after the other.
 bool Admission::has_parts_of(const std::vector<PeerId>& members, std::mt19937_64& random) {
   if (!own_.data->part) return true;
-  std::erase_if(
-      parts_, [&](const auto& entry) { return !std::ranges::binary_search(members, entry.first); });
+  std::erase_if(parts_, [&](const auto& entry) {
+    return std::ranges::find(members, entry.first) == members.end();
+  });
   std::vector<PeerId> missing;
   for (const PeerId member : members) {
     if (member != own_.id && !parts_.contains(member)) missing.push_back(member);
@@ -234,9 +277,14 @@ bool Admission::has_parts_of(const std::vector<PeerId>& members, std::mt19937_64
 }
 
 bool Admission::take_part(PeerId of, PartSummary part) {
+  if (own_.data->text_id != 0) {  // follow_survey() checks the share
+    parts_.insert_or_assign(of, std::move(part));
+    return true;
+  }
   const auto both = constants_of(std::array{*own_.data->part, part}, own_.options.settings.shape);
   const auto is_possible = [](float metric) { return metric > 0 && std::isfinite(metric); };
-  if (!both || both->rows > kMostRows || !std::ranges::all_of(both->metric, is_possible)) {
+  if (!both || part.share.count != 0 || both->rows > kMostRows ||
+      !std::ranges::all_of(both->metric, is_possible)) {
     unfit_.insert(of);  // its owner gets the reason when it joins
     return false;
   }

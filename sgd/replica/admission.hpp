@@ -37,7 +37,9 @@ class Admission {
   /// Whether this member will soon create a run, if nothing changes.
   [[nodiscard]] bool is_due() const { return due_since_.has_value(); }
 
-  // ── Private parts ──
+  // ── Private parts, and shares of split text ──
+  /// The share that this member should survey, so that a run can be created.
+  [[nodiscard]] SurveyShare wanted_share() const { return wanted_share_; }
   /// The member whose part is needed for a run that this member creates, or 0.
   [[nodiscard]] PeerId wanted_part() const { return wanted_part_; }
   /// False if it cannot be of one run with this member's own: then it is left out.
@@ -67,6 +69,9 @@ class Admission {
   /// Whether `peer` may have a run, or resume one.
   [[nodiscard]] bool is_awaited(const Peer& peer, Instant now) const;
   [[nodiscard]] bool may_found(PeerId id, const Peer& peer, Instant now) const;
+  [[nodiscard]] std::vector<PeerId> surveyors_of(std::vector<PeerId> founders,
+                                                 std::uint32_t expected) const;
+  [[nodiscard]] bool follow_survey(const std::vector<PeerId>& surveyors);
   [[nodiscard]] bool has_parts_of(const std::vector<PeerId>& members, std::mt19937_64& random);
   [[nodiscard]] std::expected<RunInfo, std::string> describe(UserSettings::Agreed agreed) const;
 
@@ -77,6 +82,7 @@ class Admission {
   std::map<PeerId, PartSummary> parts_;  ///< of others
   std::set<PeerId> unfit_;               ///< members whose part does not go with this one's
   PeerId wanted_part_ = 0;
+  SurveyShare wanted_share_;
   std::optional<Snapshot> checkpoint_;
 };
 

@@ -13,9 +13,6 @@ namespace {
 
 /// The number of epochs that a member without own blocks looks ahead in one call.
 constexpr int kEpochsAhead = 4;
-/// Of so many rows a member keeps its piece, and needs no others in memory. Else pieces go round:
-/// who is late for a moment may miss many short epochs, and those must not all lack the same rows.
-constexpr std::uint64_t kManyRows = 1'000'000;
 
 }  // namespace
 
@@ -61,7 +58,9 @@ void BlockPlan::begin_epoch(std::uint64_t epoch) {
     if (member == self_) rank = members;
     ++members;
   }
-  const std::uint64_t turn = (rank + (rows_ < kManyRows ? epoch : 0)) % members;
+  // Pieces go round: a member that is late may miss many short epochs, and those must not all lack
+  // the same rows.
+  const std::uint64_t turn = (rank + epoch) % members;
   piece_ = {block_count_ * turn / members, block_count_ * (turn + 1) / members};
   done_of_piece_ = 0;
 }

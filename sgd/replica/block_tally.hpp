@@ -18,6 +18,9 @@ namespace hogwild::sgd {
 /// Threads: network thread only. Memory: one byte per block of each kept epoch.
 class BlockTally {
  public:
+  /// Of an epoch. With more, nothing is counted.
+  static constexpr std::uint64_t kMostBlocks = std::uint64_t{1} << 26U;
+
   /// Epochs whose blocks are counted from `first_epoch` on. 0 blocks: nothing is counted.
   explicit BlockTally(std::uint64_t blocks_an_epoch = 0, std::uint64_t first_epoch = 0);
 
@@ -41,6 +44,13 @@ class BlockTally {
   }
   /// The epoch after the newest one that has a trained block.
   [[nodiscard]] std::uint64_t end_epoch() const { return first_ + kept_.size(); }
+  struct Progress {
+    std::uint64_t epoch = 0;
+    std::uint64_t blocks = 0;  ///< of this epoch that were trained on
+    friend bool operator==(const Progress&, const Progress&) = default;
+  };
+  /// The newest epoch that was begun, or the next one if it is complete.
+  [[nodiscard]] Progress progress() const;
   /// All epochs before this one are over.
   void close_before(std::uint64_t epoch);
   /// All are past the epochs before this one: those are over of which nothing is left, and old

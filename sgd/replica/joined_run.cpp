@@ -4,18 +4,11 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/replica/block_plan.hpp"
-
 namespace hogwild::sgd {
 namespace {
 
 /// How long founders are waited for: all is kept for them.
 constexpr std::chrono::seconds kGathering{10};
-
-BlockTally tally_of(const RunInfo& info) {
-  return info.settings.is_sharded ? BlockTally()
-                                  : BlockTally(BlockPlan::block_count_of(info.trained_rows()));
-}
 
 RoundOptions round_options(const RunOptions& options, const Interval& interval) {
   RoundOptions rounds{.needs_majority = options.needs_majority,
@@ -32,7 +25,7 @@ JoinedRun::JoinedRun(const LocalMember& own_member, RunInfo run, OriginId origin
       info(std::move(run)),
       replica(info.id, origin, info.layout(), own.options.retained_bytes,
               info.settings.is_by_rounds() ? ApplyMode::kByRound : ApplyMode::kAtOnce,
-              tally_of(info)),
+              BlockTally(info.block_count())),
       phase_since(now),
       start(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                       std::chrono::duration<double>(elapsed_s))) {
@@ -45,6 +38,7 @@ bool JoinedRun::may_train() const {
   const auto& data = own.data;
   if (!own.options.trains || !data || !data->has_train || is_crowded) return false;
   if (is_sharded()) return data->part && has_rows_in_order();
+  if (info.is_of_parts()) return data->text_id != 0 && has_rows_in_order();
   return !data->part && data->constants &&
          data->constants->train_fingerprint == info.constants.train_fingerprint;
 }
@@ -68,8 +62,14 @@ bool JoinedRun::is_gathering(Instant now) const {
   return phase == Phase::kTraining && now - start < kGathering;
 }
 
+bool JoinedRun::owes_epoch() const {
+  return info.settings.is_split &&
+         static_cast<double>(replica.tally().progress().epoch + 1) <= info.settings.epochs;
+}
+
 double JoinedRun::most_updates() const {
-  const double most = info.most_updates();
+  const double most =
+      owes_epoch() ? static_cast<double>(info.settings.updates) : info.most_updates();
   return most > 0.0 ? most : std::numeric_limits<double>::infinity();
 }
 
@@ -77,7 +77,8 @@ std::string_view JoinedRun::met_stop_rule(Instant now) const {
   const RunSettings& settings = info.settings;
   const std::uint64_t examples = replica.sums().examples();
   const auto rows = static_cast<double>(info.trained_rows());
-  if (settings.epochs > 0 && static_cast<double>(examples) >= settings.epochs * rows) {
+  if (settings.epochs > 0 && static_cast<double>(examples) >= settings.epochs * rows &&
+      !owes_epoch()) {
     return "epochs";
   }
   if (settings.updates > 0 && examples >= settings.updates) return "updates";

@@ -42,9 +42,10 @@ struct LocalData {
   /// creates.
   std::optional<RunConstants> changed{};
   std::uint64_t nonzeros = 0;  ///< of its training data, as a run that it creates has them
-  /// `--shard`: the data is this member's alone; null otherwise.
+  std::uint64_t text_id = 0;   ///< of split text, see RunConstants; it then has no constants
+  /// Of its private part (`--shard`), or of the share of split text that it surveyed; else null.
   std::shared_ptr<const PartSummary> part{};
-  RunId laid_out_for = 0;  ///< run whose features and columns a private part has; 0: its own
+  RunId laid_out_for = 0;  ///< run whose features and columns its rows have; 0: its own
   /// What a run that this member creates starts from; null: zeros. Of constants' layout.
   std::shared_ptr<const StartingPoint> initial{};
   // How any node can make the data again, `synth:…`, or nothing.
@@ -52,6 +53,13 @@ struct LocalData {
   std::string test_source{};
   std::string recipe{};  ///< of a run that this member creates, see RunInfo
   std::string names{};   ///< the same
+
+  /// Equal for members that can share a survey: they have the same split text and test data. 0
+  /// without split text.
+  [[nodiscard]] std::uint64_t survey_id() const {
+    return text_id == 0 ? 0 : (text_id ^ test_fingerprint) % ByteReader::kMostCounted + 1;
+  }
+  [[nodiscard]] SurveyShare surveyed() const { return part ? part->share : SurveyShare{}; }
 };
 
 /// This member and its peers, independent of a run.
@@ -95,10 +103,9 @@ struct JoinedRun {
 
   [[nodiscard]] bool is_sharded() const { return info.settings.is_sharded; }
   [[nodiscard]] bool is_reproducible() const { return info.settings.is_reproducible(); }
-  /// Whether this member's rows are in the run's order: private parts are so some time after it
-  /// joined, all others from the start.
+  /// Whether this member's rows are in the run's order: see RunInfo::is_of_parts().
   [[nodiscard]] bool has_rows_in_order() const {
-    return !is_sharded() || (own.data && own.data->laid_out_for == info.id);
+    return !info.is_of_parts() || (own.data && own.data->laid_out_for == info.id);
   }
   /// Whether this member has rows of the run to train on, and to measure it with.
   [[nodiscard]] bool may_train() const;
@@ -109,6 +116,9 @@ struct JoinedRun {
   [[nodiscard]] double elapsed_s(Instant now) const;
   /// Founders that are not in the run may still come.
   [[nodiscard]] bool is_gathering(Instant now) const;
+  /// With --split: whether --epochs asks for all of the current epoch. It is then trained to its
+  /// last block, also if blocks that were trained twice have made up the number of updates.
+  [[nodiscard]] bool owes_epoch() const;
   /// Updates of the cluster at which the run stops; infinity without such a rule.
   [[nodiscard]] double most_updates() const;
   /// A reproducible run ends with the state that the order to stop was given for, whatever was

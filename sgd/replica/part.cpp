@@ -45,9 +45,72 @@ NumberRange merged(std::span<const PartSummary* const> parts, std::uint64_t rows
 }
 
 struct FeatureSum {
+  std::uint32_t feature = 0;
   std::uint64_t rows = 0;
   double squares = 0.0;  ///< of all values
 };
+
+/// Adds the features of a part to `sums`, which ascend. Cost: linear, if those of the part do, too.
+void add_sums(const PartSummary& part, std::vector<FeatureSum>& sums) {
+  const auto known = std::ssize(sums);
+  for (std::size_t i = 0; i < part.features.size(); ++i) {
+    sums.push_back({part.features[i], part.frequency[i],
+                    part.mean_square[i] * static_cast<double>(part.rows)});
+  }
+  if (!std::ranges::is_sorted(part.features)) {
+    std::ranges::sort(sums.begin() + known, sums.end(), {}, &FeatureSum::feature);
+  }
+  std::ranges::inplace_merge(sums, sums.begin() + known, {}, &FeatureSum::feature);
+  std::size_t kept = 0;
+  for (const FeatureSum& sum : sums) {
+    if (kept == 0 || sums[kept - 1].feature != sum.feature) {
+      sums[kept++] = sum;
+    } else {
+      sums[kept - 1].rows += sum.rows;
+      sums[kept - 1].squares += sum.squares;
+    }
+  }
+  sums.resize(kept);
+}
+
+/// Sets order, metric and changes of the features. Of several factors, the smallest one counts.
+void set_features(std::vector<FeatureSum> sums, std::span<const PartSummary* const> parts,
+                  RunConstants& constants) {
+  std::map<std::uint32_t, ChangedColumn> changes;
+  for (const PartSummary* part : parts) {
+    for (const ChangedColumn& column : part->columns) {
+      float& factor = changes.try_emplace(column.feature, column).first->second.factor;
+      factor = std::min(factor, column.factor);
+    }
+  }
+  std::ranges::stable_sort(sums, std::ranges::greater{}, &FeatureSum::rows);
+  std::vector<double> mean_square;
+  for (const FeatureSum& sum : sums) {
+    if (!changes.empty()) {
+      const auto change = changes.find(sum.feature);
+      const ChangedColumn column = change == changes.end() ? ChangedColumn{} : change->second;
+      constants.column_factor.push_back(column.factor);
+      constants.column_mean.push_back(column.mean);
+    }
+    const double unit = constants.unit_of(mean_square.size());
+    constants.file_index.push_back(sum.feature);
+    mean_square.push_back(sum.squares * unit * unit / static_cast<double>(constants.rows));
+  }
+  constants.metric = metric_of(mean_square, constants.rows);
+}
+
+/// The segments of all shares, in the order of the text.
+std::vector<SegmentSummary> segments_of(std::span<const PartSummary> parts) {
+  std::map<std::uint64_t, SegmentSummary> by_index;
+  for (const PartSummary& part : parts) {
+    for (std::uint64_t i = 0; i < part.segments.size(); ++i) {
+      by_index[part.share.index + i * part.share.count] = part.segments[i];
+    }
+  }
+  std::vector<SegmentSummary> segments;
+  for (const auto& [index, segment] : by_index) segments.push_back(segment);
+  return segments;
+}
 
 }  // namespace
 
@@ -84,6 +147,10 @@ void code_part(auto& codec, auto& part) {
   codec.array(part.features, DeclaredShape::kMostFeatures);
   codec.raw(part.frequency, part.features.size());
   codec.raw(part.mean_square, part.features.size());
+  codec.counted(part.share.index, kMostSegments);
+  codec.counted(part.share.count, kMostSegments);
+  code_segments(codec, part.segments);
+  codec.array(part.columns, DeclaredShape::kMostFeatures);
 }
 
 }  // namespace
@@ -100,10 +167,19 @@ std::optional<PartSummary> decode_part(std::span<const std::byte> bytes) {
   PartSummary part;
   code_part(reader, part);
   const auto fits = [](double square) { return square >= 0 && square < 1e300; };
+  const auto is_change = [](const ChangedColumn& column) {
+    return std::isnormal(column.factor) && column.factor > 0 && std::isfinite(column.mean);
+  };
+  // A share may be empty: there may be more members than segments.
+  const bool has_its_rows =
+      part.share.count == 0
+          ? part.rows > 0 && !part.features.empty() && part.segments.empty() && part.columns.empty()
+          : part.rows == row_count_of(part.segments);
   const bool is_valid =
-      reader.done() && part.rows > 0 && std::abs(part.scale_exponent) <= kLargestExponent &&
+      reader.done() && has_its_rows && std::ranges::all_of(part.columns, is_change) &&
+      std::abs(part.scale_exponent) <= kLargestExponent &&
       std::ranges::all_of(part.labels, [](float label) { return std::isfinite(label); }) &&
-      sgd::is_valid(part.numbers) && !part.features.empty() && are_distinct(part.features) &&
+      sgd::is_valid(part.numbers) && are_distinct(part.features) &&
       std::ranges::all_of(part.frequency, [&](auto rows) { return rows <= part.rows; }) &&
       std::ranges::all_of(part.mean_square, fits);
   return is_valid ? std::optional(std::move(part)) : std::nullopt;
@@ -113,15 +189,17 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
                                                       const DeclaredShape& shape) {
   // Sums of doubles depend on their order.
   std::vector<const PartSummary*> parts;
-  for (const PartSummary& part : given) parts.push_back(&part);
+  for (const PartSummary& part : given) {
+    if (part.rows > 0) parts.push_back(&part);
+  }
   std::ranges::sort(parts, {}, [](const PartSummary* part) { return part->fingerprint; });
 
   RunConstants constants;
   constants.scale_exponent = kLargestExponent;
   std::set<float> labels(shape.labels.begin(), shape.labels.end());
   bool is_multilabel = false;
-  std::map<std::uint32_t, FeatureSum> sums;
-  for (std::uint32_t feature = 0; feature < shape.features; ++feature) sums[feature] = {};
+  std::vector<FeatureSum> sums;
+  for (std::uint32_t feature = 0; feature < shape.features; ++feature) sums.push_back({feature});
   for (const PartSummary* part : parts) {
     constants.rows += part->rows;
     constants.scale_exponent = std::min(constants.scale_exponent, part->scale_exponent);
@@ -136,14 +214,21 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
     }
     is_multilabel = is_multilabel || part->is_multilabel;
     labels.insert(part->labels.begin(), part->labels.end());
-    for (std::size_t i = 0; i < part->features.size(); ++i) {
-      FeatureSum& sum = sums[part->features[i]];
-      sum.rows += part->frequency[i];
-      sum.squares += part->mean_square[i] * static_cast<double>(part->rows);
+    add_sums(*part, sums);
+  }
+  constants.segments = segments_of(given);
+  if (!constants.segments.empty()) {
+    constants.train_fingerprint = 0;  // the same for any number of shares
+    for (const SegmentSummary& segment : constants.segments) {
+      constants.train_fingerprint = mix64(constants.train_fingerprint) + segment.fingerprint;
+    }
+    if (labels.size() == 1) {
+      return std::unexpected(
+          "all rows have one label; expected two classes, or the missing ones named by --labels");
     }
   }
   const bool is_numeric = labels.empty();
-  if (!is_numeric &&
+  if (!is_numeric && !is_multilabel &&
       std::ranges::any_of(parts, [](const PartSummary* part) { return part->labels.empty(); })) {
     return std::unexpected("the labels of one part are numbers, and of another one classes");
   }
@@ -160,16 +245,7 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
       !complaint.empty()) {
     return std::unexpected(std::move(complaint));
   }
-  std::vector<std::pair<std::uint32_t, FeatureSum>> order(sums.begin(), sums.end());
-  std::ranges::stable_sort(order, std::ranges::greater{},
-                           [](const auto& feature) { return feature.second.rows; });
-  std::vector<double> mean_square;
-  const double scaled = std::ldexp(1.0, 2 * constants.scale_exponent);
-  for (const auto& [feature, sum] : order) {
-    constants.file_index.push_back(feature);
-    mean_square.push_back(sum.squares * scaled / static_cast<double>(constants.rows));
-  }
-  constants.metric = metric_of(mean_square, constants.rows);
+  set_features(std::move(sums), parts, constants);
   constants.positives.assign(constants.labels.column_count(), 0);  // nobody tells them
   return constants;
 }

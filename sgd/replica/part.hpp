@@ -14,8 +14,26 @@
 
 namespace hogwild::sgd {
 
-/// What a member tells of its private part of the training data (`--shard`): enough to make the
-/// constants of a run of all parts, and no row.
+/// The segments of split text that one member surveys before the run: every `count`-th one, from
+/// `index` on. A count of 0 stands for no share.
+struct SurveyShare {
+  std::uint32_t index = 0;
+  std::uint32_t count = 0;
+
+  friend bool operator==(const SurveyShare&, const SurveyShare&) = default;
+};
+
+/// How a feature is centred and scaled for training, see RunConstants.
+struct ChangedColumn {
+  std::uint32_t feature = 0;
+  float factor = 1.0F;
+  float mean = 0.0F;
+
+  friend bool operator==(const ChangedColumn&, const ChangedColumn&) = default;
+};
+
+/// What a member tells of its private part of the training data (`--shard`), or of its share of
+/// split text: enough to make the constants of a run of all parts, and no row.
 struct PartSummary {
   std::uint64_t rows = 0;
   std::uint64_t fingerprint = 0;
@@ -26,7 +44,12 @@ struct PartSummary {
   NumberRange numbers{};                   ///< of labels that are numbers
   std::vector<std::uint32_t> features{};   ///< that some row has
   std::vector<std::uint32_t> frequency{};  ///< rows that have it, for each of `features`
-  std::vector<double> mean_square{};       ///< of values as they are, for each of `features`
+  std::vector<double> mean_square{};       ///< for each of `features`: centred, but not scaled
+  // Of split text only.
+  SurveyShare share{};
+  std::vector<SegmentSummary> segments{};  ///< of the share
+  /// Ascending. Those that are centred follow from a sample of the text, and are in all summaries.
+  std::vector<ChangedColumn> columns{};
 
   friend bool operator==(const PartSummary&, const PartSummary&) = default;
 };
@@ -41,7 +64,8 @@ struct PartSummary {
 /// The constants of a run of all parts: as if their rows were one set, but for the scale, which is
 /// the smallest of the parts' own, and medians of labels, which are the means of the parts' own.
 /// Any order of the parts gives the same. It has room for what `shape` declares, too. Errors: parts
-/// that cannot be one set, or have more than was declared. REQUIRES: a part.
+/// that cannot be one set, or have more than was declared. REQUIRES: private parts, or each share
+/// of a text once.
 [[nodiscard]] std::expected<RunConstants, std::string> constants_of(
     std::span<const PartSummary> parts, const DeclaredShape& shape = {});
 

@@ -6,7 +6,6 @@
 #include "sgd/data/labels.hpp"
 #include "sgd/data/mix64.hpp"
 #include "sgd/learn/candidate.hpp"
-#include "sgd/replica/block_plan.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -124,8 +123,7 @@ bool fits(const ReplicaImage& image, const RunInfo& info) {
   const std::uint64_t blocks = image.tally.blocks_an_epoch();
   return digest_of(image.sums) == image.digest &&
          image.sums.examples() <= ByteReader::kMostCounted &&
-         (blocks == 0 ||
-          (!info.settings.is_sharded && blocks == BlockPlan::block_count_of(info.trained_rows())));
+         (blocks == 0 || blocks == info.block_count());
 }
 
 /// Whether every row is of a candidate that the run has.

@@ -44,6 +44,9 @@ void RowSupply::start(Instant now) {
   fed_rows_ = published_rows_ = 0;
   updates_before_ = run_.replica.sums().examples();
   for (auto& [id, news] : news_) news.published_rows = 0;
+  if (run_.info.settings.is_split) {
+    split_.emplace(run_.info.segment_rows(), run_.info.settings.seed, run_.own.options.name_key);
+  }
   if (!run_.is_sharded()) return;
   // Its rows are private, so it passes over all of them.
   plan_ = BlockPlan(run_.own.data->part->rows, run_.info.settings.seed, key_of(run_.own.id));
@@ -61,10 +64,12 @@ std::uint64_t RowSupply::key_of(PeerId peer) const {
 }
 
 // Who begins the run, or goes on from a checkpoint, is in the epoch that it has; others begin with
-// one that nobody is in.
-void RowSupply::update_plan(Instant now) {
-  if (run_.is_sharded()) return;
+// one that nobody is in. Returns true if rows that wait for the workers may be another member's
+// now.
+bool RowSupply::update_plan(Instant now) {
+  if (run_.is_sharded()) return false;
   const BlockTally& tally = run_.replica.tally();
+  if (split_) return split_->update(holders(now), tally, now);
   if (!plan_.has_started()) {
     const std::uint64_t end = tally.end_epoch();
     plan_.start(!run_.came_later && end > 0 ? end - 1 : end, sharers(now));
@@ -72,6 +77,25 @@ void RowSupply::update_plan(Instant now) {
     plan_.set_sharers(sharers(now));
     plan_.take_left_over(tally, [this](std::uint64_t epoch) { return share_of(epoch); });
   }
+  return false;
+}
+
+std::optional<RowRange> RowSupply::next_block() {
+  return split_ ? split_->next(run_.replica.tally()) : plan_.next(run_.replica.tally());
+}
+
+// The other members that have a share of split rows. They go by their names, so that a node that
+// restarts has the same share. A member that still prepares its text counts: else the others would
+// read its share meanwhile.
+std::set<std::uint64_t> RowSupply::holders(Instant now) const {
+  std::set<std::uint64_t> keys;
+  for (const auto& [id, peer] : run_.own.peers) {
+    const bool has_text =
+        run_.own.peers.is_in_run(peer) && peer.status.survey_id != 0 &&
+        (peer.status.phase == Phase::kTraining || run_.own.peers.is_missing_founder(id, peer));
+    if (has_text || counts_as_trainer(id, peer, now)) keys.insert(peer.name_key);
+  }
+  return keys;
 }
 
 // The other members that train. In synchronous runs, the roster lists them.
@@ -110,23 +134,25 @@ BlockPlan::Share RowSupply::share_of(std::uint64_t epoch) const {
 }
 
 std::optional<std::uint64_t> RowSupply::epoch_to_skip_to() const {
-  if (run_.is_sharded() || run_.is_reproducible()) return std::nullopt;
+  if (run_.is_sharded() || split_ || run_.is_reproducible()) return std::nullopt;
   const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
   return plan_.epoch_to_skip_to(kMostSecondsLeft * rate() / block_rows);
 }
 
 std::uint64_t RowSupply::passed_epochs(Instant now) const {
+  if (run_.info.settings.is_split) return run_.replica.tally().progress().epoch;
   std::uint64_t past = run_.may_train() ? plan_.epoch() : run_.replica.tally().end_epoch();
   for (const auto& [key, sharer] : sharers(now)) past = std::min(past, sharer.epoch);
   return past;
 }
 
 void RowSupply::note_published(std::vector<CellDelta>& fresh) {
-  if (fresh.front().cell == SumsLayout::kExamples) {
-    published_rows_ += static_cast<std::uint64_t>(fresh.front().value);
-  }
+  const auto rows = static_cast<std::uint64_t>(
+      fresh.front().cell == SumsLayout::kExamples ? fresh.front().value : 0);
+  published_rows_ += rows;
   const std::uint32_t cells = run_.replica.sums().layout().cell_count();
-  for (const BlockPlan::Finished& block : plan_.take_finished(waiting_blocks_)) {
+  const auto finished = split_ ? split_->take_finished(rows) : plan_.take_finished(waiting_blocks_);
+  for (const BlockPlan::Finished& block : finished) {
     if (run_.is_sharded()) continue;
     fresh.push_back({static_cast<std::uint32_t>(cells + block.index), block.times});
   }
@@ -152,7 +178,7 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
   note_news(now);
   const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
   const bool is_limited = std::isfinite(allowance(block_rows, now));
-  update_plan(now);
+  if (update_plan(now)) withdraw(queue);
   const std::uint64_t most_ranges =
       std::min<std::uint64_t>(rows_ahead(queue, now) / block_rows, queue.capacity());
   const double lookahead_now = lookahead(now);
@@ -176,7 +202,7 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
   if (later_epoch) plan_.skip_to(*later_epoch);
   while (expected() < most && queue.pushed() - queue.popped() < most_ranges) {
     if (is_limited && allowance_ < block_rows) break;
-    const auto range = plan_.next(run_.replica.tally());
+    const auto range = next_block();
     if (!range) break;
     const bool is_pushed = queue.push(*range);
     assert(is_pushed);
@@ -195,6 +221,7 @@ void RowSupply::withdraw(RowQueue& queue) {
     allowance_ += range->count;
     fed_rows_ -= range->count;
   }
+  if (split_) return split_->put_back(taken);
   plan_.put_back(taken);
 }
 
@@ -214,7 +241,7 @@ std::vector<RowRange> RowSupply::take(std::uint64_t most, Instant now) {
   std::vector<RowRange> rows;
   while (most > 0) {
     if (returned_.empty()) {
-      const auto range = plan_.next(run_.replica.tally());
+      const auto range = next_block();
       if (!range) break;
       returned_.push_back(*range);
     }

@@ -4,12 +4,14 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "sgd/learn/row_queue.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/joined_run.hpp"
 #include "sgd/replica/rate_meter.hpp"
+#include "sgd/replica/split_plan.hpp"
 
 namespace hogwild::sgd {
 
@@ -52,7 +54,7 @@ class RowSupply {
   // ── What it knows ──
   /// Updates per second of this member; 0 unknown.
   [[nodiscard]] double rate() const { return rate_.per_second(); }
-  [[nodiscard]] bool has_plan() const { return plan_.has_started(); }
+  [[nodiscard]] bool has_plan() const { return split_ || plan_.has_started(); }
   /// The first epoch of whose rows this member has a share.
   [[nodiscard]] std::uint64_t first_epoch() const { return plan_.first_epoch(); }
   /// All members are past the epochs before this one.
@@ -63,7 +65,9 @@ class RowSupply {
   [[nodiscard]] double row_weight(double lookahead) const;
 
  private:
-  void update_plan(Instant now);
+  bool update_plan(Instant now);
+  [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
+  [[nodiscard]] std::optional<RowRange> next_block();
   [[nodiscard]] std::uint64_t key_of(PeerId peer) const;
   [[nodiscard]] BlockPlan::Sharers sharers(Instant now) const;
   [[nodiscard]] BlockPlan::Share share_of(std::uint64_t epoch) const;
@@ -84,6 +88,7 @@ class RowSupply {
 
   const JoinedRun& run_;
   BlockPlan plan_;
+  std::optional<SplitPlan> split_;  ///< in its place, with --split
   RateMeter rate_;
   Instant started_at_{};
   double allowance_ = 0;  ///< rows that the rate limit has released

@@ -52,7 +52,7 @@ def kustomization(form, pods, *additions):
     assert setting in text
     text = text.replace(setting, setting + "".join(f'        {key}: "{value}"\n' for key, value in SETTINGS.items()))
     if "claimName" in text:
-        text = re.sub(r'(HOGWILD_(TRAIN|TEST)): .*', r"\1: /data/\2", text)
+        text = re.sub(r'(HOGWILD_(TRAIN|TEST)): .*', r"\1: /data/\2", text).replace(setting, setting + '        HOGWILD_SPLIT: "true"\n')
     if form == "job":
         text = re.sub(r"replicas:\n.*\n.*\n", "", text)
         text += "components: [../manifests/components/key, ../manifests/components/monitoring]\n"

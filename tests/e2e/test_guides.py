@@ -182,6 +182,19 @@ class Guides(SwarmTest):
             self.await_same_models(3)
         self.follow("docs/install.md", after={"Three machines, step by step": start_the_third})
 
+    def test_large(self):
+        for name in ["day-1", "day-2", "last-hour"]:
+            rows = [f"site-{i % 7},ad-{i % 11},{int(i % 7 < 2)}\n" for i in range(500)]
+            (self.directory / f"{name}.csv").write_text("site,ad,clicked\n" + "".join(rows))
+
+        def start_two_more():
+            for _ in range(2):
+                self.type(self.running[1][0])
+            self.await_same_models(4)
+            self.await_shown(self.running[0][1], r"accuracy +100\.00 %")
+        self.follow("docs/large.md", {"Prepare the files": ["mkdir days", "(umask 077; hogwild keygen > cluster.key)"]},
+                    {"Train": start_two_more})
+
     def test_results(self):
         self.follow("docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]})
 

@@ -1,0 +1,123 @@
+#include "sgd/replica/split_plan.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <map>
+#include <numeric>
+#include <utility>
+
+#include "sgd/data/mix64.hpp"
+
+namespace hogwild::sgd {
+
+SplitPlan::SplitPlan(std::span<const std::uint64_t> segment_rows, std::uint64_t seed,
+                     std::uint64_t self)
+    : rows_(std::reduce(segment_rows.begin(), segment_rows.end())), seed_(seed), self_(self) {
+  assert(rows_ > 0);
+  const std::uint32_t block_rows = BlockPlan::block_rows(rows_);
+  Segment last;
+  for (const std::uint64_t rows : segment_rows) {
+    last = {.first_row = last.first_row + last.rows,
+            .rows = rows,
+            .first_block = last.end_block,
+            .end_block = last.end_block + (rows + block_rows - 1) / block_rows};
+    segments_.push_back(last);
+  }
+}
+
+std::vector<std::uint64_t> SplitPlan::owners(const std::set<std::uint64_t>& members) const {
+  std::vector<std::size_t> largest_first(segments_.size());
+  std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
+  std::ranges::sort(largest_first, std::ranges::greater{},
+                    [&](std::size_t i) { return std::pair(segments_[i].rows, mix64(i)); });
+  const std::uint64_t fair = rows_ / members.size();
+  std::map<std::uint64_t, std::uint64_t> loads;
+  for (const std::uint64_t member : members) loads[member] = 0;
+  std::vector<std::uint64_t> found(segments_.size());
+  for (const std::size_t i : largest_first) {
+    // The hash decides among the members that have room. If none has, the smallest load does.
+    const auto owner = std::ranges::min_element(loads, {}, [&](const auto& entry) {
+      const auto& [member, load] = entry;
+      return std::pair(std::max(fair, load + segments_[i].rows), mix64(member ^ mix64(i)));
+    });
+    owner->second += segments_[i].rows;
+    found[i] = owner->first;
+  }
+  return found;
+}
+
+bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, Instant now) {
+  const auto before = std::exchange(progress_, tally.progress());
+  if (before != progress_ || !next_.empty() || !taken_.empty()) progress_at_ = now;
+  const bool is_new_epoch = !before || before->epoch != progress_->epoch;
+  const bool stands_still = now - progress_at_ > kLongestStandstill;
+  others.insert(self_);
+  if (is_new_epoch || stands_still) {
+    is_taken_.assign(block_count(), false);
+  } else if (others == members_) {
+    return false;
+  }
+  members_ = std::move(others);
+  deal(stands_still ? std::set{self_} : members_);
+  return true;
+}
+
+void SplitPlan::deal(const std::set<std::uint64_t>& members) {
+  const std::vector<std::uint64_t> owner = owners(members);
+  std::uint64_t random = self_ ^ mix64(seed_ ^ mix64(progress_->epoch));
+  next_.clear();
+  for (std::size_t i = 0; i < segments_.size(); ++i) {
+    Segment& segment = segments_[i];
+    segment.is_own = owner[i] == self_;
+    if (!segment.is_own) continue;
+    // Shuffled here, because std::shuffle differs between libraries.
+    for (std::uint64_t block = segment.first_block; block < segment.end_block; ++block) {
+      next_.push_back(block);
+      std::swap(next_.back(), next_[mix64(++random) % next_.size()]);
+    }
+  }
+}
+
+std::optional<RowRange> SplitPlan::next(const BlockTally& tally) {
+  const std::uint64_t block_rows = BlockPlan::block_rows(rows_);
+  while (!next_.empty()) {
+    const std::uint64_t block = next_.back();
+    next_.pop_back();
+    const Segment& segment = *std::ranges::upper_bound(segments_, block, {}, &Segment::end_block);
+    if (!segment.is_own || is_taken_[block] || tally.has(progress_->epoch, block)) continue;
+    const std::uint64_t first = (block - segment.first_block) * block_rows;
+    const auto count = static_cast<std::uint32_t>(std::min(block_rows, segment.rows - first));
+    is_taken_[block] = true;
+    taken_.push_back({progress_->epoch, block, {segment.first_row + first, count}});
+    return taken_.back().rows;
+  }
+  return std::nullopt;
+}
+
+void SplitPlan::put_back(std::span<const RowRange> rows) {
+  // Workers may have taken blocks between these.
+  for (auto taken = taken_.end(); !rows.empty();) {
+    assert(taken != taken_.begin());
+    if ((--taken)->rows != rows.back()) continue;
+    if (taken->epoch == progress_->epoch) {
+      is_taken_[taken->block] = false;
+      next_.push_back(taken->block);
+    }
+    taken = taken_.erase(taken);
+    rows = rows.first(rows.size() - 1);
+  }
+}
+
+std::vector<BlockPlan::Finished> SplitPlan::take_finished(std::uint64_t rows) {
+  trained_rows_ += rows;
+  std::set<std::uint64_t> indices;
+  for (; !taken_.empty() && taken_.front().rows.count <= trained_rows_; taken_.pop_front()) {
+    trained_rows_ -= taken_.front().rows.count;
+    indices.insert(BlockTally::index_of(taken_.front().epoch, taken_.front().block, block_count()));
+  }
+  std::vector<BlockPlan::Finished> finished;
+  for (const std::uint64_t index : indices) finished.push_back({index, BlockTally::kOwn});
+  return finished;
+}
+
+}  // namespace hogwild::sgd

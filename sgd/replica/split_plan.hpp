@@ -1,0 +1,82 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/row_queue.hpp"
+#include "sgd/replica/block_plan.hpp"
+#include "sgd/replica/block_tally.hpp"
+#include "sgd/replica/ids.hpp"
+
+namespace hogwild::sgd {
+
+/// Chooses the rows that this member trains on with `--split`, in place of BlockPlan.
+///
+/// Here it is expensive to read another member's rows, so fast members do not help slow ones. Each
+/// segment of the rows has one owner, which follows from the set of members alone. A member trains
+/// on those blocks of its segments that BlockTally lacks, in a new order in each epoch. The next
+/// epoch begins when the tally has all blocks. So a death or a join needs no message.
+/// Threads: network thread only.
+class SplitPlan {
+ public:
+  /// A member without work takes any missing blocks if no member finishes one for this time. Their
+  /// owner may hang, or the members may disagree about who is there.
+  static constexpr std::chrono::seconds kLongestStandstill{30};
+
+  /// `self` is this member's key. REQUIRES: some segment has rows.
+  SplitPlan(std::span<const std::uint64_t> segment_rows, std::uint64_t seed, std::uint64_t self);
+
+  /// Returns the owner of each segment. All members get about as many rows, and most segments keep
+  /// their owner when a member comes or goes. Source: rendezvous hashing (Thaler, Ravishankar
+  /// 1998) with bounded loads (Mirrokni, Thorup, Zadimoghaddam 2018). REQUIRES: a member.
+  [[nodiscard]] std::vector<std::uint64_t> owners(const std::set<std::uint64_t>& members) const;
+
+  /// Follows the keys of the `others` that have the data, and the work of all. Returns true if
+  /// segments were dealt anew: rows that still wait for the workers should then be put back.
+  bool update(std::set<std::uint64_t> others, const BlockTally& tally, Instant now);
+  /// The next block of this member, or nothing if it has no more in this epoch.
+  [[nodiscard]] std::optional<RowRange> next(const BlockTally& tally);
+  /// These results of next() were not trained on.
+  void put_back(std::span<const RowRange> rows);
+  /// Counts `rows` more as trained. Returns the blocks that this completes, ascending.
+  [[nodiscard]] std::vector<BlockPlan::Finished> take_finished(std::uint64_t rows);
+
+  [[nodiscard]] std::uint64_t block_count() const { return segments_.back().end_block; }
+
+ private:
+  struct Segment {
+    std::uint64_t first_row = 0;
+    std::uint64_t rows = 0;
+    std::uint64_t first_block = 0;
+    std::uint64_t end_block = 0;
+    bool is_own = false;
+  };
+  struct Taken {
+    std::uint64_t epoch = 0;
+    std::uint64_t block = 0;
+    RowRange rows;
+  };
+
+  void deal(const std::set<std::uint64_t>& members);
+
+  // Fixed after construction.
+  std::uint64_t rows_;
+  std::uint64_t seed_;
+  std::uint64_t self_;
+
+  std::vector<Segment> segments_;
+  std::set<std::uint64_t> members_;
+  std::optional<BlockTally::Progress> progress_;
+  Instant progress_at_{};
+  std::vector<std::uint64_t> next_;  ///< blocks to look at, the last one first
+  std::vector<bool> is_taken_;       ///< by block, in this epoch
+  std::deque<Taken> taken_;          ///< and not finished yet
+  std::uint64_t trained_rows_ = 0;   ///< of taken_
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,52 @@
+#include "sgd/data/text_segments.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <string>
+#include <vector>
+
+#include "sgd/data/dataset_builder.hpp"
+#include "tests/sgd/data/files.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(segments_of_text)
+
+std::vector<float> labels_in(const std::vector<TextSegment>& segments) {
+  std::vector<float> labels;
+  for (const TextSegment& segment : segments) {
+    DatasetBuilder builder;
+    BOOST_TEST_REQUIRE(feed_segment(segment, builder).has_value());
+    const Dataset rows = std::move(builder).finish("f", 1);
+    labels.insert(labels.end(), rows.label.begin(), rows.label.end());
+  }
+  return labels;
+}
+
+BOOST_AUTO_TEST_CASE(each_line_is_in_one_segment_wherever_the_text_is_cut) {
+  const TemporaryDirectory directory;
+  const std::string text = "11 1:1\r\n\n# 9\n22 2:1\n33";
+  const std::string file = directory.write("t", text);
+  for (std::size_t cut = 0; cut + 3 <= text.size(); ++cut) {
+    BOOST_TEST(
+        (labels_in({{file, 0, cut}, {file, cut, 3}, {file, cut + 3, text.size() - cut - 3}}) ==
+         std::vector<float>{11, 22, 33}),
+        cut);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(plain_files_are_cut_and_packed_ones_are_not) {
+  const TemporaryDirectory directory;
+  std::string line = "1";
+  for (int id = 1; line.size() < 300'000; ++id) line += " " + std::to_string(id) + ":1";
+  const auto segments = text_segments({directory.write("a", line + "\n2 1:1\n"),
+                                       directory.write("b", ""), directory.write("c", gzip(line))});
+  BOOST_TEST(segments.size() == 5U + 1U);
+  BOOST_TEST(segments.back().bytes > segments.front().bytes);
+  BOOST_TEST((labels_in(segments) == std::vector<float>{1, 2, 1}));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::sgd
