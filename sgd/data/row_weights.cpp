@@ -39,9 +39,8 @@ std::expected<std::vector<float>, DataError> load_row_weights(const std::string&
 
 void WeighingSink::take(Dataset part, std::uint64_t first_row) {
   const std::size_t rows = part.row_count();
-  const std::uint64_t first = first_row - first_row_;
-  if (first + rows <= weights_.size()) {
-    const auto own = weights_.subspan(first, rows);
+  if (first_row + rows <= weights_.size()) {
+    const auto own = weights_.subspan(first_row, rows);
     part.weight.assign(own.begin(), own.end());
   }
   next_.take(std::move(part), first_row);

@@ -22,16 +22,13 @@ namespace hogwild::sgd {
 /// Threads: take() from several, if the next sink allows it.
 class WeighingSink : public RowSink {
  public:
-  /// `weights` are those of row `first_row` and the next ones.
   /// REQUIRES: `weights` and `next` outlive this object.
-  WeighingSink(std::span<const float> weights, std::uint64_t first_row, RowSink& next)
-      : weights_(weights), first_row_(first_row), next_(next) {}
+  WeighingSink(std::span<const float> weights, RowSink& next) : weights_(weights), next_(next) {}
 
   void take(Dataset part, std::uint64_t first_row) override;
 
  private:
   std::span<const float> weights_;
-  std::uint64_t first_row_;
   RowSink& next_;
 };
 

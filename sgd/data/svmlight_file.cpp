@@ -11,15 +11,13 @@
 namespace hogwild::sgd {
 
 std::expected<TextExtent, DataError> feed_svmlight_blocks(TextBlocks blocks, unsigned threads,
-                                                          LoadProgress* progress, RowSink& sink,
-                                                          std::uint64_t first_row) {
+                                                          LoadProgress* progress, RowSink& sink) {
   const auto parse = [&](const Text& text) { return parse_svmlight_lines(text, blocks.name()); };
-  return feed_blocks(texts_of(blocks), parse, threads, progress, sink, first_row);
+  return feed_blocks(texts_of(blocks), parse, threads, progress, sink);
 }
 
 std::expected<TextExtent, DataError> feed_svmlight_file(const std::string& path, unsigned threads,
-                                                        LoadProgress* progress, RowSink& sink,
-                                                        std::uint64_t first_row) {
+                                                        LoadProgress* progress, RowSink& sink) {
   auto file = OpenFile::open(path);
   if (!file) return std::unexpected(std::move(file.error()));
   Input input(std::move(*file), path, progress);
@@ -34,7 +32,7 @@ std::expected<TextExtent, DataError> feed_svmlight_file(const std::string& path,
   }
   auto blocks = TextBlocks::open(std::move(input));
   if (!blocks) return std::unexpected(std::move(blocks.error()));
-  return feed_svmlight_blocks(std::move(*blocks), threads, progress, sink, first_row);
+  return feed_svmlight_blocks(std::move(*blocks), threads, progress, sink);
 }
 
 std::expected<Dataset, DataError> load_svmlight(const std::string& path, unsigned threads,

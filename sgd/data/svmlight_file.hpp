@@ -16,9 +16,10 @@ namespace hogwild::sgd {
 /// As feed_svmlight(), of a text that comes in blocks and may have no rows; see feed_blocks() for
 /// how it is shared among threads. Errors: the first of the text, bad lines as well as those of
 /// TextBlocks.
-[[nodiscard]] std::expected<TextExtent, DataError> feed_svmlight_blocks(
-    TextBlocks blocks, unsigned threads, LoadProgress* progress, RowSink& sink,
-    std::uint64_t first_row = 0);
+[[nodiscard]] std::expected<TextExtent, DataError> feed_svmlight_blocks(TextBlocks blocks,
+                                                                        unsigned threads,
+                                                                        LoadProgress* progress,
+                                                                        RowSink& sink);
 
 /// Feeds a file of svmlight text, plain or packed (gzip, bzip2 or zstd, told by its first bytes);
 /// "-" is standard input. `progress` may be null.
@@ -26,8 +27,7 @@ namespace hogwild::sgd {
 [[nodiscard]] std::expected<TextExtent, DataError> feed_svmlight_file(const std::string& path,
                                                                       unsigned threads,
                                                                       LoadProgress* progress,
-                                                                      RowSink& sink,
-                                                                      std::uint64_t first_row = 0);
+                                                                      RowSink& sink);
 
 /// The rows that feed_svmlight_file() has, as a data set.
 [[nodiscard]] std::expected<Dataset, DataError> load_svmlight(const std::string& path,
