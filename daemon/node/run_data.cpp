@@ -26,9 +26,9 @@ std::string_view name_of(sgd::DataPart part) {
   return part == sgd::DataPart::kTrain ? "train" : "test";
 }
 
-/// Prepares data other than split text for --split.
-void keep_to_share(const LearnOptions& learn, const std::string& obstacle, TrainingData& data) {
-  if (!data.train->rows.is_own()) data.train->rows.read_by_range();
+/// Adds a note if this node has read all rows in spite of --split.
+void note_whole_reading(const LearnOptions& learn, const std::string& obstacle,
+                        TrainingData& data) {
   if (learn.held_out_share()) {
     data.notes.emplace_back(
         "--split: each node reads all rows to hold some out; name a file in --test to avoid this");
@@ -65,7 +65,7 @@ void RunData::load(const sgd::RunSettings& settings) {
       data->part = std::make_shared<const sgd::PartSummary>(
           sgd::summary_of(*data->train, data->test_fingerprint));
     }
-    if (settings.is_split) keep_to_share(learn, obstacle, *data);
+    if (settings.is_split) note_whole_reading(learn, obstacle, *data);
     ColumnChange change = change_columns(*data, settings, learn.threads);
     data->column_warning = std::move(change.warning);
     if (initial != nullptr) {

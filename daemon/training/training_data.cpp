@@ -116,18 +116,6 @@ std::expected<sgd::TrainingSet, DataFailure> open_cache(const std::string& path,
   return cache->training_set();
 }
 
-/// Training rows, wherever they came from, that fit with what training on them takes. Where the
-/// rows themselves are more than the memory they are read as they are needed.
-std::expected<void, DataFailure> take(const std::string& what, sgd::TrainingSet train,
-                                      const LearnOptions& learn, unsigned threads,
-                                      TrainingData& data) {
-  if (auto fits = check_memory(what, train, learn, threads); !fits) return fits;
-  const sgd::SparseRows& rows = train.rows.unchecked();
-  if (!rows.is_own() && rows.byte_count() > available_bytes()) train.rows.read_by_range();
-  data.train = std::move(train);
-  return {};
-}
-
 std::unexpected<DataFailure> other_data(std::string_view what) {
   return std::unexpected(DataFailure{
       kBadData, "the " + std::string(what) + " that came from other members is not the run's"});
@@ -277,8 +265,9 @@ std::expected<TrainingData, DataFailure> load_training_data(const LearnOptions& 
         "numbers",
         labels));
   }
-  if (const auto taken = take(learn.train, std::move(named->train), learn, threads, data); !taken) {
-    return std::unexpected(taken.error());
+  data.train = std::move(named->train);
+  if (const auto fits = check_memory(learn.train, *data.train, learn, threads); !fits) {
+    return std::unexpected(fits.error());
   }
   if (named->test) {
     const sgd::TrainingSet& train = *data.train;
@@ -340,9 +329,9 @@ std::expected<TrainingData, DataFailure> load_fetched_data(const FetchedData& fe
   } else {
     auto train = open_cache(fetched.train_cache, threads, progress);
     if (!train) return std::unexpected(train.error());
-    if (const auto taken = take("the run's data", std::move(*train), learn, threads, data);
-        !taken) {
-      return std::unexpected(taken.error());
+    data.train = std::move(*train);
+    if (const auto fits = check_memory("the run's data", *data.train, learn, threads); !fits) {
+      return std::unexpected(fits.error());
     }
   }
   if (!fetched.test_cache.empty()) {

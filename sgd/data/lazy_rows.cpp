@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows) {
   // Each segment is a mapping, and a process may have 65,530 of them.
   const std::uint64_t size =
-      std::max(std::clamp<std::uint64_t>(std::bit_floor(all_rows / 256), kStretchRows, 65'536),
+      std::max(std::clamp<std::uint64_t>(std::bit_floor(all_rows / 256), kStretchRows, 1U << 20U),
                std::bit_ceil(all_rows / 16'384 + 1));
   std::vector<std::uint64_t> segments(rows / size, size);
   if (rows % size != 0) segments.push_back(rows % size);
@@ -44,7 +44,6 @@ TrainingRows::Place LazyRows::find(std::uint64_t row) const {
   std::call_once(segment.once, [&] {
     segment.rows = make(index);
     assert(segment.rows.row_count() == first_rows_[index + 1] - first_rows_[index]);
-    segment.rows.read_by_range();
     segment.is_made = true;
   });
   return {segment.rows, row - first_rows_[index]};

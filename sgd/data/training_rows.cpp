@@ -1,8 +1,5 @@
 #include "sgd/data/training_rows.hpp"
 
-#include <sys/mman.h>
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <atomic>
 #include <cassert>
@@ -98,49 +95,6 @@ bool TrainingRows::has_read(std::uint64_t row) const {
 std::vector<std::uint64_t> TrainingRows::hashes(unsigned threads) const {
   if (!check_) return stretch_hashes(unchecked(), threads);
   return {check_->hashes().begin(), check_->hashes().end()};
-}
-
-void TrainingRows::read_by_range() {
-  assert(!unchecked().is_own());
-  paging_ = std::make_shared<Paging>();
-  advise(std::as_bytes(rows_->feature()), MADV_RANDOM);
-  advise(std::as_bytes(rows_->value()), MADV_RANDOM);
-}
-
-void TrainingRows::will_read(std::uint64_t first, std::uint64_t count) const {
-  if (count == 0) return;
-  if (lazy_) {
-    if (!has_read(first)) return;
-    const auto [segment, row] = find(first);
-    return segment.will_read(row, std::min(count, segment.row_count() - row));
-  }
-  if (!paging_ && has_read(first)) return;
-  // The system cuts each request to the read-ahead of the disk, which is 128 KiB by default.
-  constexpr std::uint64_t kAtOnce = (124U << 10U) / sizeof(float);
-  const std::uint64_t begin = rows_->starts()[first];
-  const std::uint64_t end = rows_->starts()[first + count];
-  for (std::uint64_t entry = begin; entry < end; entry += kAtOnce) {
-    const std::uint64_t size = std::min(kAtOnce, end - entry);
-    advise(std::as_bytes(rows_->feature().subspan(entry, size)), MADV_WILLNEED);
-    advise(std::as_bytes(rows_->value().subspan(entry, size)), MADV_WILLNEED);
-  }
-  if (paging_) unmap_now_and_then(end - begin);
-}
-
-// When the system takes back pages that are mapped, it interrupts all processors for each few of
-// them. So while rows come from the disk, all are unmapped at once now and then. The pages in use
-// are mapped again without reading.
-void TrainingRows::unmap_now_and_then(std::uint64_t entries) const {
-  constexpr std::uint64_t kStep = std::uint64_t{1} << 21U;
-  constexpr std::int64_t kFewBlocks = 256;  // of 512 bytes
-  const std::uint64_t before = paging_->entries.fetch_add(entries, std::memory_order_relaxed);
-  if (before / kStep == (before + entries) / kStep) return;
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const std::int64_t read = usage.ru_inblock;
-  if (read - paging_->disk_blocks.exchange(read, std::memory_order_relaxed) < kFewBlocks) return;
-  advise(std::as_bytes(rows_->feature()), MADV_DONTNEED);
-  advise(std::as_bytes(rows_->value()), MADV_DONTNEED);
 }
 
 RowScale scale_of_norms(std::vector<double> norms) {

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cassert>
 #include <cstddef>
 #include <cstdint>
@@ -109,12 +108,6 @@ class TrainingRows {
     feature_count_ = feature_count;
   }
 
-  /// For rows of a mapped file that may not fit into memory: the system reads what will_read()
-  /// names, and not what lies around it (up to some megabytes for each block of rows, of which
-  /// little is used before it has to make room again). REQUIRES: rows of a mapped file.
-  void read_by_range();
-  /// Asks the disk for rows that are read soon: after read_by_range(), or if they were never read.
-  void will_read(std::uint64_t first, std::uint64_t count) const;
   /// Whether this process has read a row from its source.
   [[nodiscard]] bool has_read(std::uint64_t row) const;
 
@@ -123,13 +116,6 @@ class TrainingRows {
     check(row, 1);
     return lazy_ ? find(row) : Place{*this, row};
   }
-  void unmap_now_and_then(std::uint64_t entries) const;
-
-  /// The state of read_by_range(). Any thread, relaxed: it changes nothing but speed.
-  struct Paging {
-    std::atomic<std::uint64_t> entries{0};     ///< that were asked for
-    std::atomic<std::int64_t> disk_blocks{0};  ///< that this process had read at the last look
-  };
 
   std::shared_ptr<SparseRows> rows_;      ///< null if the rows are lazy
   std::shared_ptr<const LazyRows> lazy_;  ///< null if they are not
@@ -137,7 +123,6 @@ class TrainingRows {
   std::uint64_t row_count_;
   std::uint32_t feature_count_;
   std::shared_ptr<const RowCheck> check_;  ///< null: nothing to check
-  std::shared_ptr<Paging> paging_;         ///< null before read_by_range()
 };
 
 /// The power of two by which all values of a run are multiplied, so that rows have a norm of about

@@ -265,7 +265,6 @@ Measures measure(const Weights& weights, const TrainingRows& rows, const Sigmoid
     for (auto first = next.fetch_add(kRowsAtOnce, std::memory_order_relaxed);
          first < rows.row_count(); first = next.fetch_add(kRowsAtOnce, std::memory_order_relaxed)) {
       const std::uint64_t last = std::min(rows.row_count(), first + kRowsAtOnce);
-      rows.will_read(first, last - first);
       for (std::uint64_t row = first; row < last; ++row) mine.add(row);
     }
     tally = mine.take();
@@ -288,7 +287,6 @@ Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan 
   std::vector<double> score(columns);
   std::vector<double> scores(count * columns);  // a column after the other
   const auto is_positive = std::make_unique<bool[]>(count * columns);
-  rows.will_read(held_back.first, count);
   for (std::size_t i = 0; i < count; ++i) {
     const std::uint64_t row = held_back.first + i;
     if (columns == 1) {

@@ -47,8 +47,6 @@ class RoundBoard {
   // ── Worker i ──
   /// Parks until a round begins that worker i has not seen. False: leave.
   [[nodiscard]] bool await(std::uint32_t i);
-  /// All its rows of this round.
-  [[nodiscard]] std::span<const RowRange> rows_of(std::uint32_t i) const { return parts_[i].rows; }
   /// Its next rows, at most kPiece; nothing where its part is done or the round is closed.
   [[nodiscard]] std::optional<RowRange> next(std::uint32_t i);
   /// It has merged all that it learned.

@@ -45,12 +45,6 @@ std::optional<RowRange> RowQueue::pop() {
   return std::nullopt;
 }
 
-std::optional<RowRange> RowQueue::peek(std::size_t others) const {
-  const std::uint64_t at = head_.load(std::memory_order_relaxed) + others;
-  if (at >= tail_.load(std::memory_order_acquire)) return std::nullopt;
-  return range_of(slots_[at & mask_].load(std::memory_order_relaxed));
-}
-
 bool RowQueue::wait() {
   const std::uint32_t seen = signal_.load(std::memory_order_acquire);
   const State now = state();

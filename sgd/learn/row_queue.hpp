@@ -40,8 +40,6 @@ class RowQueue {
 
   /// The oldest range, or nothing when it is empty or stopped. Lock-free.
   [[nodiscard]] std::optional<RowRange> pop();
-  /// The range that comes after `others` more, as it looks now: a hint of what to read from a disk.
-  [[nodiscard]] std::optional<RowRange> peek(std::size_t others) const;
   /// Parks until something may have changed; may return early. False when the consumer should
   /// leave: stopped, or closed and empty.
   [[nodiscard]] bool wait();

@@ -13,6 +13,9 @@ namespace {
 
 /// The number of epochs that a member without own blocks looks ahead in one call.
 constexpr int kEpochsAhead = 4;
+/// So many rows may come from a disk, which is twice as fast if they are read in order. They are
+/// shuffled already, so only the first block differs from epoch to epoch.
+constexpr std::uint64_t kManyRows = 250'000;
 
 }  // namespace
 
@@ -70,7 +73,7 @@ void BlockPlan::begin_epoch(std::uint64_t epoch) {
 std::uint64_t BlockPlan::drawn_place(std::uint64_t epoch, std::uint64_t i,
                                      std::uint64_t size) const {
   const std::uint64_t key = mix64(self_ ^ mix64(seed_ ^ mix64(epoch)));
-  std::uint64_t stride = 1 + key % size;
+  std::uint64_t stride = rows_ >= kManyRows ? 1 : 1 + key % size;
   while (std::gcd(stride, size) != 1) ++stride;
   return (mix64(key) % size + i * stride) % size;
 }

@@ -45,7 +45,8 @@ void RowSupply::start(Instant now) {
   updates_before_ = run_.replica.sums().examples();
   for (auto& [id, news] : news_) news.published_rows = 0;
   if (run_.info.settings.is_split) {
-    split_.emplace(run_.info.segment_rows(), run_.info.settings.seed, run_.own.options.name_key);
+    split_.emplace(run_.info.segment_rows(), !run_.info.is_of_parts(), run_.info.settings.seed,
+                   run_.own.options.name_key);
   }
   if (!run_.is_sharded()) return;
   // Its rows are private, so it passes over all of them.

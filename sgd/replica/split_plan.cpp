@@ -10,9 +10,12 @@
 
 namespace hogwild::sgd {
 
-SplitPlan::SplitPlan(std::span<const std::uint64_t> segment_rows, std::uint64_t seed,
-                     std::uint64_t self)
-    : rows_(std::reduce(segment_rows.begin(), segment_rows.end())), seed_(seed), self_(self) {
+SplitPlan::SplitPlan(std::span<const std::uint64_t> segment_rows, bool is_shuffled,
+                     std::uint64_t seed, std::uint64_t self)
+    : rows_(std::reduce(segment_rows.begin(), segment_rows.end())),
+      is_shuffled_(is_shuffled),
+      seed_(seed),
+      self_(self) {
   assert(rows_ > 0);
   const std::uint32_t block_rows = BlockPlan::block_rows(rows_);
   Segment last;
@@ -62,20 +65,35 @@ bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, 
   return true;
 }
 
+// A disk is fastest if rows are read in order. Shuffled rows only begin with another segment in
+// each epoch. Text may be sorted, so random groups of its segments are read side by side.
 void SplitPlan::deal(const std::set<std::uint64_t>& members) {
   const std::vector<std::uint64_t> owner = owners(members);
-  std::uint64_t random = self_ ^ mix64(seed_ ^ mix64(progress_->epoch));
-  next_.clear();
+  const std::uint64_t random = self_ ^ mix64(seed_ ^ mix64(progress_->epoch));
+  std::map<std::uint64_t, const Segment*> own;  // by their places in this epoch
   for (std::size_t i = 0; i < segments_.size(); ++i) {
-    Segment& segment = segments_[i];
-    segment.is_own = owner[i] == self_;
-    if (!segment.is_own) continue;
-    // Shuffled here, because std::shuffle differs between libraries.
-    for (std::uint64_t block = segment.first_block; block < segment.end_block; ++block) {
-      next_.push_back(block);
-      std::swap(next_.back(), next_[mix64(++random) % next_.size()]);
+    segments_[i].is_own = owner[i] == self_;
+    const std::uint64_t place =
+        is_shuffled_ ? (i + random % owner.size()) % owner.size() : mix64(random + i);
+    if (segments_[i].is_own) own[place] = &segments_[i];
+  }
+  constexpr std::size_t kLeastSideBySide = 64;
+  const std::size_t groups =
+      is_shuffled_ ? own.size() : std::max<std::size_t>(1, own.size() / kLeastSideBySide);
+  std::vector<std::pair<double, std::uint64_t>> turns;  // group g has those from g to g + 1
+  for (std::size_t i = 0; const auto& [key, segment] : own) {
+    const auto group = static_cast<double>(i++ % groups);
+    const double offset = static_cast<double>(mix64(key)) * 0x1p-64;
+    const std::uint64_t blocks = segment->end_block - segment->first_block;
+    for (std::uint64_t block = 0; block < blocks; ++block) {
+      turns.emplace_back(
+          group + (static_cast<double>(block) + offset) / static_cast<double>(blocks),
+          segment->first_block + block);
     }
   }
+  std::ranges::sort(turns, std::ranges::greater{});
+  next_.clear();
+  for (const auto& [turn, block] : turns) next_.push_back(block);
 }
 
 std::optional<RowRange> SplitPlan::next(const BlockTally& tally) {

@@ -19,7 +19,7 @@ namespace hogwild::sgd {
 ///
 /// Here it is expensive to read another member's rows, so fast members do not help slow ones. Each
 /// segment of the rows has one owner, which follows from the set of members alone. A member trains
-/// on those blocks of its segments that BlockTally lacks, in a new order in each epoch. The next
+/// on those blocks of its segments that BlockTally lacks. The next
 /// epoch begins when the tally has all blocks. So a death or a join needs no message.
 /// Threads: network thread only.
 class SplitPlan {
@@ -28,8 +28,10 @@ class SplitPlan {
   /// owner may hang, or the members may disagree about who is there.
   static constexpr std::chrono::seconds kLongestStandstill{30};
 
-  /// `self` is this member's key. REQUIRES: some segment has rows.
-  SplitPlan(std::span<const std::uint64_t> segment_rows, std::uint64_t seed, std::uint64_t self);
+  /// `self` is this member's key. `is_shuffled`: each segment is a random sample of the rows.
+  /// REQUIRES: some segment has rows.
+  SplitPlan(std::span<const std::uint64_t> segment_rows, bool is_shuffled, std::uint64_t seed,
+            std::uint64_t self);
 
   /// Returns the owner of each segment. All members get about as many rows, and most segments keep
   /// their owner when a member comes or goes. Source: rendezvous hashing (Thaler, Ravishankar
@@ -66,6 +68,7 @@ class SplitPlan {
 
   // Fixed after construction.
   std::uint64_t rows_;
+  bool is_shuffled_;
   std::uint64_t seed_;
   std::uint64_t self_;
 

@@ -13,8 +13,6 @@ BOOST_AUTO_TEST_CASE(ranges_come_out_once_and_in_order) {
   RowQueue queue(4);
   for (std::uint64_t i = 0; i < 4; ++i) BOOST_TEST(queue.push({i * 100, 7}));
   BOOST_TEST(!queue.push({1, 1}));
-  BOOST_TEST((queue.peek(2) == RowRange{200, 7}));
-  BOOST_TEST(!queue.peek(4));
   for (std::uint64_t i = 0; i < 4; ++i) BOOST_TEST((queue.pop() == RowRange{i * 100, 7}));
   BOOST_TEST(!queue.pop());
   BOOST_TEST(queue.push({5, 1}));
