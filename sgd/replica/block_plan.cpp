@@ -105,10 +105,14 @@ std::optional<RowRange> BlockPlan::next(const BlockTally& tally) {
 }
 
 void BlockPlan::put_back(std::span<const RowRange> rows) {
-  assert(rows.size() <= taken_.size());
-  const auto first = taken_.end() - static_cast<std::ptrdiff_t>(rows.size());
-  next_.insert(next_.begin(), first, taken_.end());
-  taken_.erase(first, taken_.end());
+  // Workers may have taken blocks between these.
+  for (auto block = taken_.end(); !rows.empty();) {
+    assert(block != taken_.begin());
+    if ((--block)->index * block_rows_ != rows.back().first) continue;
+    next_.push_front(*block);
+    block = taken_.erase(block);
+    rows = rows.first(rows.size() - 1);
+  }
 }
 
 void BlockPlan::skip_to(std::uint64_t epoch) {
