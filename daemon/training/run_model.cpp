@@ -49,10 +49,8 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
   std::vector<sgd::LinearModel> parts(kParts);
   sgd::for_each_part(kParts, threads, [&](std::size_t part) {
     constexpr std::size_t kAhead = 32;  // features whose weights are on their way from memory
-    std::vector<std::pair<std::uint32_t, std::uint32_t>> ranks;
-    features.for_each_of(part, kParts, [&](std::uint32_t feature, std::uint32_t rank) {
-      ranks.emplace_back(feature, rank);
-    });
+    const auto ranks = features.ranks_of(part, kParts);
+    sgd::LinearModel piece;  // not in `parts`, where threads would write to the same cache lines
     std::vector<double> weight(columns);
     for (std::size_t i = 0; i < ranks.size(); ++i) {
       const std::size_t soon = ranks[std::min(i + kAhead, ranks.size() - 1)].second;
@@ -60,8 +58,9 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
       const auto [feature, rank] = ranks[i];
       const double factor = constants.has_changed_columns() ? constants.unit_of(rank) : unit;
       for (std::size_t c = 0; c < columns; ++c) weight[c] = weights.w[rank * columns + c] * factor;
-      parts[part].add_feature(feature, weight);
+      piece.add_feature(feature, weight);
     }
+    parts[part] = std::move(piece);
   });
   std::size_t size = 0;
   for (const sgd::LinearModel& part : parts) size += part.feature.size();

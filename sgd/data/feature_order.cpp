@@ -174,6 +174,20 @@ FeatureOrder FeatureOrder::of_features(std::span<const std::uint32_t> features) 
   return order;
 }
 
+std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureOrder::ranks_of(
+    std::size_t part, std::size_t parts) const {
+  const std::size_t first = rank_.size() * part / parts;
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> ranks(rank_.size() * (part + 1) / parts -
+                                                             first);
+  std::size_t count = 0;
+  for (std::size_t slot = first; slot < first + ranks.size(); ++slot) {
+    ranks[count] = {ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot], rank_[slot]};
+    count += rank_[slot] != kNoRank ? 1U : 0U;  // no branch: hashed ids are in use at random
+  }
+  ranks.resize(count);
+  return ranks;
+}
+
 std::size_t FeatureOrder::find_slot(std::uint32_t feature) const {
   const auto found = std::ranges::lower_bound(ids_, feature);
   return found != ids_.end() && *found == feature ? static_cast<std::size_t>(found - ids_.begin())

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "sgd/data/array.hpp"
@@ -73,15 +74,9 @@ class FeatureOrder {
 
   static constexpr std::uint32_t kNoRank = 0xffffffffU;
 
-  /// Calls take(feature, rank) for the features of part `part` of `parts`, ascending.
-  template <class Take>
-  void for_each_of(std::size_t part, std::size_t parts, const Take& take) const {
-    const std::size_t last = rank_.size() * (part + 1) / parts;
-    for (std::size_t slot = rank_.size() * part / parts; slot < last; ++slot) {
-      if (rank_[slot] == kNoRank) continue;
-      take(ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot], rank_[slot]);
-    }
-  }
+  /// The features of part `part` of `parts`, ascending, each with its rank.
+  [[nodiscard]] std::vector<std::pair<std::uint32_t, std::uint32_t>> ranks_of(
+      std::size_t part, std::size_t parts) const;
   /// Asks for what rank_of(feature) reads, where that is a table.
   void prefetch(std::uint32_t feature) const { __builtin_prefetch(rank_.data() + feature); }
 

@@ -7,6 +7,7 @@
 #include <bit>
 #include <cmath>
 #include <functional>
+#include <limits>
 #include <span>
 #include <utility>
 #include <vector>
@@ -127,24 +128,19 @@ class TrainingBuilder::Layout {
     std::uint32_t* const features = rows_.feature().data();
     float* const values = rows_.value().data();
     std::uint64_t entry = places_[index].entry;
-    bool is_exact = true;
     for (std::size_t i = 0; i < taken.size(); ++i) {
       if (i + kAhead < taken.size()) {
         prefetch(features_of(taken[i + kAhead]), values_of(taken[i + kAhead]));
       }
       std::ranges::copy(features_of(taken[i]), features + entry);
-      std::ranges::transform(values_of(taken[i]), values + entry, [&](float value) {
-        const float scaled = value * factor_;
-        is_exact &= scaled / factor_ == value;
-        return scaled;
-      });
+      std::ranges::copy(values_of(taken[i]), values + entry);
       entry += taken[i].entries;
       const std::uint64_t row = places_[index].row + i;
       rows_.starts()[row + 1] = entry;
       source_[row] = taken[i].index;
     }
     const std::size_t first = places_[index].entry;
-    if (!is_exact) is_exact_ = false;
+    if (factor_ != 1.0F) scale({values + first, entry - first});
     number({features + first, entry - first}, values + first, squares, sums);
   }
 
@@ -167,6 +163,17 @@ class TrainingBuilder::Layout {
     std::uint64_t first_entry;
     std::uint64_t entries;
   };
+
+  void scale(std::span<float> values) {
+    const float factor = factor_;
+    for (float& value : values) {
+      const float scaled = value * factor;
+      // The factor is a power of two, so only the smallest numbers can lose digits.
+      if (std::abs(scaled) <= std::numeric_limits<float>::min() && scaled / factor != value)
+        is_exact_ = false;
+      value = scaled;
+    }
+  }
 
   /// Replaces features by their ranks.
   void number(std::span<std::uint32_t> features, const float* values, const SquareSums& squares,
