@@ -1,6 +1,7 @@
 #include "daemon/host/memory_allowance.hpp"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -105,6 +106,10 @@ std::expected<sgd::RowRoom, std::string> room_for_rows(const sgd::DataSource& so
 
 std::string disk_complaint(const std::string& what, std::uint64_t needed) {
   const std::filesystem::path directory = or_temporary({});
+  if (::access(directory.c_str(), W_OK | X_OK) != 0) {
+    return fmt::format("{} is kept in {}, which cannot be written; see TMPDIR", what,
+                       directory.string());
+  }
   std::error_code error;
   const auto space = std::filesystem::space(directory, error);
   const std::uint64_t available = error ? 0 : space.available;

@@ -224,12 +224,16 @@ void RunData::get_part(const sgd::RunInfo& info) {
   if (is_loading_ || laid_out_for_ == info.id) return;
   if (data_ && !data_->text.empty()) {
     laid_out_for_ = info.id;
-    return begin(
-        [listed = data_, learn = learn_of(info), constants = info.constants,
-         members = std::max<std::size_t>(node_.core->run().peers().size() + 1,
-                                         info.settings.expect)](sgd::LoadProgress* progress) {
-          return lay_out_text(*listed, learn, constants, members, progress);
-        });
+    const auto members =
+        std::max<std::size_t>(node_.core->run().peers().size() + 1, info.settings.expect);
+    if (const auto reason = warning_about(info.constants.segments, members); !reason.empty()) {
+      node_.log.warning("shares_unlike", {{"reason", reason},
+                                          {"hint", "train on a cache, see hogwild data convert"}});
+    }
+    return begin([listed = data_, learn = learn_of(info), constants = info.constants,
+                  members](sgd::LoadProgress* progress) {
+      return lay_out_text(*listed, learn, constants, members, progress);
+    });
   }
   if (!data_ || !data_->train) {
     learn_of_run_ = learn_of(info);

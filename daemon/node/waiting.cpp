@@ -86,7 +86,7 @@ std::optional<std::string> Waiting::text() const {
   bool has_data = data_.loaded() && !options.learn.train.empty();
   bool has_run = false;
   for (const auto& [id, peer] : run.peers()) {
-    const bool surveys = peer.status.survey_id != 0 && peer.status.surveyed.count == 0;
+    const bool surveys = peer.status.text_id != 0 && peer.status.surveyed.count == 0;
     if (!peer.status.is_loaded || surveys) loading = node_.core->name_of(id);
     has_data = has_data || peer.status.has_train;
     has_run = has_run || peer.status.run != 0;

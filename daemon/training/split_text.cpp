@@ -74,7 +74,13 @@ class Survey : public sgd::RowSink {
     if (!noted.label.empty()) {
       if (auto added = add_labels(noted, segment); !added) return std::unexpected(added.error());
     }
-    return sgd::SegmentSummary{noted.label.size(), nonzeros_, noted.fingerprint};
+    sgd::SegmentSummary summary{noted.label.size(), nonzeros_, noted.fingerprint};
+    for (const double label : noted.label) {
+      if (std::isnan(label)) continue;
+      summary.label_sum += label;
+      summary.label_squares += label * label;
+    }
+    return summary;
   }
 
   void take(sgd::Dataset part, std::uint64_t first_row) override {
@@ -186,14 +192,18 @@ class Survey : public sgd::RowSink {
 
 // ── Rows on demand ──
 
-/// Mixes rows, but only with rows nearby: a segment may be larger than the memory.
+/// Shuffles the rows of a segment, which may be larger than the memory: first some thousand runs of
+/// rows, then the rows of neighbouring runs.
 std::vector<std::size_t> mixed_order(std::size_t rows) {
   constexpr std::size_t kNearby = std::size_t{1} << 18U;
+  const std::size_t runs = std::min<std::size_t>(rows, 4096);
   std::vector<std::size_t> order;
-  for (std::size_t first = 0; first < rows; first += kNearby) {
-    for (const std::size_t row : sgd::training_order(std::min(kNearby, rows - first))) {
-      order.push_back(first + row);
-    }
+  for (const std::size_t run : sgd::training_order(runs)) {
+    for (std::size_t row = rows * run / runs; row < rows * (run + 1) / runs; ++row)
+      order.push_back(row);
+  }
+  for (std::size_t i = 0; i < rows; ++i) {
+    std::swap(order[i], order[i - sgd::row_key(i) % (i % kNearby + 1)]);
   }
   return order;
 }
@@ -206,17 +216,19 @@ struct SegmentReader {
   sgd::Standardization columns;
   sgd::RowRoom room;  ///< of one thread
 
-  std::expected<sgd::TrainingRows, sgd::DataError> operator()(std::size_t index) const {
+  std::expected<sgd::TrainingRows, sgd::DataError> operator()(
+      std::size_t index, const sgd::IsCancelled& is_cancelled) const {
     const sgd::TextSegment& segment = text[index];
     const std::unexpected differs(sgd::DataError{
         .file = segment.file,
         .reason = "the rows from byte " + std::to_string(segment.first) +
                   " on are not those of the run; expected the same, unchanged files on all nodes"});
     sgd::DatasetBuilder builder({.room = room});
-    if (auto fed = sgd::feed_segment(segment, builder); !fed) return std::unexpected(fed.error());
+    if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
+      return std::unexpected(fed.error());
     sgd::Dataset rows = std::move(builder).finish(segment.file, 1);
-    if (summaries[index] !=
-        sgd::SegmentSummary{rows.row_count(), rows.rows.nonzero_count(), rows.fingerprint}) {
+    if (rows.fingerprint != summaries[index].fingerprint ||
+        rows.row_count() != summaries[index].rows) {
       return differs;
     }
     const auto set =
@@ -249,6 +261,30 @@ std::string obstacle_to_split(const LearnOptions& learn, const sgd::RunSettings&
   return option.empty() ? "" : option + " needs all rows";
 }
 
+std::string_view warning_about(const std::vector<sgd::SegmentSummary>& segments,
+                               std::size_t members) {
+  if (members < 2) return {};
+  const auto rows = static_cast<double>(sgd::row_count_of(segments));
+  double mean = 0;
+  double mean_square = 0;
+  for (const sgd::SegmentSummary& segment : segments) {
+    mean += segment.label_sum / rows;
+    mean_square += segment.label_squares / rows;
+  }
+  double variance_of_shares = 0;  // of their mean labels, if segments are dealt at random
+  double largest = 0;             // segment, in shares
+  for (const sgd::SegmentSummary& segment : segments) {
+    const auto size = static_cast<double>(segment.rows);
+    variance_of_shares +=
+        static_cast<double>(members) * std::pow((segment.label_sum - mean * size) / rows, 2);
+    largest = std::max(largest, static_cast<double>(members) * size / rows);
+  }
+  if (variance_of_shares > (mean_square - mean * mean) / 16) {
+    return "the files are sorted by label, so the model may be much worse than it could be";
+  }
+  return largest > 1.5 ? "the files are too few to give all nodes equal shares" : "";
+}
+
 std::uint64_t text_id_of(const std::vector<sgd::TextSegment>& segments) {
   std::uint64_t hash = 0;
   for (const sgd::TextSegment& segment : segments) hash = sgd::mix64(hash + segment.bytes);
@@ -260,6 +296,10 @@ std::expected<TrainingData, DataFailure> list_text(const LearnOptions& learn,
   TrainingData data{.recipe = learn.recipe_text,
                     .text = sgd::text_segments(sgd::files_of(learn.train))};
   if (data.text.empty()) return bad_data(sgd::no_rows(learn.train));
+  if (auto complaint = disk_complaint("this node's share of " + learn.train, 0);
+      !complaint.empty()) {
+    return std::unexpected(DataFailure{kFailed, std::move(complaint)});
+  }
   if (learn.test.empty()) return data;
   const auto test = read_test(learn, progress);
   if (!test) return std::unexpected(test.error());

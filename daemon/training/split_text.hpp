@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <expected>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "daemon/options/options.hpp"
@@ -24,11 +25,16 @@ namespace hogwild::daemon {
 [[nodiscard]] std::string obstacle_to_split(const LearnOptions& learn,
                                             const sgd::RunSettings& settings);
 
+/// Why the segments are bad to divide among so many members; mostly empty.
+[[nodiscard]] std::string_view warning_about(const std::vector<sgd::SegmentSummary>& segments,
+                                             std::size_t members);
+
 /// A hash of the sizes of the segments, see sgd::RunConstants::text_id. 0 if there are none.
 [[nodiscard]] std::uint64_t text_id_of(const std::vector<sgd::TextSegment>& segments);
 
 /// Step 1: returns the segments and the fingerprint of the test data, and no rows.
-/// REQUIRES: no obstacle. Errors: no text, or test data that cannot be read (exit code 3).
+/// REQUIRES: no obstacle. Errors: no text, or test data that cannot be read (exit code 3); a
+/// temporary directory that cannot be written (exit code 1).
 [[nodiscard]] std::expected<TrainingData, DataFailure> list_text(const LearnOptions& learn,
                                                                  sgd::LoadProgress* progress);
 

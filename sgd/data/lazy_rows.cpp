@@ -40,19 +40,25 @@ bool LazyRows::has(std::uint64_t row) const { return segments_[segment_of(row)].
 
 TrainingRows::Place LazyRows::find(std::uint64_t row) const {
   const std::size_t index = segment_of(row);
-  Segment& segment = segments_[index];
-  std::call_once(segment.once, [&] {
-    segment.rows = make(index);
-    assert(segment.rows.row_count() == first_rows_[index + 1] - first_rows_[index]);
-    segment.is_made = true;
-  });
-  return {segment.rows, row - first_rows_[index]};
+  if (!segments_[index].is_made) load(row, {});
+  return {segments_[index].rows, row - first_rows_[index]};
 }
 
-TrainingRows LazyRows::make(std::size_t segment) const {
+bool LazyRows::load(std::uint64_t row, const IsCancelled& is_cancelled) const {
+  const std::size_t index = segment_of(row);
+  Segment& segment = segments_[index];
+  if (segment.is_made) return true;
+  const std::lock_guard lock(segment.making);
+  if (segment.is_made) return true;
   try {
-    auto rows = make_(segment);
-    if (rows) return std::move(*rows);
+    auto rows = make_(index, is_cancelled);
+    if (rows) {
+      assert(rows->row_count() == first_rows_[index + 1] - first_rows_[index]);
+      segment.rows = std::move(*rows);
+      segment.is_made = true;
+      return true;
+    }
+    if (is_cancelled && is_cancelled()) return false;
     on_damage_(rows.error());
   } catch (const std::exception& error) {
     on_damage_({.file = "the training data", .reason = error.what()});

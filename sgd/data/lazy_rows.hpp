@@ -25,8 +25,10 @@ namespace hogwild::sgd {
 /// segment makes it, and other readers of that segment wait, as they would for a page on disk.
 class LazyRows {
  public:
-  /// Returns the rows of a segment, in a mapped file. It may throw.
-  using Make = std::function<std::expected<TrainingRows, DataError>(std::size_t segment)>;
+  /// Returns the rows of a segment, in a mapped file. It may throw, and may fail if it is
+  /// cancelled.
+  using Make = std::function<std::expected<TrainingRows, DataError>(std::size_t segment,
+                                                                    const IsCancelled&)>;
 
   /// `on_damage` gets the reason if a segment cannot be made.
   LazyRows(std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros, Make make,
@@ -36,18 +38,19 @@ class LazyRows {
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
   /// Whether the segment of a row is made. REQUIRES: row < row_count().
   [[nodiscard]] bool has(std::uint64_t row) const;
+  /// Makes the segment of a row unless it is made. False if that was cancelled.
+  bool load(std::uint64_t row, const IsCancelled& is_cancelled) const;
   /// Returns the segment of a row, and its index there. REQUIRES: row < row_count().
   [[nodiscard]] TrainingRows::Place find(std::uint64_t row) const;
 
  private:
   struct Segment {
-    std::once_flag once;
+    std::mutex making;
     std::atomic<bool> is_made{false};
     TrainingRows rows;
   };
 
   [[nodiscard]] std::size_t segment_of(std::uint64_t row) const;
-  [[nodiscard]] TrainingRows make(std::size_t segment) const;
 
   // Fixed after construction.
   std::vector<std::uint64_t> first_rows_;  ///< of each segment, and then the number of rows

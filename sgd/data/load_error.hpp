@@ -24,6 +24,9 @@ struct DataError {
 /// not return.
 using OnDamage = std::function<void(const DataError&)>;
 
+/// Asked now and then during long work: whether its result is no longer needed. May be empty.
+using IsCancelled = std::function<bool()>;
+
 /// A file among several whose texts are one data set.
 struct SourceFile {
   std::string name;

@@ -8,7 +8,6 @@
 #include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/svmlight.hpp"
-#include "sgd/data/svmlight_file.hpp"
 #include "sgd/data/text_blocks.hpp"
 
 namespace hogwild::sgd {
@@ -48,10 +47,18 @@ std::vector<TextSegment> text_segments(const std::vector<std::string>& files) {
   return segments;
 }
 
-std::expected<void, DataError> feed_segment(const TextSegment& segment, RowSink& sink) {
+std::expected<void, DataError> feed_segment(const TextSegment& segment, RowSink& sink,
+                                            const IsCancelled& is_cancelled) {
   auto blocks = blocks_of(segment, TextBlocks::kBlockBytes);
   if (!blocks) return std::unexpected(std::move(blocks.error()));
-  const auto fed = feed_svmlight_blocks(std::move(*blocks), 1, nullptr, sink);
+  LineStream stream = texts_of(*blocks);
+  stream.next = [&] {
+    return is_cancelled && is_cancelled()
+               ? std::unexpected(DataError{.file = segment.file, .reason = "reading was cancelled"})
+               : blocks->next();
+  };
+  const auto parse = [&](const Text& text) { return parse_svmlight_lines(text, segment.file); };
+  const auto fed = feed_blocks(stream, parse, 1, nullptr, sink);
   if (!fed) return std::unexpected(located_in(segment, fed.error()));
   return {};
 }

@@ -25,9 +25,9 @@ struct TextSegment {
 [[nodiscard]] std::vector<TextSegment> text_segments(const std::vector<std::string>& files);
 
 /// Feeds the rows of a segment, perhaps none, on this thread. The first one is row 0.
-/// Errors: those of feed_svmlight_file(), with the line in the file.
-[[nodiscard]] std::expected<void, DataError> feed_segment(const TextSegment& segment,
-                                                          RowSink& sink);
+/// Errors: those of feed_svmlight_file(), with the line in the file; it was cancelled.
+[[nodiscard]] std::expected<void, DataError> feed_segment(const TextSegment& segment, RowSink& sink,
+                                                          const IsCancelled& is_cancelled = {});
 
 /// Returns the first rows of up to 32 segments from all over the text, 1 to 8 MiB of it together.
 /// Their line numbers have no meaning. Errors: as feed_segment().

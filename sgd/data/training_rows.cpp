@@ -84,6 +84,10 @@ std::uint64_t TrainingRows::nonzero_count() const {
   return lazy_ ? lazy_->nonzero_count() : rows_->nonzero_count();
 }
 
+bool TrainingRows::load(std::uint64_t row, const IsCancelled& is_cancelled) const {
+  return !lazy_ || lazy_->load(row, is_cancelled);
+}
+
 TrainingRows::Place TrainingRows::find(std::uint64_t row) const {
   return lazy_ ? lazy_->find(row) : Place{*this, row};
 }

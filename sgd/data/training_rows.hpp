@@ -51,6 +51,8 @@ class TrainingRows {
     const TrainingRows& rows;
     std::uint64_t row;
   };
+  /// Makes a lazy row, so that find() does not block. False if that was cancelled.
+  [[nodiscard]] bool load(std::uint64_t row, const IsCancelled& is_cancelled) const;
   /// Returns where a row is. The next rows follow it, up to the end of `rows`.
   [[nodiscard]] Place find(std::uint64_t row) const;
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {

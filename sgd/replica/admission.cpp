@@ -64,6 +64,17 @@ std::optional<UserSettings::Agreed> Admission::agreed_settings() const {
 
 namespace {
 
+/// How the data here differ from those of `others`. REQUIRES: the ids of their split texts differ.
+std::string difference_of_texts(std::uint64_t own, std::uint64_t theirs,
+                                const std::string& others) {
+  if (own != 0 && theirs != 0)
+    return "the files of --train differ from those of " + others + " in number or size";
+  return (own == 0 ? others + " splits text, and this node"
+                   : "this node splits text, and " + others) +
+         " does not; expected the same --split, --train, --test, --init, --class-weight and "
+         "--probabilities on all nodes";
+}
+
 std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
   const LocalData& data = *own.data;
   const RunConstants& constants = info.constants;
@@ -71,10 +82,7 @@ std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
     return "the run has private parts; expected --shard here, too";
   }
   if (data.has_train && data.text_id != constants.text_id) {
-    if (data.text_id == 0) return "the run splits text; expected --split and the same files here";
-    if (constants.text_id == 0)
-      return "the run does not split text; expected the --train and --test of the other nodes";
-    return "the files of --train differ from those of the run in number or size";
+    return difference_of_texts(data.text_id, constants.text_id, "the run");
   }
   if (!data.constants) return {};
   if (data.constants->labels.is_numeric() != constants.labels.is_numeric()) {
@@ -149,11 +157,18 @@ bool Admission::is_awaited(const Peer& peer, Instant now) const {
   return now - std::max(*peer.claimed_at, loaded_at_) < kLongestClaim;
 }
 
+bool Admission::started_before(PeerId id, const Peer& peer) const {
+  return std::pair(peer.start_time, id) < std::pair(own_.start_time, own_.id);
+}
+
+bool Admission::has_other_text(const Peer& peer) const {
+  return peer.status.run == 0 && peer.status.has_train && peer.status.text_id != own_.data->text_id;
+}
+
 bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
   if (!peer.status.has_train || peer.status.is_part != own_.options.settings.is_sharded) {
     return false;
   }
-  if (peer.status.survey_id != own_.data->survey_id()) return false;
   const bool gives_its_part = !peer.failing_since || now - *peer.failing_since < kLongestClaim;
   return !peer.status.is_part || (gives_its_part && !unfit_.contains(id));
 }
@@ -164,6 +179,11 @@ bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
 std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now,
                                                                      std::mt19937_64& random) {
   if (!own_.data->has_train || !own_.options.trains) return std::nullopt;
+  for (const auto& [id, peer] : own_.peers) {
+    if (!has_other_text(peer) || !started_before(id, peer)) continue;
+    return std::unexpected(
+        difference_of_texts(own_.data->text_id, peer.status.text_id, "a node that started before"));
+  }
   auto agreed = agreed_settings();
   if (!agreed) {
     due_since_.reset();
@@ -175,11 +195,11 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   for (const auto& [id, peer] : own_.peers) {
     if (is_awaited(peer, now)) return std::nullopt;
     if (!peer.has_status || peer.status.run != 0 || !peer.status.is_loaded) continue;
+    if (has_other_text(peer)) continue;  // it leaves
     ++ready;
     if (!may_found(id, peer, now)) continue;
     founders.push_back(id);
-    const bool is_before = std::pair(peer.start_time, id) < std::pair(own_.start_time, own_.id);
-    if (is_before) patience += kLongestCreation;
+    if (started_before(id, peer)) patience += kLongestCreation;
   }
   std::ranges::sort(founders);
   const bool is_text = own_.data->text_id != 0;
@@ -277,7 +297,8 @@ bool Admission::has_parts_of(const std::vector<PeerId>& members, std::mt19937_64
 }
 
 bool Admission::take_part(PeerId of, PartSummary part) {
-  if (own_.data->text_id != 0) {  // follow_survey() checks the share
+  if (own_.data->text_id != 0) {                         // follow_survey() checks the share
+    if (own_.data->has_test) part.test_fingerprint = 0;  // other test data are refused at joining
     parts_.insert_or_assign(of, std::move(part));
     return true;
   }

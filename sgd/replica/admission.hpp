@@ -68,6 +68,8 @@ class Admission {
   }
   /// Whether `peer` may have a run, or resume one.
   [[nodiscard]] bool is_awaited(const Peer& peer, Instant now) const;
+  [[nodiscard]] bool started_before(PeerId id, const Peer& peer) const;
+  [[nodiscard]] bool has_other_text(const Peer& peer) const;
   [[nodiscard]] bool may_found(PeerId id, const Peer& peer, Instant now) const;
   [[nodiscard]] std::vector<PeerId> surveyors_of(std::vector<PeerId> founders,
                                                  std::uint32_t expected) const;

@@ -34,11 +34,13 @@ JoinedRun::JoinedRun(const LocalMember& own_member, RunInfo run, OriginId origin
       info.id, own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
 }
 
-bool JoinedRun::may_train() const {
+bool JoinedRun::may_train() const { return will_train() && has_rows_in_order(); }
+
+bool JoinedRun::will_train() const {
   const auto& data = own.data;
   if (!own.options.trains || !data || !data->has_train || is_crowded) return false;
-  if (is_sharded()) return data->part && has_rows_in_order();
-  if (info.is_of_parts()) return data->text_id != 0 && has_rows_in_order();
+  if (is_sharded()) return data->part != nullptr;
+  if (info.is_of_parts()) return data->text_id != 0;
   return !data->part && data->constants &&
          data->constants->train_fingerprint == info.constants.train_fingerprint;
 }

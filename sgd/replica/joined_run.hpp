@@ -54,11 +54,6 @@ struct LocalData {
   std::string recipe{};  ///< of a run that this member creates, see RunInfo
   std::string names{};   ///< the same
 
-  /// Equal for members that can share a survey: they have the same split text and test data. 0
-  /// without split text.
-  [[nodiscard]] std::uint64_t survey_id() const {
-    return text_id == 0 ? 0 : (text_id ^ test_fingerprint) % ByteReader::kMostCounted + 1;
-  }
   [[nodiscard]] SurveyShare surveyed() const { return part ? part->share : SurveyShare{}; }
 };
 
@@ -110,6 +105,8 @@ struct JoinedRun {
   /// Whether this member has rows of the run to train on, and to measure it with.
   [[nodiscard]] bool may_train() const;
   [[nodiscard]] bool may_measure() const;
+  /// Whether it may train now, or as soon as its rows are in the run's order.
+  [[nodiscard]] bool will_train() const;
   /// With private parts: rows of the run that no live member trains on.
   [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
 

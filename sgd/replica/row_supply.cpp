@@ -92,7 +92,7 @@ std::set<std::uint64_t> RowSupply::holders(Instant now) const {
   std::set<std::uint64_t> keys;
   for (const auto& [id, peer] : run_.own.peers) {
     const bool has_text =
-        run_.own.peers.is_in_run(peer) && peer.status.survey_id != 0 &&
+        run_.own.peers.is_in_run(peer) && peer.status.text_id != 0 &&
         (peer.status.phase == Phase::kTraining || run_.own.peers.is_missing_founder(id, peer));
     if (has_text || counts_as_trainer(id, peer, now)) keys.insert(peer.name_key);
   }

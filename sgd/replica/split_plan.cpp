@@ -17,6 +17,8 @@ SplitPlan::SplitPlan(std::span<const std::uint64_t> segment_rows, bool is_shuffl
       seed_(seed),
       self_(self) {
   assert(rows_ > 0);
+  if (!is_shuffled)
+    patience_ += kReadingPerRow * static_cast<std::int64_t>(std::ranges::max(segment_rows));
   const std::uint32_t block_rows = BlockPlan::block_rows(rows_);
   Segment last;
   for (const std::uint64_t rows : segment_rows) {
@@ -53,7 +55,7 @@ bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, 
   const auto before = std::exchange(progress_, tally.progress());
   if (before != progress_ || !next_.empty() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
-  const bool stands_still = now - progress_at_ > kLongestStandstill;
+  const bool stands_still = now - progress_at_ > patience_;
   others.insert(self_);
   if (is_new_epoch || stands_still) {
     is_taken_.assign(block_count(), false);

@@ -27,6 +27,9 @@ class SplitPlan {
   /// A member without work takes any missing blocks if no member finishes one for this time. Their
   /// owner may hang, or the members may disagree about who is there.
   static constexpr std::chrono::seconds kLongestStandstill{30};
+  /// More time for each row of the largest segment of text. A worker may read 32 segments before it
+  /// reports any work, at some 200,000 rows per second.
+  static constexpr std::chrono::microseconds kReadingPerRow{160};
 
   /// `self` is this member's key. `is_shuffled`: each segment is a random sample of the rows.
   /// REQUIRES: some segment has rows.
@@ -71,6 +74,7 @@ class SplitPlan {
   bool is_shuffled_;
   std::uint64_t seed_;
   std::uint64_t self_;
+  std::chrono::microseconds patience_ = kLongestStandstill;
 
   std::vector<Segment> segments_;
   std::set<std::uint64_t> members_;

@@ -92,6 +92,31 @@ class Split(SwarmTest):
             self.assertEqual(other.end(), code, other.log)
             self.assertIn(reason, other.log)
 
+    def test_the_later_one_of_unlike_nodes_leaves_before_the_survey_and_test_data_may_be_missing(self):
+        text = self.write("right.svm", ROWS[:4000])
+        first = self.start("first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2)
+        first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "its text is listed")
+        other = self.launch("other", "--train", text, "--join", first.gossip)
+        self.assertEqual(other.end(), 4, other.log)
+        self.assertIn("expected the same --split", other.log)
+        self.assert_same_result([first, self.start("second", "--split", "--train", text, "--join", first.gossip)])
+        self.assertEqual(re.findall("event=surveying_text (.*)", first.log), ["share=1 of=2"])
+        self.assertNotIn("seconds=-", first.log)
+        self.assertNotIn("shares_unlike", first.log)
+
+    def test_few_files_that_are_sorted_by_label_get_a_warning(self):
+        for is_negative in [True, False]:
+            self.write(f"{is_negative}.gz", [row for row in ROWS[:1000] if row.startswith("-") == is_negative])
+        self.split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("shares_unlike.*sorted by label")
+
+    def test_equal_seeds_give_equal_bits(self):
+        text = self.write("rows.svm", ROWS[:3000])
+        digests = set()
+        for _ in range(3):
+            nodes = self.split(3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3)
+            digests.add(self.assert_same_result(nodes)["result"]["state_digest"])
+        self.assertEqual(len(digests), 1)
+
     def test_text_that_has_to_be_read_whole_is_trained_on_with_a_note(self):
         nodes = self.split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--class-weight", "balanced")
         self.assert_same_result(nodes)

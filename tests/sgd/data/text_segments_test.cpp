@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sgd/data/dataset_builder.hpp"
+#include "sgd/data/lazy_rows.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
@@ -44,6 +45,22 @@ BOOST_AUTO_TEST_CASE(plain_files_are_cut_and_packed_ones_are_not) {
   BOOST_TEST(segments.size() == 5U + 1U);
   BOOST_TEST(segments.back().bytes > segments.front().bytes);
   BOOST_TEST((labels_in(segments) == std::vector<float>{1, 2, 1}));
+}
+
+BOOST_AUTO_TEST_CASE(reading_that_is_cancelled_is_no_damage_and_can_be_done_again) {
+  const TemporaryDirectory directory;
+  const auto segments = text_segments({directory.write("t", "1 1:1\n")});
+  const auto make = [&](std::size_t i,
+                        const IsCancelled& is_cancelled) -> std::expected<TrainingRows, DataError> {
+    DatasetBuilder builder;
+    if (auto fed = feed_segment(segments[i], builder, is_cancelled); !fed)
+      return std::unexpected(fed.error());
+    return prepare_training(std::move(builder).finish("t", 1), 1)->rows;
+  };
+  const LazyRows rows(std::vector<std::uint64_t>{1}, 1, make, {});
+  BOOST_TEST(!rows.load(0, [] { return true; }));
+  BOOST_TEST(!rows.has(0));
+  BOOST_TEST(rows.find(0).rows.nonzero_count() == 1U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
