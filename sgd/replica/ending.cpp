@@ -13,6 +13,8 @@ using std::chrono::seconds;
 constexpr seconds kLongestBarrier{10};
 /// How long a confirmed member waits for the others.
 constexpr seconds kLongestConfirmation{15};
+/// The same for a member without a run. A short run may be over before that member has heard of it.
+constexpr seconds kLongestJoin{2};
 /// How long a finished member waits for the links of the upload, and for others to know them.
 constexpr seconds kLongestUpload{60};
 constexpr seconds kLongestFarewell{3};
@@ -100,7 +102,11 @@ bool Ending::is_done(Instant now) {
   bool others_reached_all = true;
   std::vector<PeerId> late;
   for (const auto& [id, peer] : peers) {
-    if (peer.has_status && !peers.is_in_run(peer)) continue;
+    if (peer.has_status && !peers.is_in_run(peer)) {
+      const bool is_about_to_join = peer.status.run == 0 && peer.status.is_loaded;
+      if (is_about_to_join && now - run_.phase_since < kLongestJoin) return false;
+      continue;
+    }
     ++in_run;
     if (!peer.has_status || peer.status.phase < Phase::kConfirmed ||
         peer.status.final_id != final_id) {
