@@ -85,8 +85,8 @@ struct ServerMetrics {
 /// The HTTP/1.1 server of a node: keep-alive, pipelined requests answered in order, a time limit on
 /// each phase.
 ///
-/// Threads: the one that runs `context`. It never blocks there: files are read on a thread of the
-/// server's own. Owns: the listening socket, the connections. Invariant:
+/// Threads: the one that runs `context`. It also reads files, a piece at a time.
+/// Owns: the listening socket, the connections. Invariant:
 /// at most connections_max requests are in work at once.
 class Server {
  public:

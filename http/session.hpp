@@ -18,7 +18,6 @@
 #include <unordered_set>
 
 #include "http/events.hpp"
-#include "http/file.hpp"
 #include "http/metrics.hpp"
 #include "http/router.hpp"
 #include "http/server.hpp"
@@ -36,7 +35,6 @@ struct ServerState {
   ServerOptions options;
   TlsContext tls;              ///< Null: connections are plain.
   Backend* backend = nullptr;  ///< Null once the server is gone; nothing is asked of it then.
-  FileThread files;
   std::unordered_set<Session*>
       sessions;  ///< Each one that is running, whether it serves or turns away.
   bool is_draining = false;
@@ -96,6 +94,8 @@ class Session {
   };
 
   void touch() { last_active_ = ++server_->activity; }
+  /// Starts `operation` on the TLS stream if there is one, else on the socket.
+  auto on_stream(auto operation) { return tls_ ? operation(*tls_) : operation(stream_); }
   boost::asio::awaitable<bool> shake_hands();
   boost::asio::awaitable<bool> wait_for_first_byte();
   boost::asio::awaitable<std::optional<Incoming>> read_request();
@@ -105,7 +105,6 @@ class Session {
   boost::asio::awaitable<Routed> answer(const Request& request);
   boost::asio::awaitable<Response> finish(Deferred deferred);
   boost::asio::awaitable<bool> send(Response response, Delivery how);
-  boost::asio::awaitable<bool> send_file(Response response, Delivery how);
   boost::asio::awaitable<void> stream(EventStream wanted, bool is_head);
   [[nodiscard]] std::string head_of(const Response& response, std::optional<std::uint64_t> length,
                                     bool keep_alive) const;

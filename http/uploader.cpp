@@ -20,7 +20,7 @@
 
 #include "http/ascii.hpp"
 #include "http/await.hpp"
-#include "http/file.hpp"
+#include "http/body_reader.hpp"
 #include "http/lookup.hpp"
 #include "http/text.hpp"
 #include "http/tls.hpp"
@@ -37,7 +37,6 @@ namespace beast = boost::beast;
 using TimePoint = std::chrono::steady_clock::time_point;
 using Milliseconds = std::chrono::milliseconds;
 
-constexpr std::size_t kUploadedAtOnce = 64 * 1024;
 constexpr std::size_t kAnswerBytesMax = 64 * 1024;
 
 enum class Outcome {
@@ -81,27 +80,6 @@ std::string head_of(const UploadOptions& options, const std::string& name, std::
          "\r\nUser-Agent: hogwild\r\nContent-Type: " + content_type(name) +
          "\r\nContent-Length: " + std::to_string(length) + "\r\n" +
          (is_passed_on ? authorization_of(*options.proxy) : "") + "Connection: close\r\n\r\n";
-}
-
-/// The content of an upload, in memory or in a file.
-struct Source {
-  SharedBytes bytes;  // Where it is null:
-  File file;
-
-  [[nodiscard]] std::uint64_t size() const { return bytes ? bytes->size() : file.size(); }
-  /// Fills `piece` from `offset`; false where the file no longer has it.
-  [[nodiscard]] bool read(std::uint64_t offset, std::string& piece) const {
-    if (!bytes) return file.read(offset, piece);
-    piece.assign(*bytes, offset, piece.size());
-    return true;
-  }
-};
-
-std::expected<Source, std::string> open(const Upload& upload) {
-  if (const auto* bytes = std::get_if<SharedBytes>(&upload.content)) return Source{*bytes, {}};
-  auto file = File::open(std::get<std::filesystem::path>(upload.content));
-  if (!file) return std::unexpected(file.error());
-  return Source{nullptr, std::move(*file)};
 }
 
 }  // namespace
@@ -192,7 +170,7 @@ class Uploader::Batch : public std::enable_shared_from_this<Uploader::Batch> {
   }
 
   asio::awaitable<Attempt> attempt(const Upload& upload) {
-    const auto source = open(upload);
+    auto source = BodyReader::open(upload.content);
     if (!source) co_return Attempt{Outcome::kRefused, source.error()};
     if (auto failed = co_await connect()) co_return std::move(*failed);
     if (!options_.url.is_tls) co_return co_await exchange(stream_, upload.name, *source);
@@ -273,17 +251,15 @@ class Uploader::Batch : public std::enable_shared_from_this<Uploader::Batch> {
   }
 
   template <typename Stream>
-  asio::awaitable<Attempt> exchange(Stream& stream, const std::string& name, const Source& source) {
-    std::string piece = head_of(options_, name, source.size());
+  asio::awaitable<Attempt> exchange(Stream& stream, const std::string& name, BodyReader& source) {
+    const std::string head = head_of(options_, name, source.size());
     limit(options_.write_limit);
-    auto [error, count] = co_await asio::async_write(stream, asio::buffer(piece), kAwait);
+    auto [error, count] = co_await asio::async_write(stream, asio::buffer(head), kAwait);
     for (std::uint64_t sent = 0; !error && sent < source.size();) {
-      piece.resize(std::min<std::uint64_t>(kUploadedAtOnce, source.size() - sent));
-      if (!source.read(sent, piece)) {
-        co_return Attempt{Outcome::kRefused, name + " became shorter while it was sent"};
-      }
+      const auto piece = source.next();
+      if (!piece) co_return Attempt{Outcome::kRefused, name + " became shorter while it was sent"};
       limit(options_.write_limit);
-      std::tie(error, count) = co_await asio::async_write(stream, asio::buffer(piece), kAwait);
+      std::tie(error, count) = co_await asio::async_write(stream, asio::buffer(*piece), kAwait);
       sent += count;
       if (sent <= furthest_) continue;
       furthest_ = sent;  // Something moves where an attempt gets further than all before.
@@ -358,14 +334,7 @@ class Uploader::Batch : public std::enable_shared_from_this<Uploader::Batch> {
 
 Uploader::Uploader(asio::io_context& context, UploadOptions options)
     : context_(&context), options_(std::move(options)) {}
-Uploader::Uploader(Uploader&&) noexcept = default;
-Uploader& Uploader::operator=(Uploader&& other) noexcept {
-  if (batch_ && batch_ != other.batch_) batch_->cancel();
-  context_ = other.context_;
-  options_ = std::move(other.options_);
-  batch_ = std::move(other.batch_);
-  return *this;
-}
+
 Uploader::~Uploader() {
   if (batch_) batch_->cancel();
 }

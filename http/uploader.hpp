@@ -8,7 +8,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "http/message.hpp"
@@ -22,8 +21,8 @@ namespace hogwild::http {
 
 /// One file to send.
 struct Upload {
-  std::string name;                                          ///< The last part of its URL.
-  std::variant<SharedBytes, std::filesystem::path> content;  ///< Bytes, or a file that is streamed.
+  std::string name;  ///< The last part of its URL.
+  Body content;
 };
 
 /// What came of one file: a link, or the reason why there is none.
@@ -71,8 +70,8 @@ class Uploader {
  public:
   /// `context` must outlive the uploader.
   Uploader(boost::asio::io_context& context, UploadOptions options);
-  Uploader(Uploader&&) noexcept;
-  Uploader& operator=(Uploader&&) noexcept;
+  Uploader(const Uploader&) = delete;
+  Uploader& operator=(const Uploader&) = delete;
   /// Gives up; a completion that has not been called never is.
   ~Uploader();
 

@@ -4,15 +4,6 @@
 #include <memory>
 
 namespace hogwild::daemon {
-namespace {
-
-std::vector<http::Upload> one_text(const char* name, std::string text) {
-  std::vector<http::Upload> files;
-  files.push_back({name, std::make_shared<const std::string>(std::move(text))});
-  return files;
-}
-
-}  // namespace
 
 std::expected<http::UploadOptions, std::string> upload_options(const std::string& url,
                                                                const std::filesystem::path& ca_file,
@@ -38,8 +29,9 @@ void RunUpload::start(std::vector<http::Upload> files, Completion completion) {
   completion_ = std::move(completion);
   send(std::move(files), [this] {
     if (outcome_.links.empty()) return finish();
-    send(one_text("report.html", html_(outcome_)),
-         [this] { send(one_text("report.json", json_(outcome_)), [this] { finish(); }); });
+    send({{"report.html", html_(outcome_)}}, [this] {
+      send({{"report.json", json_(outcome_)}}, [this] { finish(); });
+    });
   });
 }
 

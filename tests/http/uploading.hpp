@@ -3,7 +3,6 @@
 #include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <future>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -24,7 +23,7 @@ inline UploadOptions quick_options(const std::string& url) {
 }
 
 inline Upload in_memory(std::string name, std::string content) {
-  return {std::move(name), std::make_shared<const std::string>(std::move(content))};
+  return {std::move(name), std::move(content)};
 }
 
 /// Uploads on a context of its own until all is done.
