@@ -14,6 +14,7 @@
 #include "http/access.hpp"
 #include "http/backend.hpp"
 #include "http/events.hpp"
+#include "http/host_port.hpp"
 #include "http/metrics.hpp"
 
 namespace boost::asio {
@@ -64,12 +65,6 @@ struct ListenFailure {
   bool is_port_in_use = false;  ///< Another port would do.
 };
 
-/// Where a server listens.
-struct LocalEndpoint {
-  std::string address;
-  std::uint16_t port = 0;
-};
-
 /// What a Server counts of itself.
 struct ServerMetrics {
   /// By method, route and status. Bounded: routes are patterns, methods a fixed set.
@@ -99,7 +94,7 @@ class Server {
   /// Closes everything at once; no call to the backend comes after it.
   ~Server();
 
-  [[nodiscard]] LocalEndpoint local_endpoint() const;
+  [[nodiscard]] HostPort local_endpoint() const;
   [[nodiscard]] ServerMetrics metrics() const;
   /// Sends an event to the clients of /v1/events.
   void publish(const Event& event);
@@ -115,7 +110,7 @@ class Server {
   void drain(std::chrono::milliseconds limit, std::move_only_function<void()> drained);
 
  private:
-  class Core;
+  struct Core;
   explicit Server(std::shared_ptr<Core> core);
   std::shared_ptr<Core>
       core_;  // Shared with the connections' coroutines, which outlive a closed server by one turn.

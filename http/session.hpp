@@ -45,9 +45,6 @@ struct ServerState {
   // Event streams
   EventLog events;
   std::size_t streams = 0;
-  SharedBytes status_text;          ///< The newest status as an event.
-  std::uint64_t status_number = 0;  ///< Rises with each.
-  std::function<void()> on_stream;  ///< Called where a stream begins.
 
   ServerMetrics metrics;  ///< But for `connections`, which is the number of sessions.
 };
@@ -119,7 +116,7 @@ class Session {
   // Network thread only
   boost::beast::tcp_stream stream_;  // Closes when the limit of a phase has passed.
   std::optional<boost::asio::ssl::stream<boost::beast::tcp_stream&>> tls_;  // On stream_
-  boost::asio::steady_timer news_;  // Never passes; wake() cancels the wait for it.
+  boost::asio::steady_timer news_;  // Until the next status; wake() cancels the wait.
   boost::beast::flat_buffer buffer_;
   std::uint64_t last_active_ = 0;
   std::size_t held_bytes_ = 0;       // Its part of ServerState::held_bytes.

@@ -57,7 +57,6 @@ void connect(const std::string& text) {
   options.linger_limit = std::chrono::milliseconds(0);
   const auto server = std::make_shared<ServerState>(std::move(options));
   server->backend = &backend;
-  server->on_stream = [] {};
 
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) != 0) std::abort();
