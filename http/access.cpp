@@ -42,25 +42,25 @@ bool is_own_host(std::string_view host, const Access& access) {
                              [&](const auto& own) { return ascii_iequal(own, name); });
 }
 
-std::expected<void, Denial> check_mutation(const Request& request, std::string_view host,
-                                           const Access& access) {
+std::expected<void, Response> check_mutation(const Request& request, std::string_view host,
+                                             const Access& access) {
   if (const auto origin = find_field(request.headers, "Origin");
       origin && !is_same_origin(*origin, host)) {
-    return std::unexpected(Denial{403, "the Origin is another site's", {}});
+    return std::unexpected(problem(403, "the Origin is another site's"));
   }
   if (!access.token) {
-    return std::unexpected(Denial{
+    return std::unexpected(problem(
         403,
-        "this node has no token, so it accepts no changes; start it with --http-token-file FILE",
-        {}});
+        "this node has no token, so it accepts no changes; start it with --http-token-file FILE"));
   }
   const auto field = find_field(request.headers, "Authorization");
   const auto given = field ? bearer_token(*field) : std::nullopt;
   if (given && is_equal_secret(*given, *access.token)) return {};
-  return std::unexpected(Denial{401,
-                                given ? "the bearer token is wrong"
-                                      : "this request needs the header Authorization: Bearer TOKEN",
-                                "Bearer realm=\"hogwild\""});
+  return std::unexpected(problem(401,
+                                 given
+                                     ? "the bearer token is wrong"
+                                     : "this request needs the header Authorization: Bearer TOKEN",
+                                 {{"WWW-Authenticate", "Bearer realm=\"hogwild\""}}));
 }
 
 }  // namespace hogwild::http

@@ -19,13 +19,6 @@ struct Access {
   std::vector<std::string> hosts;
 };
 
-/// Why a request is turned away.
-struct Denial {
-  unsigned status = 403;
-  std::string detail;
-  std::optional<std::string> challenge;  ///< The WWW-Authenticate field of a 401.
-};
-
 /// Whether `host` ("name", "name:port", "1.2.3.4:80", "[::1]:80") is an address, localhost or one
 /// of `access.hosts`. Keeps a page of a foreign site whose name was pointed at this node from
 /// talking to it (DNS rebinding).
@@ -35,8 +28,8 @@ struct Denial {
 /// it has the token. Where a request comes from proves nothing: a proxy on this machine passes on
 /// what strangers send, and other users of the machine are strangers, too. `host` is the effective
 /// Host.
-[[nodiscard]] std::expected<void, Denial> check_mutation(const Request& request,
-                                                         std::string_view host,
-                                                         const Access& access);
+[[nodiscard]] std::expected<void, Response> check_mutation(const Request& request,
+                                                           std::string_view host,
+                                                           const Access& access);
 
 }  // namespace hogwild::http

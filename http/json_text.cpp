@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <boost/json/parse.hpp>
 #include <cstdint>
 
 namespace hogwild::http {
@@ -84,6 +85,11 @@ std::string json_text(const json::value& value) {
   out.reserve(kUsualBytes);
   append_value(out, value);
   return out;
+}
+
+json::value parse_json(std::string_view text) {
+  boost::system::error_code error;
+  return json::parse(text, error);
 }
 
 const json::value& part(const json::value& from, JsonKeys keys) {

@@ -20,6 +20,9 @@ void append_quoted(std::string& out, std::string_view text);
 
 // Parts of JSON from other programs: a missing part, or one of another type, is unknown.
 
+/// Returns null if `text` is not JSON.
+[[nodiscard]] boost::json::value parse_json(std::string_view text);
+
 using JsonKeys = std::initializer_list<std::string_view>;
 
 /// The nested member of `from` to which `keys` lead. Null if there is none.

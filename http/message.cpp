@@ -59,12 +59,14 @@ Response tagged(Response response, std::string_view tag,
   return response;
 }
 
-Response problem(unsigned status, std::string_view detail) {
+Response problem(unsigned status, std::string_view detail, const Fields& fields) {
   const json::value body = {{"type", "about:blank"},
                             {"title", reason_phrase(status)},
                             {"status", status},
                             {"detail", detail}};
-  return typed_response(status, "application/problem+json", json_text(body) + '\n');
+  Response response = typed_response(status, "application/problem+json", json_text(body) + '\n');
+  response.headers.insert(response.headers.end(), fields.begin(), fields.end());
+  return response;
 }
 
 Response bad_value(std::string_view name, std::string_view right) {
@@ -72,19 +74,8 @@ Response bad_value(std::string_view name, std::string_view right) {
 }
 
 Response refused(const Refusal& refusal) {
-  switch (refusal.kind) {
-    case RefusalKind::kNotFound:
-      return problem(404, refusal.detail);
-    case RefusalKind::kConflict:
-      return problem(409, refusal.detail);
-    case RefusalKind::kInvalid:
-      return problem(400, refusal.detail);
-    case RefusalKind::kUnavailable:
-      break;
-  }
-  Response response = problem(503, refusal.detail);
-  response.headers.emplace_back("Retry-After", "1");
-  return response;
+  const auto status = static_cast<unsigned>(refusal.kind);
+  return problem(status, refusal.detail, status == 503 ? Fields{{"Retry-After", "1"}} : Fields());
 }
 
 std::string_view reason_phrase(unsigned status) {

@@ -70,18 +70,19 @@ void set_field(Response& response, std::string_view name, std::string value);
 [[nodiscard]] Response tagged(Response response, std::string_view tag,
                               std::optional<std::string_view> if_none_match);
 
-/// An application/problem+json answer (RFC 9457) with the standard title of `status`.
-[[nodiscard]] Response problem(unsigned status, std::string_view detail);
+/// An application/problem+json answer (RFC 9457) with the standard title of `status`, and with
+/// `fields` in its header.
+[[nodiscard]] Response problem(unsigned status, std::string_view detail, const Fields& fields = {});
 
 /// 400: the parameter `name` must be `right`.
 [[nodiscard]] Response bad_value(std::string_view name, std::string_view right);
 
 /// Why a node does not do what was asked; its state is unchanged.
 enum class RefusalKind {
-  kNotFound,     ///< 404: there is no such thing.
-  kConflict,     ///< 409: not in this state of the node.
-  kInvalid,      ///< 400: the argument cannot be right.
-  kUnavailable,  ///< 503: not now; a later attempt may succeed.
+  kInvalid = 400,      ///< The argument cannot be right.
+  kNotFound = 404,     ///< There is no such thing.
+  kConflict = 409,     ///< Not in this state of the node.
+  kUnavailable = 503,  ///< Not now; a later attempt may succeed.
 };
 
 struct Refusal {

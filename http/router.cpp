@@ -195,45 +195,6 @@ Answer post_predict(const Call& call) {
 
 // ── What changes something ──
 
-/// Arguments of a mutation: query parameters, or the members of a JSON object in the body, as text.
-using Arguments = std::vector<std::pair<std::string, std::string>>;
-
-std::optional<std::string> scalar_text(const json::value& value) {
-  if (value.is_string()) return std::string(value.get_string());
-  if (value.is_number()) return json_text(value);
-  return std::nullopt;
-}
-
-/// The arguments of `call`, each among `allowed` and given once, in the query or in the body.
-std::expected<Arguments, Response> arguments_of(const Call& call,
-                                                std::initializer_list<std::string_view> allowed) {
-  Arguments arguments(call.target.query.begin(), call.target.query.end());
-  if (trimmed(call.request.body).empty()) return arguments;
-  boost::system::error_code error;
-  const json::value body = json::parse(call.request.body, error);
-  if (error || !body.is_object()) {
-    return std::unexpected(problem(400, "the body must be empty or a JSON object"));
-  }
-  for (const auto& [key, value] : body.get_object()) {
-    const std::string name(key);
-    const auto text = scalar_text(value);
-    if (std::ranges::find(allowed, name) == allowed.end()) {
-      return std::unexpected(problem(400, "unknown member in the body: " + printable(name)));
-    }
-    if (!text) return std::unexpected(bad_value(name, "a string or a number"));
-    if (call.target.find(name)) return std::unexpected(bad_value(name, "given once"));
-    arguments.emplace_back(name, *text);
-  }
-  return arguments;
-}
-
-std::optional<std::string_view> find_argument(const Arguments& arguments, std::string_view name) {
-  for (const auto& [key, value] : arguments) {
-    if (key == name) return value;
-  }
-  return std::nullopt;
-}
-
 Answer done(const Done& outcome, unsigned status, const json::value& body) {
   if (!outcome) return refused(outcome.error());
   return typed_response(status, kJsonType, json_text(body) + '\n');
@@ -241,9 +202,7 @@ Answer done(const Done& outcome, unsigned status, const json::value& body) {
 
 Answer post_stop(const Call& call) {
   constexpr std::size_t kLongestReason = 200;
-  const auto arguments = arguments_of(call, {"reason"});
-  if (!arguments) return arguments.error();
-  const auto reason = find_argument(*arguments, "reason").value_or("requested");
+  const auto reason = call.target.find("reason").value_or("requested");
   if (reason.empty() || reason.size() > kLongestReason || std::ranges::any_of(reason, is_control) ||
       valid_utf8(reason) != reason) {
     return bad_value("reason", "a line of 1 to 200 bytes in UTF-8");
@@ -252,31 +211,23 @@ Answer post_stop(const Call& call) {
 }
 
 Answer post_leave(const Call& call) {
-  const auto arguments = arguments_of(call, {});
-  if (!arguments) return arguments.error();
   return done(call.backend.request_leave(), 202, {{"leaving", true}});
 }
 
 Answer post_join(const Call& call) {
-  const auto arguments = arguments_of(call, {"address"});
-  if (!arguments) return arguments.error();
-  const auto address = find_argument(*arguments, "address").value_or("");
+  const auto address = call.target.find("address").value_or("");
   const auto peer = parse_destination(address);
   if (!peer) return bad_value("address", "HOST:PORT, an IPv6 address in brackets");
   return done(call.backend.request_join(peer->host, peer->port), 202, {{"joining", address}});
 }
 
 Answer put_log_level(const Call& call) {
-  const auto arguments = arguments_of(call, {"level"});
-  if (!arguments) return arguments.error();
-  const auto level = parse_whole(find_argument(*arguments, "level").value_or(""), 0, 3);
+  const auto level = parse_whole(call.target.find("level").value_or(""), 0, 3);
   if (!level) return bad_value("level", "0, 1, 2 or 3");
   return done(call.backend.set_log_level(*level), 200, {{"level", *level}});
 }
 
 Answer delete_member(const Call& call) {
-  const auto arguments = arguments_of(call, {});
-  if (!arguments) return arguments.error();
   return done(call.backend.remove_member(call.argument), 200, {{"removed", call.argument}});
 }
 
@@ -416,24 +367,12 @@ std::expected<std::string, Response> effective_host(const Request& request, cons
   return host;
 }
 
-Response method_not_allowed(std::string allowed) {
-  Response response = problem(405, "this path allows " + allowed);
-  response.headers.emplace_back("Allow", std::move(allowed));
-  return response;
-}
-
-Response denied(const Denial& denial) {
-  Response response = problem(denial.status, denial.detail);
-  if (denial.challenge) response.headers.emplace_back("WWW-Authenticate", *denial.challenge);
-  return response;
-}
-
 /// 400 where a query parameter is not one of `endpoint`'s, or appears twice.
 std::optional<Response> check_query(const Target& target, const Endpoint& endpoint) {
   for (const auto& [name, value] : target.query) {
-    const bool is_known =
-        !name.empty() && std::ranges::find(endpoint.parameters, name) != endpoint.parameters.end();
-    if (!is_known) return problem(400, "unknown query parameter '" + printable(name) + "'");
+    if (!endpoint.takes(name)) {
+      return problem(400, "unknown query parameter '" + printable(name) + "'");
+    }
     const auto times =
         std::ranges::count(target.query, name, [](const auto& each) { return each.first; });
     if (times > 1) return bad_value(name, "given once");
@@ -441,14 +380,30 @@ std::optional<Response> check_query(const Target& target, const Endpoint& endpoi
   return std::nullopt;
 }
 
-Answer answer_with(const Endpoint& endpoint, const Call& call, std::string_view host,
+/// A change may have its parameters as a JSON object in the body. Adds them to those of the query,
+/// or returns 400.
+std::optional<Response> add_body(std::string_view text, const Endpoint& endpoint, Target& target) {
+  if (endpoint.is_open || trimmed(text).empty()) return std::nullopt;
+  const json::value body = parse_json(text);
+  if (!body.is_object()) return problem(400, "the body must be empty or a JSON object");
+  for (const auto& [name, value] : body.get_object()) {
+    if (!endpoint.takes(name))
+      return problem(400, "unknown member in the body: " + printable(name));
+    if (!value.is_string() && !value.is_number()) return bad_value(name, "a string or a number");
+    if (target.find(name)) return bad_value(name, "given once");
+    target.query.emplace_back(
+        name, value.is_string() ? std::string(value.get_string()) : json_text(value));
+  }
+  return std::nullopt;
+}
+
+Answer answer_with(const Endpoint& endpoint, Call call, std::string_view host,
                    const Access& access) {
   if (!endpoint.is_open) {
-    if (const auto allowed = check_mutation(call.request, host, access); !allowed) {
-      return denied(allowed.error());
-    }
+    if (auto allowed = check_mutation(call.request, host, access); !allowed) return allowed.error();
   }
   if (auto wrong = check_query(call.target, endpoint)) return std::move(*wrong);
+  if (auto wrong = add_body(call.request.body, endpoint, call.target)) return std::move(*wrong);
   return endpoint.handle(call);
 }
 
@@ -476,7 +431,7 @@ Routed route(const Request& request, const Access& access, Backend& backend) {
     allowed += endpoint.method == "GET" ? "GET, HEAD" : endpoint.method;
   }
   if (allowed.empty()) return {"other", problem(404, "there is no such path; / lists them")};
-  return {std::string(pattern), method_not_allowed(std::move(allowed))};
+  return {std::string(pattern), problem(405, "this path allows " + allowed, {{"Allow", allowed}})};
 }
 
 std::size_t body_bytes_max(std::string_view method, std::string_view target) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <string>
@@ -14,11 +15,13 @@
 
 namespace hogwild::http {
 
+using Answer = std::variant<Response, Deferred, EventStream>;
+
 /// What comes of a request, and under which name it is counted.
 struct Routed {
   std::string
       route;  ///< A pattern of the fixed set, like "/v1/members/{id}"; "other" where none fits.
-  std::variant<Response, Deferred, EventStream> answer;
+  Answer answer;
 };
 
 /// Answers one request from values of `backend`: a function of its arguments without I/O of its
@@ -33,13 +36,11 @@ struct Routed {
 /// Most bytes that the body of such a request may have: asked before the body is read.
 [[nodiscard]] std::size_t body_bytes_max(std::string_view method, std::string_view target);
 
-using Answer = std::variant<Response, Deferred, EventStream>;
-
 /// A request on its way to its handler: allowed, and with no query parameter that the endpoint does
 /// not know.
 struct Call {
   const Request& request;
-  const Target& target;
+  Target target;
   std::string_view argument;  ///< What the pattern's {placeholder} stands for.
   Backend& backend;
 };
@@ -53,6 +54,10 @@ struct Endpoint {
   Answer (*handle)(const Call& call);
   bool is_open = true;  ///< Changes nothing; what is not open needs the token.
   std::size_t body_bytes_max = 64 * 1024;
+
+  [[nodiscard]] bool takes(std::string_view parameter) const {
+    return !parameter.empty() && std::ranges::count(parameters, parameter) > 0;
+  }
 };
 
 }  // namespace hogwild::http
