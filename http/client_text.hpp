@@ -37,7 +37,4 @@ class MemberChanges {
   std::map<std::string, std::string> seen_;  // State by id
 };
 
-/// The newest lines of `/v1/logs`.
-[[nodiscard]] std::string log_lines(const boost::json::value& logs);
-
 }  // namespace hogwild::http

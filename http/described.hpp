@@ -2,6 +2,7 @@
 
 #include <boost/describe/members.hpp>
 #include <boost/json.hpp>
+#include <boost/json/visit.hpp>
 #include <boost/mp11/algorithm.hpp>
 #include <concepts>
 #include <ranges>
@@ -31,7 +32,7 @@ template <typename T>
 concept Text = std::convertible_to<T, std::string_view>;
 /// A list of names with their values: an object in JSON.
 template <typename T>
-concept Named = requires(T value) {
+concept Named = std::same_as<T, boost::json::object> || requires(T value) {
   value.front().first;
 };
 
@@ -55,7 +56,7 @@ void append_json(std::string& out, const T& value) {
     }
     out += close;
   };
-  if constexpr (std::same_as<T, std::monostate>) {
+  if constexpr (std::same_as<T, std::monostate> || std::is_null_pointer_v<T>) {
     out += "null";
   } else if constexpr (std::same_as<T, bool>) {
     out += value ? "true" : "false";
@@ -71,6 +72,8 @@ void append_json(std::string& out, const T& value) {
     out += number_text(value);
   } else if constexpr (Optional<T>) {
     value ? append_json(out, *value) : append_json(out, std::monostate());
+  } else if constexpr (std::same_as<T, boost::json::value>) {
+    boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
   } else if constexpr (Variant<T>) {
     std::visit([&out](const auto& held) { append_json(out, held); }, value);
   } else if constexpr (Described<T>) {
@@ -83,9 +86,10 @@ void append_json(std::string& out, const T& value) {
     out += '}';
   } else if constexpr (Named<T>) {
     append_all('{', value, '}', [&out](const auto& named) {
-      append_quoted(out, named.first);
+      const auto& [name, element] = named;
+      append_quoted(out, name);
       out += ':';
-      append_json(out, named.second);
+      append_json(out, element);
     });
   } else {
     append_all('[', value, ']', [&out](const auto& element) { append_json(out, element); });

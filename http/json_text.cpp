@@ -5,70 +5,11 @@
 #include <boost/json/parse.hpp>
 #include <cstdint>
 
+#include "http/described.hpp"
+
 namespace hogwild::http {
 
 namespace json = boost::json;
-
-namespace {
-
-constexpr std::size_t kUsualBytes = 1500;  // A status.
-
-void append_value(std::string& out, const json::value& value);
-
-void append_array(std::string& out, const json::array& array) {
-  out += '[';
-  bool is_first = true;
-  for (const auto& element : array) {
-    if (!is_first) out += ',';
-    is_first = false;
-    append_value(out, element);
-  }
-  out += ']';
-}
-
-void append_object(std::string& out, const json::object& object) {
-  out += '{';
-  bool is_first = true;
-  for (const auto& [key, element] : object) {
-    if (!is_first) out += ',';
-    is_first = false;
-    append_quoted(out, key);
-    out += ':';
-    append_value(out, element);
-  }
-  out += '}';
-}
-
-void append_value(std::string& out, const json::value& value) {
-  switch (value.kind()) {
-    case json::kind::null:
-      out += "null";
-      break;
-    case json::kind::bool_:
-      out += value.get_bool() ? "true" : "false";
-      break;
-    case json::kind::int64:
-      out += std::to_string(value.get_int64());
-      break;
-    case json::kind::uint64:
-      out += std::to_string(value.get_uint64());
-      break;
-    case json::kind::double_:
-      out += number_text(value.get_double());
-      break;
-    case json::kind::string:
-      append_quoted(out, value.get_string());
-      break;
-    case json::kind::array:
-      append_array(out, value.get_array());
-      break;
-    case json::kind::object:
-      append_object(out, value.get_object());
-      break;
-  }
-}
-
-}  // namespace
 
 void append_quoted(std::string& out, std::string_view text) {
   const bool is_plain = std::ranges::all_of(
@@ -80,12 +21,7 @@ void append_quoted(std::string& out, std::string_view text) {
   }
 }
 
-std::string json_text(const json::value& value) {
-  std::string out;
-  out.reserve(kUsualBytes);
-  append_value(out, value);
-  return out;
-}
+std::string json_text(const json::value& value) { return json_of(value); }
 
 json::value parse_json(std::string_view text) {
   boost::system::error_code error;

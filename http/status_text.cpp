@@ -13,36 +13,6 @@ namespace {
 
 namespace json = boost::json;
 
-/// One value in a cell: lists joined by commas, objects as key=value.
-std::string cell_of(const json::value& value) {
-  switch (value.kind()) {
-    case json::kind::null:
-      return "";
-    case json::kind::string:
-      return std::string(value.get_string());
-    case json::kind::double_:
-      return rounded_text(value.get_double());
-    case json::kind::array: {
-      std::string out;
-      for (const auto& element : value.get_array()) {
-        if (!out.empty()) out += ',';
-        out += cell_of(element);
-      }
-      return out;
-    }
-    case json::kind::object: {
-      std::string out;
-      for (const auto& [key, element] : value.get_object()) {
-        if (!out.empty()) out += ',';
-        out.append(key).append("=").append(cell_of(element));
-      }
-      return out;
-    }
-    default:
-      return json_text(value);
-  }
-}
-
 /// Adds a row "outer.inner  value" for each leaf of `value`.
 void add_leaves(TextTable& table, const std::string& name, const json::value& value) {
   if (!value.is_object()) return table.add({name, cell_of(value)});
@@ -97,6 +67,20 @@ std::string shortened(const std::string& address, const std::string& other) {
 }
 
 }  // namespace
+
+std::string cell_of(const json::value& value) {
+  if (value.is_string()) return std::string(value.get_string());
+  if (value.is_double()) return rounded_text(value.get_double());
+  if (value.is_number() || value.is_bool()) return json_text(value);
+  std::vector<std::string> parts;
+  for (const auto& element : elements(value, {})) parts.push_back(cell_of(element));
+  if (const auto* object = value.if_object()) {
+    for (const auto& [key, element] : *object) {
+      parts.push_back(std::string(key) + '=' + cell_of(element));
+    }
+  }
+  return joined(parts);
+}
 
 std::string text_of(const NodeStatus& status) { return leaves_text(json::parse(json_of(status))); }
 std::string text_of(const ModelSummary& model) { return leaves_text(json::parse(json_of(model))); }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <boost/json/value.hpp>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +20,9 @@ namespace hogwild::http {
 [[nodiscard]] std::string text_of(const Logs& logs);
 [[nodiscard]] std::string text_of(const ReportStatus& report);
 [[nodiscard]] std::string text_of(const Settings& settings);
+/// One value in a cell: lists joined by commas, objects as key=value. Null is an empty text.
+[[nodiscard]] std::string cell_of(const boost::json::value& value);
+
 /// "[+]name ok" or "[-]name failed: reason" a line, as Kubernetes components answer.
 [[nodiscard]] std::string health_text(std::string_view endpoint,
                                       std::span<const HealthCheck> checks);
