@@ -1,5 +1,6 @@
 #pragma once
 
+#include <boost/json/value.hpp>
 #include <chrono>
 #include <cstddef>
 #include <expected>
@@ -34,7 +35,6 @@ struct ClientLimits {
 
 struct ClientResponse {
   unsigned status = 0;
-  std::string content_type;
   std::string body;
 };
 
@@ -53,6 +53,9 @@ using OnPart = std::function<bool(std::string_view)>;
 [[nodiscard]] std::expected<ClientResponse, FetchFailure> fetch(const ClientRequest& request,
                                                                 const ClientLimits& limits = {},
                                                                 const OnPart& on_part = {});
+
+/// Asks for JSON. Returns null unless the answer is JSON with status 200.
+[[nodiscard]] boost::json::value fetch_json(ClientRequest request, const ClientLimits& limits = {});
 
 /// The text of an error answer for people: the `detail` of its problem+json, or its status.
 [[nodiscard]] std::string problem_detail(const ClientResponse& response);

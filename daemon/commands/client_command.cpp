@@ -55,63 +55,39 @@ Failure refusal(const ClientOptions& options, const http::ClientResponse& respon
   return {std::move(text), is_denied ? kRefused : kFailed};
 }
 
-/// Questions to one node.
-class NodeClient {
- public:
-  NodeClient(const ClientOptions& options, std::optional<std::string> token) : options_(options) {
-    base_.server = options.node;
-    base_.token = std::move(token);
-    base_.is_tls = options.is_tls;
-    base_.authorities = options.ca_file;
-  }
+/// Requests to one node.
+struct NodeClient {
+  const ClientOptions& options;
+  std::optional<std::string> token{};
 
-  [[nodiscard]] std::expected<std::string, Failure> get(std::string target,
-                                                        std::string accept) const {
-    http::ClientRequest request = base_;
-    request.target = std::move(target);
-    request.accept = std::move(accept);
-    return ask(request);
-  }
-
-  [[nodiscard]] std::expected<json::value, Failure> get_json(std::string target) const {
-    const auto body = get(std::move(target), "application/json");
-    if (!body) return std::unexpected(body.error());
-    boost::system::error_code error;
-    json::value value = json::parse(*body, error);
-    if (error || !value.is_object()) {
-      return std::unexpected(Failure{options_.node.text() + " answers, but not as a hogwild node"});
-    }
-    return value;
-  }
-
-  [[nodiscard]] std::expected<std::string, Failure> post(std::string target,
-                                                         std::string body) const {
-    http::ClientRequest request = base_;
-    request.method = "POST";
-    request.target = std::move(target);
-    request.accept = "application/json";
-    request.body = std::move(body);
-    return ask(request);
-  }
-
-  [[nodiscard]] std::string_view scheme() const { return options_.is_tls ? "https" : "http"; }
-
- private:
-  [[nodiscard]] std::expected<std::string, Failure> ask(const http::ClientRequest& request) const {
-    auto answer = http::fetch(request);
+  /// Returns the body of the answer. With `body` the request is a POST.
+  [[nodiscard]] std::expected<std::string, Failure> ask(
+      std::string target, std::string accept, std::optional<std::string> body = {}) const {
+    auto answer = http::fetch({.server = options.node,
+                               .method = body ? "POST" : "GET",
+                               .target = std::move(target),
+                               .accept = std::move(accept),
+                               .body = body.value_or(""),
+                               .token = token,
+                               .is_tls = options.is_tls,
+                               .authorities = options.ca_file});
     if (!answer) {
-      std::string text = answer.error().text;
-      if (answer.error().is_gone) {
+      auto [text, is_gone] = answer.error();
+      if (is_gone)
         text += "; no node answers there (event=started in a node's log has its address)";
-      }
-      return std::unexpected(Failure{std::move(text), kFailed, answer.error().is_gone});
+      return std::unexpected(Failure{std::move(text), kFailed, is_gone});
     }
-    if (answer->status >= 300) return std::unexpected(refusal(options_, *answer));
+    if (answer->status >= 300) return std::unexpected(refusal(options, *answer));
     return std::move(answer->body);
   }
 
-  const ClientOptions& options_;
-  http::ClientRequest base_;
+  [[nodiscard]] std::expected<json::value, Failure> get_json(std::string target) const {
+    const auto body = ask(std::move(target), "application/json");
+    if (!body) return std::unexpected(body.error());
+    json::value value = http::parse_json(*body);
+    if (value.is_object()) return value;
+    return std::unexpected(Failure{options.node.text() + " answers, but not as a hogwild node"});
+  }
 };
 
 void print_line(std::string_view text) {
@@ -127,21 +103,21 @@ std::string target_of(Command command) {
 
 /// What the command shows people of the node now.
 std::expected<std::string, Failure> screen(const NodeClient& node, Command command) {
-  if (command == kMembersCommand) return node.get(target_of(command), "text/plain");
+  if (command == kMembersCommand) return node.ask(target_of(command), "text/plain");
   const auto status = node.get_json(target_of(command));
   if (!status) return std::unexpected(status.error());
-  return http::status_summary(*status, node.scheme());
+  return http::status_summary(*status, node.options.is_tls ? "https" : "http");
 }
 
 int show_once(const NodeClient& node, const ClientOptions& options) {
   std::expected<std::string, Failure> text;
   if (options.format == OutputFormat::kJson) {
-    text = node.get(target_of(options.command), "application/json");
+    text = node.ask(target_of(options.command), "application/json");
   } else if (const auto terminal = terminal_size(STDOUT_FILENO)) {
     text = screen(node, options.command);
     if (text) *text = http::clipped(*text, terminal->columns, text->size());
   } else {
-    text = node.get(target_of(options.command), "text/plain");
+    text = node.ask(target_of(options.command), "text/plain");
   }
   if (!text) return complain(words_of(options.command), text.error().text, text.error().exit_code);
   print_line(*text);
@@ -202,7 +178,7 @@ class Watch {
 
   std::expected<void, Failure> append() {
     if (options_.format == OutputFormat::kJson) {
-      const auto body = node_.get(target_of(options_.command), "application/json");
+      const auto body = node_.ask(target_of(options_.command), "application/json");
       if (!body) return std::unexpected(body.error());
       print_line(*body);
     } else {
@@ -239,7 +215,7 @@ class Watch {
 /// name it.
 std::optional<std::string> token_of_node(const ClientOptions& options) {
   if (!options.node.is_loopback()) return std::nullopt;
-  const auto config = NodeClient(options, std::nullopt).get_json("/v1/config");
+  const auto config = NodeClient{options}.get_json("/v1/config");
   if (!config) return std::nullopt;
   const json::value& file = http::part(*config, {"settings", "http-token-file"});
   return file.is_string() ? own_token(std::string(file.get_string()), options.node.port)
@@ -250,7 +226,8 @@ int act(const NodeClient& node, const ClientOptions& options) {
   const bool is_stop = options.command == kStopCommand;
   std::string body;
   if (!options.reason.empty()) body = http::json_text(json::object{{"reason", options.reason}});
-  const auto answer = node.post(is_stop ? "/v1/stop" : "/v1/leave", std::move(body));
+  const auto answer =
+      node.ask(is_stop ? "/v1/stop" : "/v1/leave", "application/json", std::move(body));
   if (!answer)
     return complain(words_of(options.command), answer.error().text, answer.error().exit_code);
   if (options.format == OutputFormat::kJson) {
@@ -279,7 +256,7 @@ int run_client(ClientOptions options) {
   }
   const bool is_change = options.command == kStopCommand || options.command == kLeaveCommand;
   if (is_change && !token) token = token_of_node(options);
-  const NodeClient node(options, std::move(token));
+  const NodeClient node{options, std::move(token)};
   if (is_change) return act(node, options);
   return options.watch ? Watch(node, options).run() : show_once(node, options);
 }

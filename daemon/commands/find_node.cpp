@@ -33,15 +33,13 @@ std::pair<int, std::string> rank_of(const json::value& status) {
 http::HostPort find_node() {
   http::ClientRequest request{.server = {"127.0.0.1", kDefaultHttpPort}};
   request.target = "/v1/status";
-  request.accept = "application/json";
   http::HostPort best = request.server;
   std::pair<int, std::string> best_rank(-1, "");
   std::string best_run;
   for (int i = 0; i < kMostNodes; ++i, request.server.port += 2) {
-    const auto answer = http::fetch(request, {.connect = kAnswerLimit, .exchange = kAnswerLimit});
-    boost::system::error_code error;
-    const json::value status = answer ? json::parse(answer->body, error) : json::value();
-    if (error || !http::part(status, {"node", "state"}).is_string()) continue;
+    const json::value status =
+        http::fetch_json(request, {.connect = kAnswerLimit, .exchange = kAnswerLimit});
+    if (!http::part(status, {"node", "state"}).is_string()) continue;
     auto rank = rank_of(status);
     const std::string run = http::word(status, {"run", "id"});
     // Nodes of one run differ by milliseconds in when it began.

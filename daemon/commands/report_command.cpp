@@ -31,53 +31,31 @@ std::optional<std::string> content_of(const std::filesystem::path& path) {
 }
 
 /// The report of a finished run, from its files.
-class RunDirectory {
- public:
-  /// The error is a sentence.
-  [[nodiscard]] static std::expected<RunDirectory, std::string> open(std::filesystem::path path) {
-    const auto text = content_of(path / "report.json");
-    if (!text) {
-      return std::unexpected((path / "report.json").string() +
-                             " cannot be read: expected the --out directory of a run that ended");
-    }
-    boost::system::error_code error;
-    json::value report = json::parse(*text, error);
-    if (error || !report.is_object()) {
-      return std::unexpected((path / "report.json").string() + " is not the report of a run");
-    }
-    return RunDirectory(std::move(path), std::move(report));
-  }
+struct RunDirectory {
+  std::filesystem::path path;
+  json::value report;  ///< An object.
 
-  [[nodiscard]] const std::filesystem::path& path() const { return path_; }
-  [[nodiscard]] const json::value& report() const { return report_; }
-  [[nodiscard]] std::string json_text() const { return http::json_text(report_) + "\n"; }
+  [[nodiscard]] std::string json_text() const { return http::json_text(report) + "\n"; }
   [[nodiscard]] std::string html_text() const {
-    return html_report(report_, content_of(path_ / "val_stats.csv").value_or(""),
-                       content_of(path_ / "train_stats.csv").value_or(""), present_files(path_));
+    return html_report(report, content_of(path / "val_stats.csv").value_or(""),
+                       content_of(path / "train_stats.csv").value_or(""), present_files(path));
   }
 
   /// Takes over what has been sent to `url` so far.
   void note(const std::string& url, const UploadOutcome& sofar) {
-    json::object& report = report_.get_object();
-    json::value& links = report["links"];
+    json::object& members = report.get_object();
+    json::value& links = members["links"];
     if (!links.is_object()) links.emplace_object();
     for (const auto& [name, link] : sofar.links) links.get_object()[name] = link;
-    report["upload"] = json::object{{"to", url}, {"errors", json::value_from(sofar.errors)}};
+    members["upload"] = json::object{{"to", url}, {"errors", json::value_from(sofar.errors)}};
   }
 
   [[nodiscard]] std::expected<void, std::string> write() const {
-    if (auto written = write_file(path_ / "report.html", html_text()); !written) {
+    if (auto written = write_file(path / "report.html", html_text()); !written) {
       return written;
     }
-    return write_file(path_ / "report.json", json_text());
+    return write_file(path / "report.json", json_text());
   }
-
- private:
-  RunDirectory(std::filesystem::path path, json::value report)
-      : path_(std::move(path)), report_(std::move(report)) {}
-
-  std::filesystem::path path_;
-  json::value report_;
 };
 
 std::uint64_t size_of(const std::filesystem::path& path) {
@@ -87,7 +65,7 @@ std::uint64_t size_of(const std::filesystem::path& path) {
 }
 
 void show(const RunDirectory& run) {
-  const json::value& report = run.report();
+  const json::value& report = run.report;
   const auto seconds = number(report, {"result", "elapsed_seconds"});
   say(stdout, "run       {}, {} on {}, {} nodes\n", word(report, {"run", "id"}),
       word(report, {"node", "state"}), word(report, {"node", "name"}),
@@ -102,11 +80,11 @@ void show(const RunDirectory& run) {
       http::decimals(report, {"result", "epochs"}, 2),
       seconds ? http::short_duration(*seconds) : "-", word(report, {"result", "stop_reason"}));
   say(stdout, "digest    {}\n", word(report, {"result", "state_digest"}));
-  say(stdout, "files     {}\n", run.path().string());
-  for (const auto& name : present_files(run.path())) {
+  say(stdout, "files     {}\n", run.path.string());
+  for (const auto& name : present_files(run.path)) {
     const std::string link = word(report, {"links", name});
     say(stdout, "  {:<18} {:>9}{}\n", name,
-        http::short_number(static_cast<double>(size_of(run.path() / name)), "B"),
+        http::short_number(static_cast<double>(size_of(run.path / name)), "B"),
         link == "-" ? "" : "  " + link);
   }
 }
@@ -116,12 +94,12 @@ int upload(RunDirectory& run, const ReportOptions& options) {
   if (!where) return complain("report", where.error(), kFailed);
   std::vector<http::Upload> files;
   double bytes = 0;
-  for (const auto& name : present_files(run.path())) {
+  for (const auto& name : present_files(run.path)) {
     if (name.starts_with("report.") || !is_uploaded(name, options.upload_model)) continue;
-    bytes += static_cast<double>(size_of(run.path() / name));
-    files.push_back({name, run.path() / name});
+    bytes += static_cast<double>(size_of(run.path / name));
+    files.push_back({name, run.path / name});
   }
-  say(stderr, "sending {} files of {} ({}) to {}{}\n", files.size() + 2, run.path().string(),
+  say(stderr, "sending {} files of {} ({}) to {}{}\n", files.size() + 2, run.path.string(),
       http::short_number(bytes, "B"), options.upload,
       where->proxy ? " through the proxy " + where->proxy->authority() : "");
   boost::asio::io_context context;
@@ -151,10 +129,19 @@ int upload(RunDirectory& run, const ReportOptions& options) {
 }  // namespace
 
 int run_report(const ReportOptions& options) {
-  auto run = RunDirectory::open(options.directory);
-  if (!run) return complain("report", run.error(), kBadData);
-  if (!options.upload.empty()) return upload(*run, options);
-  show(*run);
+  const std::string file = options.directory / "report.json";
+  const auto text = content_of(file);
+  if (!text) {
+    return complain("report",
+                    file + " cannot be read: expected the --out directory of a run that ended",
+                    kBadData);
+  }
+  RunDirectory run{options.directory, http::parse_json(*text)};
+  if (!run.report.is_object()) {
+    return complain("report", file + " is not the report of a run", kBadData);
+  }
+  if (!options.upload.empty()) return upload(run, options);
+  show(run);
   return kDone;
 }
 

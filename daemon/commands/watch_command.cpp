@@ -188,31 +188,22 @@ class RunWatch {
   using Clock = std::chrono::steady_clock;
 
   [[nodiscard]] http::ClientRequest request(const HostPort& node, std::string target) const {
-    http::ClientRequest request;
-    request.server = node;
-    request.target = std::move(target);
-    request.accept = "application/json";
-    request.is_tls = options_.is_tls;
-    request.authorities = options_.ca_file;
-    return request;
+    return {.server = node,
+            .target = std::move(target),
+            .is_tls = options_.is_tls,
+            .authorities = options_.ca_file};
   }
 
   [[nodiscard]] json::value ask(const HostPort& node, std::string target) const {
-    const auto answer =
-        http::fetch(request(node, std::move(target)), {.exchange = kLongestSilence});
-    boost::system::error_code error;
-    json::value value;
-    if (answer && answer->status == 200) value = json::parse(answer->body, error);
-    return error ? json::value() : value;
+    return http::fetch_json(request(node, std::move(target)), {.exchange = kLongestSilence});
   }
 
   /// Until the run is over, or the node does not answer any more: why.
   http::FetchFailure follow(const HostPort& node) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
-      boost::system::error_code error;
-      const json::value event = json::parse(data, error);
-      if (error || has_ended_) return;
+      const json::value event = http::parse_json(data);
+      if (event.is_null() || has_ended_) return;
       if (const auto size = terminal_size(STDOUT_FILENO); size && options_.log_level < 2) {
         say(stdout, "\r\x1b[K");
         if (!std::exchange(has_answered_, true)) catch_up(node);
