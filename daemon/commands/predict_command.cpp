@@ -32,61 +32,38 @@
 namespace hogwild::daemon {
 namespace {
 
-/// How right the predictions are. REQUIRES: labelled rows.
-struct Verdict {
-  std::uint64_t rows = 0;  ///< that count
-  std::uint64_t correct = 0;
-  std::uint64_t unknown_labels = 0;
-  sgd::Measures measures;
-  std::vector<float> labels;  ///< those of the measures
-
-  [[nodiscard]] double accuracy() const {
-    return static_cast<double>(correct) / static_cast<double>(rows);
+/// Prints the measures of predicted classes on standard error, and adds them to `report`.
+void measure_classes(sgd::PredictionTally&& tally, const sgd::Predictor& predictor,
+                     std::span<const std::string> classes, boost::json::object& report) {
+  report.insert({{"labelled_rows", 0},
+                 {"accuracy", nullptr},
+                 {"unknown_labels", tally.unknown_labels},
+                 {"measures", nullptr}});
+  if (tally.labelled == 0) return;
+  const sgd::Measures measures = std::move(tally.measures).finish();
+  const std::uint64_t rows = measures.is_multilabel ? tally.rows : tally.labelled;
+  const double accuracy = static_cast<double>(tally.correct) / static_cast<double>(rows);
+  say(stderr, "accuracy {:.4f}% ({}/{})", 100.0 * accuracy, tally.correct, rows);
+  if (measures.is_multilabel) {
+    const sgd::F1Scores f1 = sgd::f1_of(measures.labels);
+    say(stderr, ", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
   }
-};
-
-Verdict verdict_of(sgd::PredictionTally&& tally, const sgd::Predictor& predictor) {
-  return {.rows = predictor.model().is_multilabel ? tally.rows : tally.labelled,
-          .correct = tally.correct,
-          .unknown_labels = tally.unknown_labels,
-          .measures = std::move(tally.measures).finish(),
-          .labels = predictor.ascending_labels()};
+  if (tally.unknown_labels > 0) {
+    say(stderr, "; {} labels are unknown to the model and count as wrong", tally.unknown_labels);
+  }
+  const std::vector<float> labels = predictor.ascending_labels();
+  say(stderr, "\n{}", measures_text(measures, labels, classes));
+  report["labelled_rows"] = rows;
+  report["accuracy"] = accuracy;
+  report["measures"] = measures_json(measures, labels);
 }
 
-/// For people, on standard error.
-void print_verdict(const Verdict& verdict, std::span<const std::string> classes) {
-  const bool is_multilabel = verdict.measures.is_multilabel;
-  std::string line = fmt::format("accuracy {:.4f}% ({}/{})", 100.0 * verdict.accuracy(),
-                                 verdict.correct, verdict.rows);
-  if (is_multilabel) {
-    const sgd::F1Scores f1 = sgd::f1_of(verdict.measures.labels);
-    line += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
-  }
-  if (verdict.unknown_labels > 0) {
-    line += fmt::format("; {} labels are unknown to the model and count as wrong",
-                        verdict.unknown_labels);
-  }
-  say(stderr, "{}\n{}", line, measures_text(verdict.measures, verdict.labels, classes));
-}
-
-/// The same as JSON; nulls where no row has a label.
-std::string report_text(const PredictOptions& options, std::uint64_t rows,
-                        const std::optional<Verdict>& verdict) {
-  boost::json::object report = {{"version", std::string(version())},
-                                {"model", options.model.string()},
-                                {"data", options.data},
-                                {"rows", rows},
-                                {"labelled_rows", 0},
-                                {"accuracy", nullptr},
-                                {"unknown_labels", 0},
-                                {"measures", nullptr}};
-  if (verdict) {
-    report["labelled_rows"] = verdict->rows;
-    report["accuracy"] = verdict->accuracy();
-    report["unknown_labels"] = verdict->unknown_labels;
-    report["measures"] = measures_json(verdict->measures, verdict->labels);
-  }
-  return http::json_text(report) + "\n";
+/// The same for predicted numbers.
+void measure_numbers(const sgd::RegressionTally& tally, boost::json::object& report) {
+  const sgd::Measures measures{.rows = tally.rows(), .regression = tally.scores()};
+  say(stderr, "{}", measures_text(measures, {}));
+  report["labelled_rows"] = measures.rows;
+  report["measures"] = measures.rows > 0 ? measures_json(measures, {}) : boost::json::value();
 }
 
 sgd::PredictionForm form_of(const PredictOptions& options) {
@@ -139,25 +116,6 @@ bool writes_table(const PredictOptions& options, const sgd::DataSource& data,
 }
 
 }  // namespace
-
-/// The same of a model of numbers.
-int finish_numbers(const PredictOptions& options, const sgd::PredictionTally& tally,
-                   OutputFile* report) {
-  const sgd::Measures measures{.rows = tally.regression.rows(),
-                               .regression = tally.regression.scores()};
-  say(stderr, "{}", measures_text(measures, {}));
-  if (report == nullptr) return kDone;
-  const boost::json::object shown = {
-      {"version", std::string(version())},
-      {"model", options.model.string()},
-      {"data", options.data},
-      {"rows", tally.rows},
-      {"labelled_rows", measures.rows},
-      {"measures", measures.rows > 0 ? boost::json::value(measures_json(measures, {}))
-                                     : boost::json::value(nullptr)}};
-  const auto reported = report->commit(http::json_text(shown) + "\n");
-  return reported ? kDone : complain("predict", reported.error(), kFailed);
-}
 
 int run_predict(const PredictOptions& options) {
   const auto model = sgd::load_model(options.model.string());
@@ -221,13 +179,17 @@ int run_predict(const PredictOptions& options) {
   if (const auto written = (*output)->commit(); !written) {
     return complain("predict", written.error(), kFailed);
   }
-  if (model->is_numeric()) return finish_numbers(options, *tally, report.get());
-  const std::uint64_t rows = tally->rows;
-  std::optional<Verdict> verdict;
-  if (tally->labelled > 0) verdict = verdict_of(std::move(*tally), predictor);
-  if (verdict) print_verdict(*verdict, classes);
+  boost::json::object facts = {{"version", std::string(version())},
+                               {"model", options.model.string()},
+                               {"data", options.data},
+                               {"rows", tally->rows}};
+  if (model->is_numeric()) {
+    measure_numbers(tally->regression, facts);
+  } else {
+    measure_classes(std::move(*tally), predictor, classes, facts);
+  }
   if (!report) return kDone;
-  const auto reported = report->commit(report_text(options, rows, verdict));
+  const auto reported = report->commit(http::json_text(facts) + "\n");
   return reported ? kDone : complain("predict", reported.error(), kFailed);
 }
 

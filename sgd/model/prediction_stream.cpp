@@ -21,98 +21,69 @@ namespace {
 
 using Lines = std::expected<std::string, PredictionFailure>;
 
-/// Gives out pieces in order, and writes their lines in that order.
+/// Predicts pieces on several threads, and writes their lines in the order of the pieces.
 ///
-/// Each piece that was fetched gets its turn, whatever became of it, so nobody waits for ever.
-/// Threads: any number in run(), which returns when all pieces were written or something failed.
-template <class Source>
-class OrderedWork {
- public:
-  OrderedWork(Source& source, const WriteLines& write) : write_(write), source_(source) {}
-
-  /// Works until there is no more. `predict` makes the lines of a piece.
-  template <class Predict>
-  void run(Predict predict) {
-    for (auto fetched = fetch(); fetched; fetched = fetch()) {
-      Lines lines;
-      std::exception_ptr thrown;
-      try {
-        lines = predict(fetched->piece);
-      } catch (...) {
-        thrown = std::current_exception();
-      }
-      await_turn(fetched->number);
-      if (!is_over_.load(std::memory_order_relaxed)) finish(lines, std::move(thrown));
-      // Release: who has the next turn sees what was kept in this one.
-      turn_.store(fetched->number + 1, std::memory_order_release);
-      turn_.notify_all();
-    }
-  }
-
-  /// What went wrong, if anything. REQUIRES: no thread is in run(). Throws what predicting threw.
-  [[nodiscard]] std::optional<PredictionFailure> failure() const {
-    if (exception_) std::rethrow_exception(exception_);
-    return failure_;
-  }
-
- private:
-  struct Fetched {
-    std::uint64_t number = 0;
-    typename Source::Piece piece{};
-  };
-
-  std::optional<Fetched> fetch() {
-    const std::lock_guard lock(fetching_);
-    if (is_over_.load(std::memory_order_relaxed)) return std::nullopt;
+/// `next()` returns a piece, or nothing at the end; one thread calls it at a time. Each thread has
+/// its own `make_predictor()`. Every fetched piece gets its turn, even after a failure, so no
+/// thread waits forever.
+std::expected<PredictionTally, PredictionFailure> predict_in_order(auto next, auto make_predictor,
+                                                                   unsigned threads,
+                                                                   const WriteLines& write) {
+  std::atomic<bool> is_over = false;
+  std::mutex fetching;
+  std::uint64_t fetched = 0;  // Under the mutex
+  const auto fetch = [&] {
+    const std::lock_guard lock(fetching);
     try {
-      std::optional<typename Source::Piece> piece = source_.next();
-      if (!piece) return std::nullopt;
-      return Fetched{fetched_++, std::move(*piece)};
+      auto piece = is_over ? std::nullopt : next();
+      const std::uint64_t number = piece ? fetched++ : 0;
+      return std::pair(number, std::move(piece));
     } catch (...) {
-      is_over_.store(true, std::memory_order_relaxed);  // nobody knows where the source is now
+      is_over = true;  // The position in the source is unknown now.
       throw;
     }
-  }
+  };
 
-  void await_turn(std::uint64_t number) {
-    for (std::uint64_t turn = turn_.load(std::memory_order_acquire); turn != number;
-         turn = turn_.load(std::memory_order_acquire)) {
-      turn_.wait(turn, std::memory_order_acquire);
+  std::atomic<std::uint64_t> turn = 0;       // The piece whose lines are written next
+  std::optional<PredictionFailure> failure;  // Set by the thread that has the turn
+  const auto await_turn = [&](std::uint64_t number) {
+    for (std::uint64_t now = turn; now != number; now = turn) turn.wait(now);
+  };
+  const auto deliver = [&](const Lines& lines) {
+    if (!lines) {
+      failure = lines.error();
+    } else if (auto written = write(*lines); !written) {
+      failure = {.is_of_data = false, .message = std::move(written.error())};
     }
-  }
+  };
 
-  /// Writes what a piece gave, or keeps why there is nothing. REQUIRES: its turn.
-  void finish(const Lines& lines, std::exception_ptr thrown) {
-    exception_ = std::move(thrown);
-    if (!exception_) {
+  std::vector<PredictionTally> tallies(threads);
+  for_each_part(threads, threads, [&](std::size_t thread) {
+    auto mine = make_predictor();
+    for (;;) {
+      const auto [number, piece] = fetch();
+      if (!piece) break;
+      std::exception_ptr thrown;
       try {
-        failure_ = write(lines);
+        const Lines lines = mine.predict(*piece);
+        await_turn(number);
+        if (!is_over) deliver(lines);
       } catch (...) {
-        exception_ = std::current_exception();
+        thrown = std::current_exception();
+        await_turn(number);
       }
+      if (thrown || failure) is_over = true;
+      ++turn;
+      turn.notify_all();
+      if (thrown) std::rethrow_exception(thrown);
     }
-    // Relaxed: who reads it late fetches a piece in vain.
-    if (exception_ || failure_) is_over_.store(true, std::memory_order_relaxed);
-  }
-
-  std::optional<PredictionFailure> write(const Lines& lines) const {
-    if (!lines) return lines.error();
-    auto written = write_(*lines);
-    if (written) return std::nullopt;
-    return PredictionFailure{.is_of_data = false, .message = std::move(written.error())};
-  }
-
-  const WriteLines& write_;
-  std::atomic<bool> is_over_{false};
-  std::atomic<std::uint64_t> turn_{0};  ///< the piece whose lines are written next
-  std::mutex fetching_;
-  // Who holds the mutex.
-  Source& source_;
-  std::uint64_t fetched_ = 0;
-  // Who has the turn.
-  std::optional<PredictionFailure> failure_;
-  std::exception_ptr exception_;
-};
+    tallies[thread] = mine.take_tally();
+  });
+  if (failure) return std::unexpected(std::move(*failure));
+  PredictionTally sum;
+  for (PredictionTally& tally : tallies) sum += std::move(tally);
+  return sum;
+}
 
 /// Whole lines of a text, and where they stand in it.
 struct NumberedLines {
@@ -206,50 +177,32 @@ class BlockPredictor {
   std::vector<float> labels_;
 };
 
-/// Ranges of the rows of a data set.
-class RangeSource {
- public:
-  struct Piece {
-    std::size_t first = 0;
-    std::size_t last = 0;
-  };
+/// Predicts ranges of the rows of a data set. Threads: one; each has its own.
+struct RangePredictor {
+  static constexpr std::size_t kRows = 4096;
 
-  explicit RangeSource(std::size_t rows) : rows_(rows) {}
+  const Dataset& dataset;
+  RowPredictor rows;
 
-  std::optional<Piece> next() {
-    constexpr std::size_t kStep = 4096;
-    if (at_ == rows_) return std::nullopt;
-    const std::size_t first = std::exchange(at_, std::min(rows_, at_ + kStep));
-    return Piece{first, at_};
-  }
-
- private:
-  std::size_t rows_;
-  std::size_t at_ = 0;
-};
-
-std::string predict_range(const Dataset& dataset, RangeSource::Piece range, RowPredictor& rows) {
-  std::string lines;
-  std::vector<float> labels;
-  auto further =
-      std::lower_bound(dataset.further_label.begin(), dataset.further_label.end(), range.first,
-                       [](const FurtherLabel& label, std::size_t row) { return label.row < row; });
-  for (std::size_t row = range.first; row < range.last; ++row) {
-    labels.clear();
-    if (!std::isnan(dataset.label[row])) labels.push_back(dataset.label[row]);
-    for (; further != dataset.further_label.end() && further->row == row; ++further) {
-      labels.push_back(further->label);
+  Lines predict(std::size_t first) {
+    std::string lines;
+    std::vector<float> labels;
+    auto further = std::lower_bound(
+        dataset.further_label.begin(), dataset.further_label.end(), first,
+        [](const FurtherLabel& label, std::size_t row) { return label.row < row; });
+    for (std::size_t row = first; row < std::min(first + kRows, dataset.row_count()); ++row) {
+      labels.clear();
+      if (!std::isnan(dataset.label[row])) labels.push_back(dataset.label[row]);
+      for (; further != dataset.further_label.end() && further->row == row; ++further) {
+        labels.push_back(further->label);
+      }
+      rows.predict(dataset.rows.features(row), dataset.rows.values(row), labels, lines);
     }
-    rows.predict(dataset.rows.features(row), dataset.rows.values(row), labels, lines);
+    return lines;
   }
-  return lines;
-}
 
-PredictionTally sum_of(std::vector<PredictionTally> tallies) {
-  PredictionTally sum;
-  for (PredictionTally& tally : tallies) sum += std::move(tally);
-  return sum;
-}
+  [[nodiscard]] PredictionTally take_tally() { return rows.take_tally(); }
+};
 
 }  // namespace
 
@@ -259,31 +212,21 @@ std::expected<PredictionTally, PredictionFailure> predict_text(TextBlocks blocks
                                                                const WriteLines& write) {
   const std::string file = blocks.name();
   BlockSource source(std::move(blocks));
-  OrderedWork<BlockSource> work(source, write);
-  std::vector<PredictionTally> tallies(threads);
-  for_each_part(threads, threads, [&](std::size_t thread) {
-    BlockPredictor mine(predictor, file);
-    work.run([&mine](const BlockSource::Piece& piece) { return mine.predict(piece); });
-    tallies[thread] = mine.take_tally();
-  });
-  if (auto failure = work.failure()) return std::unexpected(std::move(*failure));
-  return sum_of(std::move(tallies));
+  return predict_in_order([&] { return source.next(); },
+                          [&] { return BlockPredictor(predictor, file); }, threads, write);
 }
 
 std::expected<PredictionTally, PredictionFailure> predict_dataset(const Dataset& dataset,
                                                                   const Predictor& predictor,
                                                                   unsigned threads,
                                                                   const WriteLines& write) {
-  RangeSource source(dataset.row_count());
-  OrderedWork<RangeSource> work(source, write);
-  std::vector<PredictionTally> tallies(threads);
-  for_each_part(threads, threads, [&](std::size_t thread) {
-    RowPredictor mine(predictor);
-    work.run([&](RangeSource::Piece range) { return Lines(predict_range(dataset, range, mine)); });
-    tallies[thread] = mine.take_tally();
-  });
-  if (auto failure = work.failure()) return std::unexpected(std::move(*failure));
-  return sum_of(std::move(tallies));
+  std::size_t first = 0;
+  const auto next = [&]() -> std::optional<std::size_t> {
+    if (first >= dataset.row_count()) return std::nullopt;
+    return std::exchange(first, first + RangePredictor::kRows);
+  };
+  const auto make = [&] { return RangePredictor{dataset, RowPredictor(predictor)}; };
+  return predict_in_order(next, make, threads, write);
 }
 
 }  // namespace hogwild::sgd
