@@ -64,12 +64,8 @@ void Console::print(std::string_view line, std::string_view colour) {
   } else {
     text += line;
   }
-  put(text + "\n");
-}
-
-void Console::put(const std::string& text) {
+  text += '\n';
   is_stuck_ = !(is_stuck_ ? write_in_time(descriptor_, text, 0) : write_in_time(descriptor_, text));
-  if (is_stuck_) ++failed_writes_;
 }
 
 // A pipe takes a piece of PIPE_BUF bytes as a whole. A terminal may report room that is too small

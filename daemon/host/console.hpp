@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <expected>
 #include <filesystem>
 #include <string>
@@ -11,7 +10,7 @@ namespace hogwild::daemon {
 /// Shows the log while a node runs: on standard error, or in --log-file.
 ///
 /// A terminal gets colours. If the reader takes nothing for a
-/// second, lines are dropped and counted until there is room again. Threads: one at a time; the
+/// second, lines are dropped until there is room again. Threads: one at a time; the
 /// caller locks.
 class Console {
  public:
@@ -27,17 +26,13 @@ class Console {
   [[nodiscard]] std::expected<void, std::string> open();
   /// `colour`: an escape sequence for a terminal; empty: none.
   void print(std::string_view line, std::string_view colour);
-  [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
 
  private:
-  void put(const std::string& text);
-
   std::filesystem::path file_;
   int descriptor_;
   bool is_shared_;
   bool has_colours_;
   bool is_stuck_ = false;
-  std::uint64_t failed_writes_ = 0;
 };
 
 /// Returns false if writing fails, or if `descriptor` takes nothing for `patience_ms`.

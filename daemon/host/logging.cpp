@@ -40,10 +40,12 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
              : static_cast<LogLevel>(spdlog::level::warn - static_cast<int>(level));
 }
 
+}  // namespace
+
 /// Where lines go. spdlog's thread holds the lock of its base while it writes one.
-class LogSink final : public spdlog::sinks::base_sink<std::mutex> {
+class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
-  explicit LogSink(const LogOptions& options)
+  explicit Sink(const LogOptions& options)
       : level(static_cast<LogLevel>(options.level)),
         console(options.file, options.is_watched),
         prefix(options.prefix),
@@ -101,55 +103,6 @@ class LogSink final : public spdlog::sinks::base_sink<std::mutex> {
   std::uint64_t handled_ = 0;
 };
 
-}  // namespace
-
-class Logging::Implementation {
- public:
-  explicit Implementation(const LogOptions& options)
-      : format(options.format), sink(std::make_shared<LogSink>(options)) {
-    for (spdlog::async_logger* each : {logger.get(), console.get()}) {
-      each->set_level(spdlog::level::trace);
-      each->flush_on(spdlog::level::info);
-    }
-  }
-  /// Writes what is queued. Queued messages share the logger, so that the pool's thread goes first.
-  ~Implementation() { pool.reset(); }
-  Implementation(const Implementation&) = delete;
-  Implementation& operator=(const Implementation&) = delete;
-
-  void log(spdlog::async_logger& to, spdlog::level::level_enum level, std::string_view event,
-           std::span<const LogField> fields) {
-    if (level == spdlog::level::trace && pool->queue_size() > kQueueLines * 3 / 4) {
-      dropped_lines.fetch_add(1, std::memory_order_relaxed);  // a counter, orders nothing
-      return;
-    }
-    const LogRecord record{.time = std::chrono::system_clock::now(),
-                           .level = from_spdlog(level),
-                           .event = event,
-                           .fields = fields};
-    const auto line = format == LogFormat::kJson ? json_line(record) : text_line(record);
-    queued_lines.fetch_add(1, std::memory_order_relaxed);  // read by the thread that drains
-    to.log(record.time, {}, level, spdlog::string_view_t(line.data(), line.size()));
-  }
-
-  // Fixed after construction
-  LogFormat format;
-  std::shared_ptr<LogSink> sink;
-  // Any thread, relaxed
-  std::atomic<std::uint64_t> queued_lines{0};
-  std::atomic<std::uint64_t> dropped_lines{0};
-  std::shared_ptr<spdlog::details::thread_pool> pool =
-      std::make_shared<spdlog::details::thread_pool>(kQueueLines, 1);
-  std::shared_ptr<spdlog::async_logger> logger = logger_named("hogwild");
-  std::shared_ptr<spdlog::async_logger> console = logger_named(kConsoleAlone);
-
- private:
-  std::shared_ptr<spdlog::async_logger> logger_named(const char* name) {
-    return std::make_shared<spdlog::async_logger>(name, sink, pool,
-                                                  spdlog::async_overflow_policy::overrun_oldest);
-  }
-};
-
 std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOptions& options) {
   std::unique_ptr<Logging> log(new Logging(options));
   if (auto opened = log->reopen(); !opened) return std::unexpected(std::move(opened.error()));
@@ -157,87 +110,99 @@ std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOpti
 }
 
 Logging::Logging(const LogOptions& options)
-    : implementation_(std::make_unique<Implementation>(options)) {}
+    : format_(options.format),
+      sink_(std::make_shared<Sink>(options)),
+      pool_(std::make_shared<spdlog::details::thread_pool>(kQueueLines, 1)) {
+  const auto logger_named = [this](const char* name) {
+    auto logger = std::make_shared<spdlog::async_logger>(
+        name, sink_, pool_, spdlog::async_overflow_policy::overrun_oldest);
+    logger->set_level(spdlog::level::trace);
+    logger->flush_on(spdlog::level::info);
+    return logger;
+  };
+  everywhere_ = logger_named("hogwild");
+  console_alone_ = logger_named(kConsoleAlone);
+}
 
-Logging::~Logging() { drain(); }
+Logging::~Logging() {
+  drain();
+  pool_.reset();  // Its thread ends before the loggers, which queued lines share.
+}
+
+void Logging::log(spdlog::async_logger& to, LogLevel level, bool is_warning, std::string_view event,
+                  std::span<const LogField> fields) {
+  if (level == LogLevel::kTraffic && pool_->queue_size() > kQueueLines * 3 / 4) {
+    dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // a counter, orders nothing
+    return;
+  }
+  const LogRecord record{std::chrono::system_clock::now(), level, event, fields};
+  const auto line = format_ == LogFormat::kJson ? json_line(record) : text_line(record);
+  queued_lines_.fetch_add(1, std::memory_order_relaxed);  // read by the thread that drains
+  to.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
+}
 
 void Logging::event(LogLevel level, std::string_view event,
                     std::initializer_list<LogField> fields) {
-  implementation_->log(*implementation_->logger, to_spdlog(level), event, fields);
+  log(*everywhere_, level, /*is_warning=*/false, event, fields);
 }
 
 void Logging::event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
-  implementation_->log(*implementation_->logger, to_spdlog(level), event, fields);
+  log(*everywhere_, level, /*is_warning=*/false, event, fields);
 }
 
 void Logging::warning(std::string_view event, std::initializer_list<LogField> fields) {
-  implementation_->log(*implementation_->logger, kWarning, event, fields);
+  log(*everywhere_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
 }
 
 void Logging::show_data_text(LogLevel level, std::string_view event, std::string_view key,
                              const DataText& text) {
   const LogField field{key, std::string_view(text)};
-  implementation_->log(*implementation_->console,
-                       level == LogLevel::kMinimal ? kWarning : to_spdlog(level), event,
-                       {&field, 1});
+  log(*console_alone_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
 }
 
-LogLevel Logging::level() const {
-  return implementation_->sink->level.load(std::memory_order_relaxed);
-}
+LogLevel Logging::level() const { return sink_->level.load(std::memory_order_relaxed); }
 
-void Logging::set_level(LogLevel level) {
-  implementation_->sink->level.store(level, std::memory_order_relaxed);
-}
+void Logging::set_level(LogLevel level) { sink_->level.store(level, std::memory_order_relaxed); }
 
-std::vector<LogLine> Logging::lines(const LogQuery& query) const {
-  return implementation_->sink->ring.lines(query);
+std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
+  return sink_->ring.lines(query);
 }
 
 std::expected<void, std::string> Logging::reopen() {
-  LogSink& sink = *implementation_->sink;
-  return sink.with_lock([&] { return sink.console.open(); });
+  return sink_->with_lock([&] { return sink_->console.open(); });
 }
 
 std::expected<void, std::string> Logging::open_files(const std::filesystem::path& directory) {
-  LogSink& sink = *implementation_->sink;
-  return sink.with_lock([&] {
-    auto opened = sink.filtered.open(directory / "filtered_logs.txt");
-    return opened ? sink.all.open(directory / "all_logs.txt") : opened;
+  return sink_->with_lock([&] {
+    auto opened = sink_->filtered.open(directory / "filtered_logs.txt");
+    return opened ? sink_->all.open(directory / "all_logs.txt") : opened;
   });
 }
 
 std::expected<void, std::string> Logging::finish_files() {
   drain();
-  if (const auto dropped = counters().dropped_lines_total; dropped != 0) {
+  if (const auto dropped = dropped_lines(); dropped != 0) {
     warning("log_lines_dropped", {{"lines", dropped}});
     drain();
   }
-  LogSink& sink = *implementation_->sink;
-  return sink.with_lock([&] {
-    auto finished = sink.filtered.finish();
-    return finished ? sink.all.finish() : finished;
+  return sink_->with_lock([&] {
+    auto finished = sink_->filtered.finish();
+    return finished ? sink_->all.finish() : finished;
   });
 }
 
 bool Logging::drain() {
-  const auto queued = implementation_->queued_lines.load(std::memory_order_relaxed);
-  const bool is_done = implementation_->sink->wait([&](std::uint64_t handled) {
-    return handled + implementation_->pool->overrun_counter() >= queued;
-  });
-  implementation_->sink->flush();
+  const auto queued = queued_lines_.load(std::memory_order_relaxed);
+  const bool is_done = sink_->wait(
+      [&](std::uint64_t handled) { return handled + pool_->overrun_counter() >= queued; });
+  sink_->flush();
   return is_done;
 }
 
-Logging::Counters Logging::counters() {
-  LogSink& sink = *implementation_->sink;
-  const std::uint64_t dropped = implementation_->dropped_lines.load(std::memory_order_relaxed) +
-                                implementation_->pool->overrun_counter();
-  return sink.with_lock([&] {
-    return Counters{
-        dropped + sink.filtered.dropped_lines() + sink.all.dropped_lines(),
-        sink.console.failed_writes() + sink.filtered.failed_writes() + sink.all.failed_writes()};
-  });
+std::uint64_t Logging::dropped_lines() {
+  return dropped_lines_.load(std::memory_order_relaxed) + pool_->overrun_counter() +
+         sink_->with_lock(
+             [&] { return sink_->filtered.dropped_lines() + sink_->all.dropped_lines(); });
 }
 
 }  // namespace hogwild::daemon

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <expected>
 #include <filesystem>
@@ -14,16 +15,22 @@
 #include "daemon/host/log_options.hpp"
 #include "daemon/host/log_ring.hpp"
 
+namespace spdlog {
+class async_logger;
+namespace details {
+class thread_pool;
+}
+}  // namespace spdlog
+
 namespace hogwild::daemon {
 
 /// The log of a process. A line goes to standard error or --log-file and to `filtered_logs.txt` if
 /// the level allows it, and always to `all_logs.txt` and the memory of /v1/logs.
-/// Threads: any for event(), warning(), lines(), level(), set_level(), drain() and counters(); one
-/// for the others. A caller formats its line and passes it to the thread of spdlog, which writes
-/// it. Callers never wait.
-/// Invariant: memory is bounded. If the queue is nearly full, kTraffic lines are dropped, and
-/// beyond that the oldest lines. The files of a run take kTraffic lines up to kMostFileBytes.
-/// finish_files() logs how many lines were dropped.
+/// Threads: any for event(), warning(), lines(), level(), set_level(), drain() and dropped_lines();
+/// one for the others. A caller formats its line and passes it to the thread of spdlog, which
+/// writes it. Callers never wait. Invariant: memory is bounded. If the queue is nearly full,
+/// kTraffic lines are dropped, and beyond that the oldest lines. The files of a run take kTraffic
+/// lines up to kMostFileBytes. finish_files() logs how many lines were dropped.
 class Logging {
  public:
   /// Starts the log's thread. Error: --log-file cannot be opened; the text names it and why.
@@ -51,7 +58,7 @@ class Logging {
   [[nodiscard]] LogLevel level() const;
   void set_level(LogLevel level);
 
-  [[nodiscard]] std::vector<LogLine> lines(const LogQuery& query) const;
+  [[nodiscard]] std::vector<http::LogLine> lines(const http::LogQuery& query) const;
 
   /// From now on both files of a run are written in `directory`, under temporary names, beginning
   /// with what was logged so far. REQUIRES: the directory exists; not called before.
@@ -63,20 +70,29 @@ class Logging {
   /// Waits until everything logged so far is written; false where that took over two seconds.
   bool drain();
 
-  struct Counters {
-    std::uint64_t dropped_lines_total = 0;  ///< the queue was full, or a file was at its bound
-    std::uint64_t failed_writes_total = 0;  ///< lines that could not be written
-  };
-  [[nodiscard]] Counters counters();
+  /// Counts lines that met a full queue, or a file at its bound.
+  [[nodiscard]] std::uint64_t dropped_lines();
 
   static constexpr std::size_t kQueueLines = 2048;
   static constexpr std::size_t kRingLinesPerLevel = 1000;
   static constexpr std::uint64_t kMostFileBytes = 64U << 20U;
 
  private:
-  class Implementation;
+  class Sink;
   explicit Logging(const LogOptions& options);
-  std::unique_ptr<Implementation> implementation_;
+  void log(spdlog::async_logger& to, LogLevel level, bool is_warning, std::string_view event,
+           std::span<const LogField> fields);
+
+  // Fixed after construction
+  LogFormat format_;
+  std::shared_ptr<Sink> sink_;
+  std::shared_ptr<spdlog::details::thread_pool> pool_;
+  std::shared_ptr<spdlog::async_logger> everywhere_;
+  std::shared_ptr<spdlog::async_logger> console_alone_;
+
+  // Any thread, relaxed
+  std::atomic<std::uint64_t> queued_lines_{0};
+  std::atomic<std::uint64_t> dropped_lines_{0};
 };
 
 }  // namespace hogwild::daemon

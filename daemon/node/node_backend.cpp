@@ -118,14 +118,7 @@ http::Access NodeBackend::access() const {
 // ── What is shown (status, members, metrics: node_status.cpp) ──
 
 http::Logs NodeBackend::logs(const http::LogQuery& query) const {
-  http::Logs logs;
-  for (const LogLine& line : node_.base_.log.lines(
-           {static_cast<LogLevel>(query.level), query.since.value_or(0), query.limit})) {
-    logs.lines.push_back({line.sequence,
-                          std::chrono::time_point_cast<std::chrono::milliseconds>(line.time),
-                          static_cast<int>(line.level), line.text});
-  }
-  return logs;
+  return {node_.base_.log.lines(query)};
 }
 
 http::Settings NodeBackend::config() const {
