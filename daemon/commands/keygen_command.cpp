@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
@@ -31,23 +32,16 @@ int run_keygen(const KeygenOptions& options) {
       {options.add_to, RotationStep::kAdd},
       {options.promote_in, RotationStep::kPromote},
       {options.retire_in, RotationStep::kRetire}};
-  bool has_step = false;
-  for (const auto& [file, step] : steps) {
-    if (file.empty()) continue;
-    if (std::exchange(has_step, true)) {
-      say(stderr,
-          "hogwild keygen: expected one of --add-to, --promote-in and --retire-in: finish each "
-          "step on all nodes before the next\n");
-      return kUsage;
-    }
+  if (std::ranges::count_if(steps, [](const auto& step) { return !step.first.empty(); }) > 1) {
+    return complain("keygen",
+                    "expected one of --add-to, --promote-in and --retire-in: finish each step on "
+                    "all nodes before the next",
+                    kUsage);
   }
   for (const auto& [file, step] : steps) {
     if (file.empty()) continue;
     const auto changed = rotate_key_file(file, step);
-    if (!changed) {
-      say(stderr, "hogwild keygen: {}\n", changed.error());
-      return kFailed;
-    }
+    if (!changed) return complain("keygen", changed.error(), kFailed);
     say(stdout, "{}\n", *changed);
     return kDone;
   }

@@ -1,6 +1,5 @@
 #include "daemon/host/control_groups.hpp"
 
-#include <algorithm>
 #include <fstream>
 #include <string>
 
@@ -14,15 +13,6 @@ void add_chain(std::filesystem::path hierarchy, std::string_view group,
     hierarchy /= part;
     out.push_back(hierarchy);
   }
-}
-
-bool names(std::string_view controllers, std::string_view controller) {
-  while (!controllers.empty()) {
-    const auto end = std::min(controllers.find(','), controllers.size());
-    if (controllers.substr(0, end) == controller) return true;
-    controllers.remove_prefix(std::min(end + 1, controllers.size()));
-  }
-  return false;
 }
 
 }  // namespace
@@ -43,7 +33,7 @@ std::vector<std::filesystem::path> control_groups(const std::filesystem::path& r
     if (line.starts_with("0::")) {
       has_unified = true;
       add_chain(mounts, group, groups);
-    } else if (names(controllers, controller)) {
+    } else if ((',' + controllers + ',').contains(',' + std::string(controller) + ',')) {
       add_chain(mounts / controllers, group, groups);
     }
   }

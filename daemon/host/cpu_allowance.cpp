@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <fstream>
 #include <optional>
 #include <thread>
@@ -14,20 +15,16 @@ namespace hogwild::daemon {
 namespace {
 
 constexpr std::size_t kMostCpus = 8192;  // what Linux can be built for
+using CpuSet = std::array<cpu_set_t, kMostCpus / CPU_SETSIZE>;
 
 /// The CPUs that this process may run on. Empty if the system does not tell.
 std::vector<unsigned> cpus_of_affinity() {
+  CpuSet set{};
+  if (sched_getaffinity(::getpid(), sizeof set, set.data()) != 0) return {};
   std::vector<unsigned> cpus;
-  cpu_set_t* const set = CPU_ALLOC(kMostCpus);
-  if (set == nullptr) return cpus;
-  const auto bytes = CPU_ALLOC_SIZE(kMostCpus);
-  CPU_ZERO_S(bytes, set);
-  if (sched_getaffinity(::getpid(), bytes, set) == 0) {
-    for (unsigned cpu = 0; cpu < kMostCpus; ++cpu) {
-      if (CPU_ISSET_S(cpu, bytes, set)) cpus.push_back(cpu);
-    }
+  for (unsigned cpu = 0; cpu < kMostCpus; ++cpu) {
+    if (CPU_ISSET(cpu % CPU_SETSIZE, &set[cpu / CPU_SETSIZE])) cpus.push_back(cpu);
   }
-  CPU_FREE(set);
   return cpus;
 }
 
@@ -75,13 +72,9 @@ std::vector<unsigned> cpus_to_keep(Pinning pinning, unsigned workers) {
 }
 
 void keep_to_cpu(unsigned cpu) {
-  cpu_set_t* const set = CPU_ALLOC(kMostCpus);
-  if (set == nullptr) return;
-  const auto bytes = CPU_ALLOC_SIZE(kMostCpus);
-  CPU_ZERO_S(bytes, set);
-  CPU_SET_S(cpu, bytes, set);
-  static_cast<void>(sched_setaffinity(0, bytes, set));  // of the calling thread
-  CPU_FREE(set);
+  CpuSet set{};
+  CPU_SET(cpu % CPU_SETSIZE, &set.at(cpu / CPU_SETSIZE));
+  static_cast<void>(sched_setaffinity(0, sizeof set, set.data()));  // of the calling thread
 }
 
 }  // namespace hogwild::daemon

@@ -12,6 +12,8 @@
 #include <fstream>
 #include <stdexcept>
 
+#include "http/ascii.hpp"
+
 namespace hogwild::daemon {
 namespace {
 
@@ -91,10 +93,8 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
   std::ifstream in(file);
   std::string token;
   std::getline(in, token);
-  constexpr std::string_view kBlank = " \t\r";
-  const auto first = token.find_first_not_of(kBlank);
-  if (first == std::string::npos) return std::nullopt;
-  return token.substr(first, token.find_last_not_of(kBlank) + 1 - first);
+  if (http::trimmed(token).empty()) return std::nullopt;
+  return std::string(http::trimmed(token));
 }
 
 std::optional<std::filesystem::path> make_token_file(const std::filesystem::path& state,

@@ -4,11 +4,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
+
+#include "http/ascii.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -21,10 +22,7 @@ std::string taken_from_environment(const char* name) {
 }
 
 std::optional<std::int64_t> number(std::string_view text) {
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value <= 0) return std::nullopt;
-  return value;
+  return http::parse_whole<std::int64_t>(text, 1, INT64_MAX);
 }
 
 }  // namespace

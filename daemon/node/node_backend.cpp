@@ -27,34 +27,14 @@ using sgd::hex;
 /// The longest age of a model that predicts during training.
 constexpr std::chrono::seconds kFreshModel{1};
 // Each holds a copy of the state, a model, or rows; beyond, clients are asked to come again.
-constexpr unsigned kMostExports = 8;
-constexpr unsigned kMostPredictions = 32;
+constexpr long kMostExports = 8;
+constexpr long kMostPredictions = 32;
 /// Of one request. Rows may be two bytes long, and each has a score per class.
 constexpr std::size_t kMostScores = std::size_t{1} << 19U;
 const http::Refusal kTooMany{http::RefusalKind::kUnavailable,
                              "too many requests are waiting; try again"};
 const http::Refusal kNoModel{http::RefusalKind::kUnavailable,
                              "there is no model yet: the run has not begun"};
-
-/// One of a bounded number of places, given back when it is destroyed.
-class Place {
- public:
-  static std::unique_ptr<Place> take(const std::shared_ptr<std::atomic<unsigned>>& taken,
-                                     unsigned most) {
-    if (taken->fetch_add(1, std::memory_order_relaxed) < most) {  // a counter, orders nothing
-      return std::unique_ptr<Place>(new Place(taken));
-    }
-    taken->fetch_sub(1, std::memory_order_relaxed);
-    return nullptr;
-  }
-  ~Place() { taken_->fetch_sub(1, std::memory_order_relaxed); }
-  Place(const Place&) = delete;
-  Place& operator=(const Place&) = delete;
-
- private:
-  explicit Place(std::shared_ptr<std::atomic<unsigned>> taken) : taken_(std::move(taken)) {}
-  std::shared_ptr<std::atomic<unsigned>> taken_;
-};
 
 /// `recipe` is for raw rows; null: they are svmlight text.
 http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* recipe,
@@ -227,12 +207,11 @@ void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ModelBytes)> completion) {
   auto make = model_maker();
   if (!make) return completion(std::unexpected(kNoModel));
-  auto place = Place::take(exports_, kMostExports);
-  if (!place) return completion(std::unexpected(kTooMany));
+  if (exports_.use_count() > kMostExports) return completion(std::unexpected(kTooMany));
   const sgd::RunInfo* run = node_.base_.core->run().info();
   boost::asio::post(node_.base_.background, [make = std::move(make),
                                              info = run != nullptr ? *run : sgd::RunInfo(), format,
-                                             place = std::move(place),
+                                             place = exports_,
                                              completion = std::move(completion)]() mutable {
     const sgd::LinearModel model = make();
     std::string bytes;
@@ -254,8 +233,8 @@ void NodeBackend::export_model(http::ModelFormat format,
     }
     // The place is given back with the bytes: clients that are slow to take them cannot pile up
     // models.
-    const auto held = std::make_shared<std::pair<std::string, std::unique_ptr<Place>>>(
-        std::move(bytes), std::move(place));
+    const auto held =
+        std::make_shared<std::pair<std::string, Ticket>>(std::move(bytes), std::move(place));
     completion(http::SharedBytes(held, &held->first));
   });
 }
@@ -330,15 +309,14 @@ void NodeBackend::predict(std::string rows, const http::PredictionQuery& query,
                           std::move_only_function<void(http::Predictions)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(kNoModel));
-  auto place = Place::take(predictions_, kMostPredictions);
-  if (!place) return completion(std::unexpected(kTooMany));
+  if (predictions_.use_count() > kMostPredictions) return completion(std::unexpected(kTooMany));
   const Instant now = Node::Clock::now();
   if (!ready_model_ || (ready_model_->tag != tag && now - ready_model_->made_at >= kFreshModel)) {
     ready_model_ = std::make_shared<ReadyModel>(ReadyModel{tag, now, model_maker()});
   }
   boost::asio::post(
       node_.base_.background,
-      [ready = ready_model_, rows = std::move(rows), query, place = std::move(place),
+      [ready = ready_model_, rows = std::move(rows), query, place = predictions_,
        completion = std::move(completion)]() mutable { completion(ready->predict(rows, query)); });
 }
 

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <variant>
 
 #include "http/access.hpp"
 #include "http/backend.hpp"
@@ -101,9 +101,10 @@ class NodeBackend final : public http::Backend {
   std::size_t told_points_ = 0;                           ///< of the history
   std::pair<std::uint64_t, std::uint64_t> told_leaders_;  ///< short ids: evaluator, coordinator
   std::shared_ptr<ReadyModel> ready_model_;               ///< what predictions are made with
-  /// Jobs of each kind that wait for the background thread; any thread, relaxed.
-  std::shared_ptr<std::atomic<unsigned>> exports_ = std::make_shared<std::atomic<unsigned>>(0);
-  std::shared_ptr<std::atomic<unsigned>> predictions_ = std::make_shared<std::atomic<unsigned>>(0);
+  /// Each job holds a copy, so use_count() is one more than the number of jobs.
+  using Ticket = std::shared_ptr<std::monostate>;
+  Ticket exports_ = std::make_shared<std::monostate>();
+  Ticket predictions_ = std::make_shared<std::monostate>();
 };
 
 }  // namespace hogwild::daemon

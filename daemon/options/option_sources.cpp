@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "http/ascii.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 
@@ -100,12 +101,7 @@ void resolve_json(const CommandSpec& command, GivenByName& given) {
 
 std::string shown(std::string_view text) {
   constexpr std::size_t kLongest = 200;
-  std::string result(text.substr(0, kLongest));
-  for (auto& letter : result) {
-    if (static_cast<unsigned char>(letter) < 0x20 || letter == 0x7F) letter = '?';
-  }
-  if (text.size() > kLongest) result += "...";
-  return result;
+  return http::printable(text.substr(0, kLongest)) + (text.size() > kLongest ? "..." : "");
 }
 
 CommandLine read_command_line(const CommandSpec& command, std::span<const std::string> arguments,

@@ -1,6 +1,7 @@
 #include "daemon/options/option_table.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -514,12 +515,7 @@ std::string range_text(const OptionSpec& option) {
 }
 
 std::string choices_text(const OptionSpec& option) {
-  std::string text;
-  for (const auto choice : option.target.choices) {
-    if (!text.empty()) text += " or ";
-    text += choice;
-  }
-  return text;
+  return fmt::format("{}", fmt::join(option.target.choices, " or "));
 }
 
 }  // namespace hogwild::daemon

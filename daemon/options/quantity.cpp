@@ -7,6 +7,8 @@
 #include <cmath>
 #include <optional>
 
+#include "http/ascii.hpp"
+
 namespace hogwild::daemon {
 namespace {
 
@@ -51,13 +53,8 @@ std::optional<double> scaled(std::string_view text, const std::array<Unit, Count
 }  // namespace
 
 std::expected<std::uint64_t, std::string> parse_count(std::string_view text) {
-  std::uint64_t count = 0;
-  const auto* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, count);
-  if (error != std::errc{} || stop != end) {
-    return std::unexpected("expected a whole number, written with digits only");
-  }
-  return count;
+  if (const auto count = http::parse_whole<std::uint64_t>(text, 0, UINT64_MAX)) return *count;
+  return std::unexpected("expected a whole number, written with digits only");
 }
 
 std::expected<double, std::string> parse_number(std::string_view text) {

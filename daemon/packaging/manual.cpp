@@ -1,8 +1,10 @@
 // Writes the manual page and the completions of shells from the table of options, so that they are
 // never older than the program: manual man|bash|zsh.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <cstdio>
 #include <string>
 #include <string_view>
@@ -25,16 +27,9 @@ std::vector<const OptionSpec*> options_of(const CommandSpec& command) {
 
 /// Text of a manual page: nothing in it is a command of roff.
 std::string escaped(std::string_view text) {
-  std::string result;
-  for (const char letter : text) {
-    if (letter == '\\') {
-      result += "\\e";
-    } else if (letter == '-') {
-      result += "\\-";
-    } else {
-      result += letter;
-    }
-  }
+  std::string result(text);
+  boost::replace_all(result, "\\", "\\e");
+  boost::replace_all(result, "-", "\\-");
   return result.starts_with('.') || result.starts_with('\'') ? "\\&" + result : result;
 }
 
@@ -93,12 +88,6 @@ std::vector<std::string> first_words() {
   return words;
 }
 
-std::string joined(const std::vector<std::string>& words) {
-  std::string text;
-  for (const std::string& word : words) text += (text.empty() ? "" : " ") + word;
-  return text;
-}
-
 std::string bash_completion() {
   std::string cases;
   std::string after_data;
@@ -107,15 +96,14 @@ std::string bash_completion() {
     for (const OptionSpec* option : options_of(command))
       flags.push_back(fmt::format("--{}", option->name));
     flags.emplace_back("--help");
-    cases += fmt::format("    '{}') words='{}' ;;\n", command.words, joined(flags));
+    cases += fmt::format("    '{}') words='{}' ;;\n", command.words, fmt::join(flags, " "));
     if (command.words.starts_with("data ")) after_data += std::string(command.words.substr(4));
   }
   std::string choices;
   for (const OptionSpec& option : option_table()) {
     if (option.target.choices.empty()) continue;
-    std::vector<std::string> values(option.target.choices.begin(), option.target.choices.end());
     choices += fmt::format("    --{}) COMPREPLY=($(compgen -W '{}' -- \"$word\")); return ;;\n",
-                           option.name, joined(values));
+                           option.name, fmt::join(option.target.choices, " "));
   }
   return fmt::format(
       R"(# Completion of hogwild for bash.
@@ -144,7 +132,7 @@ _hogwild() {{
 }}
 complete -o filenames -F _hogwild hogwild
 )",
-      joined(first_words()), after_data, choices, cases);
+      fmt::join(first_words(), " "), after_data, choices, cases);
 }
 
 /// Text between the brackets of an argument's specification.
@@ -175,8 +163,8 @@ std::string zsh_completion() {
     for (const OptionSpec* option : options_of(command)) {
       std::string value;
       if (!option->target.choices.empty()) {
-        value = fmt::format(":{}:({})", for_zsh(option->value),
-                            joined({option->target.choices.begin(), option->target.choices.end()}));
+        value =
+            fmt::format(":{}:({})", for_zsh(option->value), fmt::join(option->target.choices, " "));
       } else if (!option->is_switch()) {
         value = fmt::format(":{}:_files", for_zsh(option->value));
       }

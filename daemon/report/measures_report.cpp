@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 #include <cmath>
 
+#include "http/text.hpp"
 #include "sgd/data/labels.hpp"
 
 namespace hogwild::daemon {
@@ -33,17 +34,9 @@ std::vector<float> all_labels(const sgd::Measures& measures, std::span<const flo
   return labels;
 }
 
-std::string figure(double value) {
-  return std::isfinite(value) ? fmt::format("{:.4f}", value) : std::string("-");
-}
-
 std::size_t most_frequent(const sgd::Measures& measures) {
-  const auto by_rows = [](const sgd::LabelCounts& a, const sgd::LabelCounts& b) {
-    return a.actual < b.actual;
-  };
-  return static_cast<std::size_t>(
-      std::max_element(measures.labels.begin(), measures.labels.end(), by_rows) -
-      measures.labels.begin());
+  const auto most = std::ranges::max_element(measures.labels, {}, &sgd::LabelCounts::actual);
+  return static_cast<std::size_t>(most - measures.labels.begin());
 }
 
 std::size_t width_of(std::span<const std::string> labels) {
@@ -160,10 +153,11 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
     text += fmt::format("balanced accuracy {:.2f}%; always predicting {} gives {:.2f}%",
                         100 * measures.balanced_accuracy(), labels[most_frequent(measures)],
                         100 * measures.majority_accuracy());
-    text += measures.is_binary() ? "; ROC AUC " + figure(measures.roc_auc)
+    text += measures.is_binary() ? "; ROC AUC " + http::decimals(measures.roc_auc, 4)
                                  : fmt::format("; macro-F1 {:.4f}", measures.macro_f1());
   }
-  if (std::isfinite(measures.log_loss)) text += "; log loss " + figure(measures.log_loss);
+  if (std::isfinite(measures.log_loss))
+    text += "; log loss " + http::decimals(measures.log_loss, 4);
   return text + "\n";
 }
 

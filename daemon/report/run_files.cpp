@@ -23,7 +23,7 @@ namespace {
 
 namespace json = boost::json;
 
-/// Shortest text that reads back exactly; nothing for an unknown csv_number.
+/// Shortest text that reads back exactly; nothing for an unknown number.
 std::string csv_number(double value) {
   if (!std::isfinite(value)) return {};
   char buffer[32];

@@ -119,27 +119,11 @@ std::string curve(const Series& series, std::size_t index, const Axis& x, const 
 }  // namespace
 
 std::string html_text(std::string_view text) {
+  constexpr std::string_view kSpecial = "&<>\"'";
+  constexpr std::string_view kEntities[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&#39;"};
   std::string out;
-  for (const char c : text) {
-    switch (c) {
-      case '&':
-        out += "&amp;";
-        break;
-      case '<':
-        out += "&lt;";
-        break;
-      case '>':
-        out += "&gt;";
-        break;
-      case '"':
-        out += "&quot;";
-        break;
-      case '\'':
-        out += "&#39;";
-        break;
-      default:
-        out += c;
-    }
+  for (const char& c : text) {
+    out += kSpecial.contains(c) ? kEntities[kSpecial.find(c)] : std::string_view(&c, 1);
   }
   return out;
 }
@@ -172,7 +156,6 @@ std::string svg_chart(const Chart& chart) {
     shown.push_back(std::move(curve));
   }
   if (shown.empty() || across.least >= across.most) return {};
-  if (chart.begins_at_zero) up.add(0);
   const bool is_logarithmic =
       chart.may_be_logarithmic && up.least > 0 && up.most / up.least >= kLogarithmicSpan;
   // An axis of less than 5 % of the values would magnify noise.

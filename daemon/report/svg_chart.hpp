@@ -19,7 +19,6 @@ struct Chart {
   std::string y_label;
   std::vector<Series> series;
   bool may_be_logarithmic = false;  ///< y is, where it spans much and is above 0
-  bool begins_at_zero = false;      ///< y does
 };
 
 /// `text` with what HTML gives a meaning written as entities.
