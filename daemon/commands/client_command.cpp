@@ -13,10 +13,10 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/find_node.hpp"
+#include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/host/messages.hpp"
-#include "daemon/host/terminal.hpp"
 #include "daemon/options/option_table.hpp"
 #include "http/client.hpp"
 #include "http/client_text.hpp"

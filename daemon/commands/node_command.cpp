@@ -16,9 +16,9 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/child_process.hpp"
+#include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
-#include "daemon/host/terminal.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/training/checkpoint_file.hpp"
 #include "daemon/training/initial_model.hpp"

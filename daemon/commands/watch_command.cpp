@@ -13,9 +13,9 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/find_node.hpp"
+#include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
-#include "daemon/host/terminal.hpp"
 #include "http/client.hpp"
 #include "http/client_text.hpp"
 #include "http/events.hpp"

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <concepts>
 #include <cstdint>
+#include <filesystem>
 #include <span>
 #include <string>
 #include <string_view>
@@ -10,6 +11,16 @@
 #include <variant>
 
 namespace hogwild::daemon {
+
+enum class LogFormat { kText, kJson };
+
+struct LogOptions {
+  int level = 1;
+  LogFormat format = LogFormat::kText;
+  std::filesystem::path file;  ///< empty: standard error
+  std::string prefix{};        ///< of each line on standard error
+  bool is_watched = false;     ///< `hogwild watch` shows the run there: no lines on what that shows
+};
 
 /// What the level lets through; each holds those before it.
 enum class LogLevel : std::uint8_t {

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "daemon/host/log_line.hpp"
-#include "daemon/host/log_options.hpp"
 #include "daemon/host/log_ring.hpp"
 
 namespace spdlog {

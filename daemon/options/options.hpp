@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "daemon/host/cpu_allowance.hpp"
-#include "daemon/host/log_options.hpp"
+#include "daemon/host/log_line.hpp"
 #include "daemon/options/fault_spec.hpp"
 #include "daemon/options/quantity.hpp"
 #include "http/host_port.hpp"

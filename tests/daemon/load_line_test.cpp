@@ -1,6 +1,7 @@
-#include "daemon/host/load_line.hpp"
 
 #include <boost/test/unit_test.hpp>
+
+#include "daemon/host/load_display.hpp"
 
 namespace hogwild::daemon {
 namespace {
