@@ -20,11 +20,30 @@
 #include "http/text.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+std::string_view variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+constexpr int kPauseMs = 10;
+constexpr std::string_view kErase = "\r\x1b[K";
+
+/// Opens standard error again, so that writing never blocks. O_NONBLOCK on the given descriptor
+/// would affect other processes that share it.
+int own_standard_error() {
+  struct stat facts {};
+  if (::fstat(STDERR_FILENO, &facts) != 0 || S_ISREG(facts.st_mode)) return STDERR_FILENO;
+  const int own = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  return own >= 0 ? own : STDERR_FILENO;
+}
+
+}  // namespace
 
 std::optional<TerminalSize> terminal_size(int descriptor) {
   if (::isatty(descriptor) == 0) return std::nullopt;
-  const char* const kind = std::getenv("TERM");
-  if (kind != nullptr && std::string_view(kind) == "dumb") return std::nullopt;
+  if (variable("TERM").empty() || variable("TERM") == "dumb") return std::nullopt;
   TerminalSize size;
   winsize reported{};
   if (::ioctl(descriptor, TIOCGWINSZ, &reported) == 0 && reported.ws_col > 0 &&
@@ -47,33 +66,11 @@ void redraw(std::string_view text, TerminalSize size) {
   std::fflush(stdout);
 }
 
-namespace {
-
-constexpr int kPauseMs = 10;
-constexpr std::string_view kErase = "\r\x1b[K";
-
-/// Opens standard error again, so that writing never blocks. O_NONBLOCK on the given descriptor
-/// would affect other processes that share it.
-int own_standard_error() {
-  struct stat facts {};
-  if (::fstat(STDERR_FILENO, &facts) != 0 || S_ISREG(facts.st_mode)) return STDERR_FILENO;
-  const int own = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-  return own >= 0 ? own : STDERR_FILENO;
-}
-
-std::string_view variable(const char* name) {
-  const char* const value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
-
-}  // namespace
-
 Console::Console(std::filesystem::path file, bool is_shared)
     : file_(std::move(file)),
       descriptor_(file_.empty() ? own_standard_error() : -1),
-      is_shared_(is_shared && ::isatty(descriptor_) != 0),
-      has_colours_(::isatty(descriptor_) != 0 && variable("TERM") != "dumb" &&
-                   variable("NO_COLOR").empty()) {}
+      is_shared_(is_shared && terminal_size(descriptor_)),
+      has_colours_(terminal_size(descriptor_) && variable("NO_COLOR").empty()) {}
 
 Console::~Console() {
   if (descriptor_ > STDERR_FILENO) ::close(descriptor_);

@@ -15,7 +15,7 @@ struct TerminalSize {
 };
 
 /// The current size of the terminal behind a descriptor, 80 by 24 if it is unknown. Returns nothing
-/// for files, pipes and terminals that cannot move the cursor (TERM=dumb).
+/// for files, pipes and terminals that cannot move the cursor (TERM is dumb or not set).
 [[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
 
 /// Shows `text` on the terminal of standard output in place of what it showed: from its upper left

@@ -7,6 +7,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "daemon/host/console.hpp"
 #include "daemon/host/messages.hpp"
 
 namespace hogwild::daemon {
@@ -55,7 +56,7 @@ LoadCounts load_counts(const sgd::LoadProgress& progress, double seconds) {
 }
 
 LoadDisplay::LoadDisplay() {
-  if (isatty(STDERR_FILENO) == 0) return;
+  if (!terminal_size(STDERR_FILENO)) return;
   thread_ = std::jthread([this](const std::stop_token& stop) { show(stop); });
 }
 

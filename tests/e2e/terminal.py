@@ -21,7 +21,7 @@ class Terminal:
         master, terminal = pty.openpty()
         fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
         self.process = subprocess.Popen([str(argument) for argument in arguments], stdin=subprocess.DEVNULL,
-                                        stdout=terminal, stderr=terminal, env=clean_environment(TERM="xterm", **environment))
+                                        stdout=terminal, stderr=terminal, env=clean_environment(**{"TERM": "xterm", **environment}))
         os.close(terminal)
         self._master = master
         self._bytes = b""

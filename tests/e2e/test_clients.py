@@ -152,6 +152,14 @@ class OnATerminal(SwarmTest):
         self.assertFalse((out / "model.liblinear").exists())
         self.assertNotIn("model.liblinear", (out / "report.html").read_text())
 
+    def test_a_terminal_of_no_known_kind_gets_no_escapes(self):
+        for kind in ["", "dumb"]:
+            with Terminal([HOGWILD, "node", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0", "--train", TRAIN, "--epochs", "1",
+                           "--out", self.directory / "out"], TERM=kind) as terminal:
+                self.assertEqual(terminal.end(), 0)
+                self.assertIn("event=result", terminal.read())
+                self.assertNotIn("\x1b", terminal.read())
+
     def test_a_pipe_gets_no_live_line(self):
         node = self.start("node-1", "--train", TRAIN, "--epochs", "1")
         self.assertEqual(node.end(), 0)

@@ -152,7 +152,7 @@ class Progress(SwarmTest):
     def load_slowly(self, stderr):
         """A set that comes in two halves with a pause between them."""
         process = subprocess.Popen([HOGWILD, "data", "info", "-"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                   stderr=stderr, env=clean_environment())
+                                   stderr=stderr, env=clean_environment(TERM="xterm"))
         process.stdin.write(self.content[:-1000])
         process.stdin.flush()
         time.sleep(0.7)
