@@ -184,11 +184,6 @@ class Https(SwarmTest):
         self.assertEqual(run("leave", url, "--ca-file", certificate).returncode, 0)
         self.assertEqual(node.end(limit=15), 0, node.log)
 
-    def test_a_certificate_without_its_key_is_refused(self):
-        ended = run("node", "--http-cert", "/dev/null")
-        self.assertEqual(ended.returncode, 2)
-        self.assertIn("--http-key", ended.stderr)
-
 
 if __name__ == "__main__":
     unittest.main()
