@@ -286,6 +286,15 @@ class Uploader::Batch : public std::enable_shared_from_this<Uploader::Batch> {
       const auto& answer = parser.get();
       const unsigned status = answer.result_int();
       if (status / 100 == 1) continue;  // Informational: the answer follows.
+      // A gateway answers 200 with its sign-in page. WebDAV servers may send a page, but with 201.
+      const bool is_page =
+          trimmed(answer.body()).starts_with('<') ||
+          (error && answer[beast::http::field::content_type].starts_with("text/html"));
+      if (status == 200 && is_page) {
+        co_return Attempt{
+            Outcome::kRefused,
+            server() + " answered with a page instead of a link, so the file may not be stored"};
+      }
       if (status / 100 == 2) {
         const auto fallback = options_.url.link(name);
         co_return Attempt{Outcome::kStored, error ? fallback : link_from(answer.body(), fallback)};
