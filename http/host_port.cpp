@@ -51,6 +51,7 @@ bool HostPort::is_any_address() const {
 
 std::expected<HostPort, std::string> parse_host_port(std::string_view text,
                                                      std::optional<std::uint16_t> default_port) {
+  if (text.contains("://")) return std::unexpected("expected HOST:PORT, not a URL");
   HostPort parsed;
   std::string_view rest;
   if (text.starts_with('[')) {

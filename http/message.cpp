@@ -30,6 +30,7 @@ Response typed_response(unsigned status, std::string_view type, Body body) {
   Response response{status, {}, std::move(body)};
   const bool is_text = type.starts_with("text/") && type.find(';') == std::string_view::npos;
   response.headers = {{"Content-Type", std::string(type) + (is_text ? "; charset=utf-8" : "")},
+                      {"Accept-Ranges", "none"},
                       {"Cache-Control", "no-store"},
                       {"X-Content-Type-Options", "nosniff"},
                       {"Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'"},

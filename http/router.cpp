@@ -402,6 +402,11 @@ Answer answer_with(const Endpoint& endpoint, Call call, std::string_view host,
   if (!endpoint.is_open) {
     if (auto allowed = check_mutation(call.request, host, access); !allowed) return allowed.error();
   }
+  const auto coding = find_field(call.request.headers, "Content-Encoding").value_or("identity");
+  if (!call.request.body.empty() && !ascii_iequal(coding, "identity")) {
+    return problem(415, "send the body without a Content-Encoding",
+                   {{"Accept-Encoding", "identity"}});
+  }
   if (auto wrong = check_query(call.target, endpoint)) return std::move(*wrong);
   if (auto wrong = add_body(call.request.body, endpoint, call.target)) return std::move(*wrong);
   return endpoint.handle(call);

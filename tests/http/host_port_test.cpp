@@ -33,7 +33,8 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_refused) {
   BOOST_TEST(!parse_host_port(std::string("a\0b:1", 5)).has_value());
 }
 
-BOOST_AUTO_TEST_CASE(an_ipv6_address_without_brackets_is_refused_with_the_remedy) {
+BOOST_AUTO_TEST_CASE(a_url_and_an_ipv6_address_without_brackets_are_refused_with_the_remedy) {
+  BOOST_TEST(parse_host_port("http://a:1").error() == "expected HOST:PORT, not a URL");
   BOOST_TEST(parse_host_port("::1:7420").error() ==
              "an IPv6 address needs brackets, such as [::1]:7420");
 }
