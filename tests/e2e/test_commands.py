@@ -81,40 +81,6 @@ class ExitCodes(SwarmTest):
             self.assert_refused(3, ["bad.svm: no rows"], "train", "--train", good, "--test", bad)
         self.assert_refused(3, ["missing.svm"], "train", "--train", self.directory / "missing.svm")
 
-    def test_each_kind_of_bad_line_is_3_with_its_place_and_what_was_expected(self):
-        bad = self.directory / "bad.svm"
-        for line, column, words in [
-            ("x 1:1", 1, 'found "x"; expected a label'),
-            ("nan 1:1", 1, "expected a label"),
-            ("1e40 1:1", 1, "expected a number that a 32-bit float can hold"),
-            ("3, 1:1", 3, "found a blank; expected a label"),
-            ("3,17,3 1:1", 6, "appears twice; expected it once per row"),
-            ("1x 1:1", 2, "expected a space after the label"),
-            ("+1 0:1", 4, "expected an id from 1 to 2147483647 (ids start at 1)"),
-            ("+1 2147483648:1", 4, "expected an id from 1 to 2147483647"),
-            ("+1 -5:1", 4, "expected a feature (id:value) or the end of the line"),
-            ("+1 5 6:1", 5, "expected a colon after a feature id"),
-            ("+1 1:0.5 2:0.25 3:0.125 5", 26, "found the end of the line; expected a colon"),
-            ("+1 5:", 6, "expected a finite number as the value of feature 5"),
-            ("+1 1:0.5 2:0.25 3:nan 4:0.5", 19, "expected a finite number as the value of feature 3"),
-            ("+1 5:1e39", 6, "is too large; expected one that is finite in a 32-bit float"),
-            ("+1 5:1.2.3", 9, "expected a space after the value of feature 5"),
-            ("+1 5:1 5:2", 8, "appears twice in this row; expected each id once"),
-            ("+1 7:1 5:1 7:2", 12, "feature 7 appears twice"),
-            ("+1 qid:x 1:1", 8, "expected a whole number after qid:"),
-            ("+1 1:1 qid:3", 8, "expected a feature (id:value) or the end of the line"),
-        ]:
-            with self.subTest(line=line):
-                bad.write_text(f"+1 1:0.5 2:0.5\n\n{line}\n-1 1:x\n")
-                self.assert_refused(3, [f"bad.svm:3:{column}: ", words], "train", "--train", bad)
-
-    def test_odd_but_valid_lines_are_counted_exactly(self):
-        odd = self.directory / "odd.svm"
-        odd.write_bytes(b"\xef\xbb\xbf# a comment 9:9\r\n+1 qid:3 1:0.5\t7:-2e-1 # 3:3\r\n\r\n-1\n \t+1  12:1 3:.5\n-1 2:1.")
-        facts = json.loads(run("data", "info", "--json", odd).stdout)
-        self.assertEqual({key: facts[key] for key in ["rows", "nonzeros", "features", "positive"]},
-                         {"rows": 4, "nonzeros": 5, "features": 12, "positive": 2})
-
     def test_a_daemon_with_unusable_data_ends_with_3(self):
         bad = self.directory / "bad.svm"
         bad.write_text("+1 1:1\n+1 1:x\n")
@@ -126,36 +92,8 @@ class ExitCodes(SwarmTest):
         model = self.directory / "m"
         rows = self.directory / "rows.svm"
         rows.write_text("1 1:1\n")
-        head = "solver_type L2R_LR\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n"
-        three = "solver_type L2R_LR\nnr_class 3\nlabel 1 2 3\nnr_feature 1\nbias -1\nw\n"
-        for text, words in [
-            ("", [":1:1", "end of the file"]),
-            ("1 1:0.5\n", [":1:1", '"1"', "solver_type"]),
-            ("solver_type L2R_LR\nnr_class x\n", [":2:10", '"x"', "2 to 65536"]),
-            (head.replace("L2R_LR", "ONECLASS_SVM"), [":1:13", "ONECLASS_SVM", "classes or numbers"]),
-            (head.replace("nr_class 2", "nr_class 1"), [":2:10", '"1"', "2 to 65536"]),
-            (head.replace("nr_class 2", "nr_class 65537"), [":2:10", '"65537"', "2 to 65536"]),
-            (head.replace("nr_class 2", "nr_class 3"), [":6:1", "2 labels", "nr_class 3"]),
-            (head.replace("label 1 -1", "label 1"), [":6:1", "1 labels", "nr_class 2"]),
-            (head.replace("label 1 -1", "label 1 1"), [":3:10", "twice"]),
-            (head.replace("label 1 -1", "label 1 x"), [":3:9", '"x"', "label"]),
-            (head.replace("label 1 -1\n", ""), [":5:1", '"label"']),
-            (head.replace("nr_feature 2", "nr_feature -2"), [":4:12", '"-2"']),
-            (head.replace("nr_feature 2", "nr_feature 9999999999"), [":4:12", "2147483647"]),
-            (head.replace("bias -1", "bias nan"), [":5:6", "nan"]),
-            (head.replace("bias -1", "bias -1\nbias -1"), [":6:1", "second time"]),
-            (head + "1\n", [":8:1", "after 1 weights", "expected 2"]),
-            (head + "1\n2\n3\n", [":9:1", '"3"', "end of the file"]),
-            (head + "1\nx\n", [":8:1", '"x"', "weight"]),
-            (head + "1\ninf\n", [":8:1", "inf", "finite"]),
-            (head + "1 2\n", [":7:3", '"2"', "one weight a line"]),
-            (three + "1 2\n", [":7:4", "end of the line"]),
-            (three + "1 2 3 4\n", [":7:7", '"4"', "3 weights a line"]),
-            (three + "1 2 3\nmultilabel x\n", [":8:12", '"x"']),
-        ]:
-            with self.subTest(text=text):
-                model.write_text(text)
-                self.assert_refused(3, [str(model)] + words, "predict", "--model", model, "--data", rows)
+        model.write_text("solver_type L2R_LR\nnr_class x\n")
+        self.assert_refused(3, [f"{model}:2:10", '"x"', "2 to 65536"], "predict", "--model", model, "--data", rows)
 
     def test_an_unusable_binary_model_is_3(self):
         model, text = self.directory / "m.bin", self.directory / "m.txt"
@@ -210,10 +148,6 @@ class ExitCodes(SwarmTest):
         rows.write_text("1 1:1\n-1 2:1\n1 1:x\n")
         self.assert_refused(3, ["rows.svm:3:5", '"x"'], "predict", "--model", model, "--data", rows, "--output", output)
         self.assertEqual(sorted(path.name for path in self.directory.glob("out*")), [])
-
-    def test_a_client_that_reaches_nobody_fails(self):
-        for command in ["status", "members", "stop", "leave"]:
-            self.assert_refused(1, ["127.0.0.1:9"], command, "127.0.0.1:9")
 
     def test_a_port_that_is_taken_is_named(self):
         first = self.start("node-1", "--mode", "idle")

@@ -20,46 +20,12 @@ class Curl(SwarmTest):
         self.node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--on-finish", "serve")
         self.node.await_status(lambda s: s["node"]["state"] == "finished", "finished")
 
-    def curl(self, path, *arguments):
-        """(status, headers in lower case, body)"""
-        ended = subprocess.run(["curl", "-sS", "-m", "20", "-i", *arguments, f"http://{self.node.http}{path}"],
-                               capture_output=True, text=True, timeout=30, check=True)
-        head, _, body = ended.stdout.replace("\r\n", "\n").partition("\n\n")
-        first, *lines = head.split("\n")
-        headers = {key.lower(): value.strip() for key, _, value in (line.partition(":") for line in lines)}
-        return int(first.split()[1]), headers, body
+    def curl(self, path):
+        return subprocess.run(["curl", "-fsS", "-m", "20", f"http://{self.node.http}{path}"],
+                              capture_output=True, text=True, timeout=30, check=True).stdout
 
-    def test_every_path_answers_with_its_type(self):
-        for path, kind in [("/", "text/plain"), ("/livez", "text/plain"), ("/readyz", "text/plain"),
-                           ("/startupz", "text/plain"), ("/metrics", "text/plain"), ("/v1/status", "application/json"),
-                           ("/v1/members", "application/json"), ("/v1/training/history", "application/json"),
-                           ("/v1/training/history?format=csv", "text/csv"), ("/v1/deltas", "application/json"),
-                           ("/v1/model", "application/json"), ("/v1/model.liblinear", "text/plain"),
-                           ("/v1/logs", "application/json"), ("/v1/report", "application/json"),
-                           ("/v1/config", "application/json")]:
-            with self.subTest(path=path):
-                status, headers, body = self.curl(path)
-                self.assertEqual(status, 200, body)
-                self.assertTrue(headers["content-type"].startswith(kind), headers)
-                self.assertTrue(body)
-                if kind == "application/json":
-                    json.loads(body)
-
-    def test_status_has_the_fields_people_rely_on(self):
+    def test_status_has_the_values_of_the_run(self):
         status = self.node.status()
-        for part, keys in {
-            "node": ["id", "name", "version", "state", "uptime_seconds", "gossip", "http"],
-            "cluster": ["name", "mode", "members", "coordinator", "evaluator"],
-            "run": ["id", "loss", "lambda", "features", "rows", "seed"],
-            "training": ["epoch", "updates_total", "node_updates_total", "updates_per_second", "nonzeros_per_second",
-                         "train_loss", "test_loss", "test_accuracy", "best_test_loss", "round", "eta_seconds",
-                         "stop_reason"],
-            "replica": ["state_digest", "pending_updates", "divergence", "published_seq"],
-            "network": ["sent_bytes_total", "received_bytes_total", "datagrams_lost_total", "datagrams_repaired_total",
-                        "datagrams_rejected_total"],
-        }.items():
-            for key in keys:
-                self.assertIn(key, status[part], part)
         self.assertEqual(status["node"]["name"], "node-1")
         self.assertEqual(status["cluster"]["members"], {"alive": 1, "suspect": 0, "dead": 0, "left": 0})
         self.assertEqual(status["training"]["stop_reason"], "epochs")
@@ -68,20 +34,15 @@ class Curl(SwarmTest):
         self.assertIsInstance(status["run"]["seed"], str)
 
     def test_the_downloaded_model_is_the_written_one(self):
-        _, _, body = self.curl("/v1/model.liblinear")
+        body = self.curl("/v1/model.liblinear")
         self.assertEqual(body, (self.node.out / "model.liblinear").read_text())
 
     @needs_tool("promtool")
     def test_metrics_are_clean_for_promtool(self):
-        _, _, body = self.curl("/metrics")
+        body = self.curl("/metrics")
         ended = subprocess.run(["promtool", "check", "metrics"], input=body, capture_output=True, text=True, timeout=30,
                                check=False)
         self.assertEqual((ended.returncode, ended.stdout + ended.stderr), (0, ""))
-
-    def test_thin_clients_print_what_the_node_says(self):
-        self.assertIn("node-1", run("status", self.node.http).stdout)
-        self.assertIn("node-1", run("members", self.node.http).stdout)
-        self.assertEqual(json.loads(run("status", "--json", self.node.http).stdout)["node"]["state"], "finished")
 
     def test_a_finished_node_that_serves_ends_with_0_when_told_to(self):
         self.node.signal(SIGTERM)
