@@ -6,7 +6,7 @@
 #include <boost/test/unit_test.hpp>
 #include <cstdlib>
 
-#include "tests/daemon/temporary_directory.hpp"
+#include "tests/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 namespace {

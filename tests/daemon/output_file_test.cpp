@@ -13,7 +13,7 @@
 #include <string>
 
 #include "tests/daemon/limited_file_size.hpp"
-#include "tests/daemon/temporary_directory.hpp"
+#include "tests/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "tests/daemon/temporary_directory.hpp"
+#include "tests/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 

@@ -4,7 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "tests/http/temp_dir.hpp"
+#include "tests/temporary_directory.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -12,7 +12,7 @@ namespace {
 BOOST_AUTO_TEST_SUITE(body_reader)
 
 BOOST_AUTO_TEST_CASE(what_is_no_regular_file_is_refused_and_named) {
-  const TempDir dir;
+  const TemporaryDirectory dir;
   const auto pipe = dir.path() / "pipe";
   BOOST_TEST_REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
   for (const auto& path : {dir.path(), dir.path() / "missing", pipe}) {

@@ -7,8 +7,8 @@
 
 #include "tests/http/raw_server.hpp"
 #include "tests/http/running_server.hpp"
-#include "tests/http/temp_dir.hpp"
 #include "tests/http/uploading.hpp"
+#include "tests/temporary_directory.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -47,7 +47,7 @@ class SecureServer {
     return options;
   }
 
-  TempDir directory_;
+  TemporaryDirectory directory_;
   std::filesystem::path certificate_ = directory_.path() / "certificate";
   RunningServer node_{with_certificate(directory_.path())};
 };
@@ -90,7 +90,7 @@ BOOST_FIXTURE_TEST_CASE(certificate_is_checked_through_the_tunnel_of_a_proxy, Se
 }
 
 BOOST_FIXTURE_TEST_CASE(authority_file_that_is_missing_or_no_certificate_is_named, SecureServer) {
-  const TempDir directory;
+  const TemporaryDirectory directory;
   for (const auto& path :
        {directory.path() / "missing", directory.write("text", "no certificate\n")}) {
     auto wrong = options();

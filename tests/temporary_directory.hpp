@@ -6,8 +6,9 @@
 #include <fstream>
 #include <iterator>
 #include <string>
+#include <string_view>
 
-namespace hogwild::daemon {
+namespace hogwild {
 
 /// A directory of its own for a test, removed with all it holds.
 class TemporaryDirectory {
@@ -26,6 +27,11 @@ class TemporaryDirectory {
   TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
 
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }
+
+  std::filesystem::path write(std::string_view name, std::string_view content) const {
+    std::ofstream(path_ / name, std::ios::binary) << content;
+    return path_ / name;
+  }
 
  private:
   std::filesystem::path path_;
@@ -46,4 +52,4 @@ inline std::size_t entries_of(const std::filesystem::path& directory) {
       std::distance(std::filesystem::directory_iterator(directory), {}));
 }
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild
