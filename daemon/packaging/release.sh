@@ -33,7 +33,7 @@ strip -o "$program" "$build/daemon/hogwild"
 
 # The terms of all that is linked into the program. Those of Boost and of GCC's libraries ask for no notice in programs.
 cp "$here/copyright" "$work/copyright"
-for package in libbz2-dev libc6-dev libeigen3-dev libfmt-dev libssl-dev libtomlplusplus-dev \
+for package in libbz2-dev libc6-dev libeigen3-dev libfmt-dev libspdlog-dev libssl-dev libtomlplusplus-dev \
   libzstd-dev zlib1g-dev libjs-chart.js; do
   printf '\n==== %s ====\n\n' "$package"
   cat "/usr/share/doc/$package/copyright"
