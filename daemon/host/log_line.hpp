@@ -26,8 +26,8 @@ struct LogOptions {
 enum class LogLevel : std::uint8_t {
   kMinimal = 0,      ///< warnings, the final result, the links
   kEvaluations = 1,  ///< each evaluation
-  kMembership = 2,   ///< joins, leaves, suspicions, rounds
-  kTraffic = 3,      ///< each send and each receive
+  kMembership = 2,   ///< joins, leaves, suspicions, elections
+  kTraffic = 3,      ///< rounds, each send and each receive
 };
 inline constexpr std::size_t kLogLevelCount = 4;
 

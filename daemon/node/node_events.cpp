@@ -184,7 +184,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kRound: {
       const sgd::RoundSummary& round = base_.core->run().round_work().last();
       round_duration_.observe(round.seconds);
-      base_.log.event(LogLevel::kMembership, "round",
+      base_.log.event(LogLevel::kTraffic, "round",
                       {{"number", round.round},
                        {"contributors", round.contributors},
                        {"updates", round.examples},

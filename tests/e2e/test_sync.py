@@ -38,6 +38,8 @@ class Sync(SwarmTest):
         self.assertIn("coordinator", nodes[1].request("/v1/status?format=text")[2])
         named = [each["name"] for each in json.loads(nodes[1].request("/v1/members")[2])["members"] if "coordinator" in each["roles"]]
         self.assertEqual(named, [status["cluster"]["coordinator"]["name"]])
+        lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
+        self.assertEqual({line["level"] for line in lines if " event=round " in line["text"]}, {3})
         metrics = [node.request("/metrics")[2] for node in nodes]
         self.assertEqual(sum("hogwild_coordinator 1\n" in text for text in metrics), 1)
         self.assertIn('hogwild_sync_rounds_total{outcome="complete"}', metrics[0])
