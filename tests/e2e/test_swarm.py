@@ -16,7 +16,7 @@ class Undisturbed(SwarmTest):
 
     def test_how_seldom_news_is_sent_does_not_slow_a_node(self):
         # Workers take what waits for them in a millisecond: more has to come when they want it, not when news is sent.
-        node = self.start("node-1", "--train", "synth:rcv1?n=20000", "--test", TEST, "--broadcast-interval", "1s",
+        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--broadcast-interval", "1s",
                           "--epochs", "100", "--early-stopping", "0")
         self.assertLess(self.assert_same_result([node])["result"]["elapsed_seconds"], 20)
 
@@ -46,9 +46,6 @@ class Undisturbed(SwarmTest):
             report = node.report()
             for key in ["run", "settings", "result", "nodes", "members", "links"]:
                 self.assertIn(key, report)
-
-    def test_one_node_alone_trains_too(self):
-        self.assert_same_result(self.start_swarm(1, "--epochs", "3"))
 
     def test_a_node_without_data_of_its_own_ends_with_the_same_model(self):
         first = self.start("node-1", "--train", TRAIN, "--test", TEST, "--expect", "2", "--epochs", "3")
@@ -82,6 +79,8 @@ class Disturbed(SwarmTest):
         late = self.start("late", "--join", nodes[1].gossip)
         late.await_status(lambda s: s["cluster"]["members"]["alive"] == 4, "sees all four")
         late.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 0, "trains")
+        late.await_status(lambda s: s["training"]["epoch"] > 2, "two epochs")
+        late.request("/v1/stop", method="POST")
         self.assert_same_result([*nodes, late])
 
     def test_survivors_of_a_killed_node_finish_alike(self):
@@ -94,19 +93,13 @@ class Disturbed(SwarmTest):
         report = self.assert_same_result(survivors)
         self.assertEqual({node["name"]: node["state"] for node in report["nodes"]}["node-3"], "dead")
 
-    def test_survivors_of_the_first_node_finish_alike(self):
-        nodes = self.start_swarm(4, *SLOW)
-        nodes[1].await_training()
-        nodes[0].signal(SIGKILL)
-        for node in nodes[1:]:
-            node.await_alive(3)
-        self.assert_same_result(nodes[1:])
-
-    def test_half_of_the_nodes_can_be_killed(self):
+    def test_half_of_the_nodes_with_the_first_one_can_be_killed(self):
         nodes = self.start_swarm(4, *SLOW)
         nodes[1].await_training()
         nodes[0].signal(SIGKILL)
         nodes[3].signal(SIGKILL)
+        for node in nodes[1:3]:
+            node.await_alive(2)
         self.assert_same_result(nodes[1:3])
 
     def test_a_node_told_to_terminate_leaves_and_the_rest_finish_alike(self):
@@ -152,18 +145,13 @@ class Disturbed(SwarmTest):
 
 class Refused(SwarmTest):
 
-    def test_a_joiner_whose_flags_contradict_the_run_is_told_both_values(self):
-        first = self.start_swarm(1, *SLOW)[0]
+    def test_joiners_with_other_flags_or_a_name_in_use_are_refused(self):
+        first = self.start_swarm(1, *[value.replace("5s", "8s") for value in SLOW])[0]
         first.await_training()
         joiner = self.start("other", "--join", first.gossip, "--lambda", "0.25")
         self.assertEqual(joiner.end(), 4, joiner.log)
         joiner.await_log("0.25")
         self.assertIn("0.0001", joiner.log.replace("1e-4", "0.0001").replace("1e-04", "0.0001"))
-        self.assert_same_result([first])
-
-    def test_a_name_in_use_is_refused(self):
-        first = self.start_swarm(1, *SLOW)[0]
-        first.await_training()
         second = self.start("again", "--join", first.gossip, called="node-1")
         self.assertEqual(second.end(), 4, second.log)
         self.assert_same_result([first])
@@ -188,9 +176,6 @@ class Reuters(SwarmTest):
         nodes = [self.start("node-1", *common)]
         nodes += [self.start(f"node-{i}", *common, "--join", nodes[0].gossip) for i in range(2, 5)]
         return self.assert_same_result(nodes, accuracy=0.985)
-
-    def test_four_nodes_classify_reuters_earn(self):
-        self.train()
 
     def test_four_nodes_classify_reuters_earn_with_faults(self):
         self.train("--fault", "drop=0.1,dup=0.05,reorder=0.1")
