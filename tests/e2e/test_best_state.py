@@ -3,10 +3,11 @@
 import csv
 import unittest
 
-from swarm import SIGKILL, SwarmTest, run
+from swarm import SIGKILL, SwarmTest, cache, run
 
+TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 # So little regularisation on so few rows that the test loss soon rises.
-OVERFITS = ["--train", "synth:rcv1?n=2000", "--test", "synth:rcv1?n=1000&part=test", "--lambda", "1e-7"]
+OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test", TEST, "--lambda", "1e-7"]
 
 
 class BestState(SwarmTest):
@@ -19,7 +20,7 @@ class BestState(SwarmTest):
         best = float(rows[report["result"]["best_row"]]["loss"])
         self.assertLessEqual(best, min(losses) * 1.0002)
         self.assertAlmostEqual(best, report["result"]["test_loss"], places=6)
-        predicted = run("predict", "--model", node.out / "model.liblinear", "--data", "synth:rcv1?n=1000&part=test",
+        predicted = run("predict", "--model", node.out / "model.liblinear", "--data", TEST,
                         "--output", node.out / "labels")
         accuracy = report["result"]["test_accuracy"]
         self.assertIn(f"{100 * accuracy:.2f}"[:4], predicted.stdout + predicted.stderr)

@@ -5,10 +5,11 @@ import re
 import resource
 import unittest
 
-from swarm import SIGKILL, SIGTERM, SwarmTest, run, wait_until
+from swarm import SIGKILL, SIGTERM, TEST, SwarmTest, cache, run, wait_until
 
 ROWS = 8000
-TRAINING = ["--train", f"synth:rcv1?n={ROWS}", "--test", "synth:rcv1?n=1000&part=test", "--rate", "8000", "--early-stopping", "0", "--log-level", "3"]
+TRAINING = ["--train", cache(f"synth:rcv1?n={ROWS}&part=train", "checkpoint.hwd"), "--test", TEST,
+            "--rate", "8000", "--early-stopping", "0", "--log-level", "3"]
 SLOW = [*TRAINING, "--updates", "1000000000", "--checkpoint-interval", "200ms"]
 
 
@@ -100,7 +101,7 @@ class Checkpoint(SwarmTest):
         code, text = refused(*SLOW, "--lambda", "1e-3")
         self.assertEqual(code, 4, text)
         self.assertIn("--lambda is 0.001 here and 1e-04 in the run that the checkpoint", text)
-        code, text = refused("--train", "synth:rcv1?n=3000")
+        code, text = refused("--train", TEST)
         self.assertEqual(code, 4, text)
         self.assertRegex(text, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
         # The cluster trains another run meanwhile.

@@ -9,7 +9,7 @@ import subprocess
 import time
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, needs_tool, run, wait_until
+from swarm import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment, needs_tool, run, wait_until
 
 
 class ExitCodes(SwarmTest):
@@ -32,7 +32,7 @@ class ExitCodes(SwarmTest):
         self.assert_refused(2, ["HOGWILD_LAMDA"], "node", env=clean_environment(HOGWILD_LAMDA="1"))
 
     def test_programs_get_a_json_object_per_line(self):
-        ended = run("train", "--train", "synth:rcv1?n=2000", "--epochs", 3, "--log-format", "json")
+        ended = run("train", "--train", TEST, "--epochs", 3, "--log-format", "json")
         events = [json.loads(line) for line in ended.stdout.splitlines()]
         self.assertEqual([event["event"] for event in events], ["evaluation"] * 3 + ["result"])
         self.assertEqual(events[2]["epoch"], 3)
@@ -48,7 +48,7 @@ class ExitCodes(SwarmTest):
         for command in [["train"], ["node", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"]]:
             with self.subTest(command[0]):
                 shell = subprocess.Popen(
-                    ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", HOGWILD, *command, "--train", "synth:rcv1?n=2000",
+                    ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", HOGWILD, *command, "--train", TEST,
                      "--max-time", "60s", "--exit-with-parent", *([] if command[0] == "train" else ["--out", self.directory / "out"])],
                     stdout=subprocess.PIPE, text=True, env=clean_environment())
                 with shell:
@@ -179,8 +179,8 @@ class OneMachine(SwarmTest):
     @needs_tool("liblinear-predict")
     def test_liblinear_reads_the_model_and_agrees(self):
         model, rows, ours, theirs = (self.directory / name for name in ["m", "t.svm", "ours", "theirs"])
-        self.assertEqual(run("train", "--train", "synth:rcv1?n=5000", "--bias", "--model", model).returncode, 0)
-        self.assertEqual(run("data", "synth", "synth:rcv1?n=1000&part=test", rows).returncode, 0)
+        self.assertEqual(run("train", "--train", TRAIN, "--bias", "--model", model).returncode, 0)
+        self.assertEqual(run("data", "convert", TEST, rows).returncode, 0)
         self.assertEqual(run("predict", "--model", model, "--data", rows, "--output", ours).returncode, 0)
         subprocess.run(["liblinear-predict", rows, model, theirs], check=True, capture_output=True, timeout=60)
         self.assertEqual([float(line) for line in ours.read_text().split()],
@@ -194,20 +194,20 @@ class OneMachine(SwarmTest):
             self.assertEqual(hashlib.sha256(ended.stdout.encode()).hexdigest(), digest)
 
     def test_info_tells_what_a_set_holds_in_both_forms(self):
-        text = dict(line.split(maxsplit=1) for line in run("data", "info", "synth:rcv1?n=1000&part=train").stdout.splitlines())
-        facts = json.loads(run("data", "info", "--json", "synth:rcv1?n=1000&part=train").stdout)
+        text = dict(line.split(maxsplit=1) for line in run("data", "info", TEST).stdout.splitlines())
+        facts = json.loads(run("data", "info", "--json", TEST).stdout)
         for key in ["rows", "nonzeros", "features", "labels", "positive", "fingerprint"]:
             self.assertIn(key, text)
             self.assertIn(key, facts)
-        self.assertEqual(facts["rows"], 1000)
+        self.assertEqual(facts["rows"], 2000)
         self.assertEqual(text["fingerprint"], facts["fingerprint"])
 
     def test_a_converted_set_is_the_same_set(self):
         packed = self.directory / "c.svm.gz"
-        self.assertEqual(run("data", "convert", "synth:rcv1?n=1000&part=train", packed).returncode, 0)
+        self.assertEqual(run("data", "convert", TEST, packed).returncode, 0)
         self.assertEqual(packed.read_bytes()[:2], b"\x1f\x8b")
         self.assertEqual(json.loads(run("data", "info", "--json", packed).stdout)["fingerprint"],
-                         json.loads(run("data", "info", "--json", "synth:rcv1?n=1000&part=train").stdout)["fingerprint"])
+                         json.loads(run("data", "info", "--json", TEST).stdout)["fingerprint"])
 
 
 if __name__ == "__main__":

@@ -36,7 +36,8 @@ class Ordinary(SwarmTest):
         x, y = self.rows[name]
         files = [self.directory / f"{name}-{seed}.{part}.svm".replace(" ", "-") for part in ("train", "test")]
         for file, rows in zip(files, sets.split(len(x), seed)):
-            sets.write(file, x, y, rows)
+            if not file.exists():
+                sets.write(file, x, y, rows)
         return files
 
     def setUp(self):
