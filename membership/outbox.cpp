@@ -2,42 +2,30 @@
 
 namespace hogwild::membership {
 
-std::string_view to_string(StreamFailure failure) {
-  switch (failure) {
-    case StreamFailure::kRefused:
-      return "refused";
-    case StreamFailure::kTimeout:
-      return "timeout";
-    case StreamFailure::kClosed:
-      return "closed";
-  }
-  return "unknown";
-}
-
 std::string_view to_string(MemberEventType type) {
   switch (type) {
     case MemberEventType::kJoined:
-      return "joined";
+      return "member_joined";
     case MemberEventType::kSuspected:
-      return "suspected";
+      return "member_suspect";
     case MemberEventType::kRefuted:
-      return "refuted";
+      return "member_refuted";
     case MemberEventType::kFailed:
-      return "failed";
+      return "member_failed";
     case MemberEventType::kReturned:
-      return "returned";
+      return "member_returned";
     case MemberEventType::kLeft:
-      return "left";
+      return "member_left";
     case MemberEventType::kMetaChanged:
-      return "meta_changed";
+      return "member_changed";
     case MemberEventType::kReaped:
-      return "reaped";
+      return "member_reaped";
     case MemberEventType::kNameConflict:
-      return "name_conflict";
+      return "name_in_use";
     case MemberEventType::kExpelled:
       return "expelled";
   }
-  return "unknown";
+  return "member_event";
 }
 
 bool Outbox::empty() const { return datagrams.empty() && streams.empty() && events.empty(); }

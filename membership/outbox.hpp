@@ -23,8 +23,6 @@ enum class StreamFailure {
              // too
 };
 
-[[nodiscard]] std::string_view to_string(StreamFailure failure);
-
 /// One UDP datagram without the daemon's envelope.
 struct Datagram {
   Endpoint to;
@@ -56,7 +54,7 @@ enum class MemberEventType {
                   // back
 };
 
-/// "joined", "suspected", …
+/// The name in the log: "member_joined", "member_suspect", …
 [[nodiscard]] std::string_view to_string(MemberEventType type);
 
 struct MemberEvent {

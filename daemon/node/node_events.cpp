@@ -19,38 +19,11 @@ void lower_priority_of_this_thread() {
   static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
 }
 
-std::string_view log_name(membership::MemberEventType type) {
-  using Type = membership::MemberEventType;
-  switch (type) {
-    case Type::kJoined:
-      return "member_joined";
-    case Type::kSuspected:
-      return "member_suspect";
-    case Type::kRefuted:
-      return "member_refuted";
-    case Type::kFailed:
-      return "member_failed";
-    case Type::kReturned:
-      return "member_returned";
-    case Type::kLeft:
-      return "member_left";
-    case Type::kMetaChanged:
-      return "member_changed";
-    case Type::kReaped:
-      return "member_reaped";
-    case Type::kNameConflict:
-      return "name_in_use";
-    case Type::kExpelled:
-      return "expelled";
-  }
-  return "member_event";
-}
-
 }  // namespace
 
 void Node::on_member_event(const membership::MemberEvent& event) {
   using Type = membership::MemberEventType;
-  const std::string_view name = log_name(event.type);
+  const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
   base_.log.event(LogLevel::kMembership, name,
                   {{"name", member},
