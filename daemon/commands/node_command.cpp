@@ -21,6 +21,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/host/messages.hpp"
+#include "daemon/host/output_file.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/training/checkpoint_file.hpp"
 #include "daemon/training/initial_model.hpp"
@@ -210,6 +211,12 @@ int run_node(const NodeOptions& given) {
   }
   if (const auto complaint = http_files_complaint(options); !complaint.empty()) {
     return complain("node", complaint, kUsage);
+  }
+  for (const auto& path : {options.model, options.weights}) {  // fail now, not after the run
+    if (path.empty()) continue;
+    if (const auto file = OutputFile::open(path); !file) {
+      return complain("node", file.error(), kFailed);
+    }
   }
   check_token_file(options.http_token_file, **log);
   check_token_file(options.http_key, **log);

@@ -23,6 +23,17 @@ namespace {
 /// Changes of members that report.json lists; a longer run has the rest in its logs.
 constexpr std::size_t kMostChanges = 10'000;
 
+/// Writes the file of --model, in the form that its name asks for.
+std::expected<void, std::string> save_model(const std::filesystem::path& path,
+                                            const sgd::LinearModel& model) {
+  const bool is_binary = path.extension() == ".bin";
+  const auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
+  if (!is_binary && !complaint.empty()) return std::unexpected(path.string() + ": " + complaint);
+  const auto file = OutputFile::open(path);
+  if (!file) return std::unexpected(file.error());
+  return write_model(**file, model, is_binary, /*threads=*/1);
+}
+
 }  // namespace
 
 std::string RunResults::report_text(std::string_view state, std::optional<sgd::Links> links) const {
@@ -105,11 +116,16 @@ void RunResults::export_model(std::shared_ptr<const sgd::Rule> rule) {
   node_.in_background(
       [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
        history = run.history(), rule = std::move(rule),
-       sigmoids = run.final_record()->result.sigmoids, directory = *out_, &log = node_.log] {
+       sigmoids = run.final_record()->result.sigmoids, directory = *out_,
+       model_path = node_.options.model, weights_path = node_.options.weights, &log = node_.log] {
         const sgd::LinearModel model =
             linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
         const sgd::FeatureNotes notes = feature_notes(model, info);
-        const auto result = write_result_files(directory, model, notes, history);
+        auto result = write_result_files(directory, model, notes, history);
+        if (result && !model_path.empty()) result = save_model(model_path, model);
+        if (result && !weights_path.empty()) {
+          result = write_file(weights_path, sgd::to_weights_csv(model, notes));
+        }
         log.drain();  // what is uploaded has all lines up to here
         return std::tuple(result, model.nonzero_weights(), sgd::main_effects(model, notes));
       },

@@ -249,11 +249,11 @@ constexpr OptionSpec kTable[] = {
      {}, "those of SSL_CERT_FILE, or the system's",
      "Trust the certificates in this file (PEM) for https addresses.",
      into<&Values::node, &NodeOptions::ca_file>()},
-    {"model", "FILE", kTrainCommand | kPredictCommand, {}, "not written",
-     "The model file, which train writes and predict reads. If the name ends in .bin, train "
-     "writes the binary form, which is smaller, else LIBLINEAR's text.",
+    {"model", "FILE", kLearning | kPredictCommand, {}, "not written",
+     "The model file, which training writes and predict reads. A name that ends in .bin "
+     "gets the binary form, which is smaller. Other names get LIBLINEAR's text.",
      into<&Values::train, &TrainOptions::model>(), {}, kPredictCommand},
-    {"weights-csv", "FILE", kTrainCommand, {}, "not written",
+    {"weights-csv", "FILE", kLearning, {}, "not written",
      "Write the weights to this table. For CSV and text, it also has the names of columns and "
      "words.",
      into<&Values::train, &TrainOptions::weights>()},

@@ -159,7 +159,7 @@ std::vector<NamedFile> named_files(const CommandSpec& command, const GivenByName
     const std::string_view value = find_option(name)->value;
     if ((value != "FILE" && value != "DATA" && value != "MODEL") || from.texts.empty()) continue;
     const bool is_written = std::ranges::find(kWritten, name) != kWritten.end() ||
-                            (name == "model" && command.command == kTrainCommand);
+                            (name == "model" && command.command != kPredictCommand);
     files.push_back({from.source, from.texts.back(), is_written});
   }
   for (std::size_t i = 0; i < std::min(line.words.size(), command.positionals.size()); ++i) {
@@ -223,6 +223,21 @@ void check_ports(const NodeOptions& node, Violations& violations) {
 void check_certificate(const NodeOptions& node, Violations& violations) {
   if (node.http_cert.empty() == node.http_key.empty()) return;
   violations.push_back("--http-cert and --http-key: expected both or none of them");
+}
+
+/// Several nodes may replace one file, but they cannot share a stream.
+void check_model_files(const NodeOptions& node, Violations& violations) {
+  for (const auto& [flag, path] :
+       {std::pair("--model", node.model), {"--weights-csv", node.weights}}) {
+    std::error_code error;
+    if (!path.empty() && node.mode == NodeMode::kIdle) {
+      violations.push_back(
+          fmt::format("{}: an idle node writes no files; --init MODEL serves a model", flag));
+    } else if (path == "-" || is_other(path, error)) {
+      violations.push_back(
+          fmt::format("{} '{}': expected a regular file", flag, shown(path.string())));
+    }
+  }
 }
 
 bool is_raw(const std::string& data, std::optional<sgd::RawForm> from) {
@@ -313,6 +328,8 @@ Invocation node_invocation(OptionValues&& values, GivenOptions&& given, Violatio
   NodeOptions node = std::move(values.node);
   node.learn = std::move(values.learn);
   node.stop = values.stop;
+  node.model = std::move(values.train.model);
+  node.weights = std::move(values.train.weights);
   node.log = std::move(values.log);
   node.given = std::move(given);
   if (node.learn.lambda.size() > 1 && !node.learn.train.empty() && node.learn.test.empty()) {
@@ -327,6 +344,7 @@ Invocation node_invocation(OptionValues&& values, GivenOptions&& given, Violatio
   check_ports(node, violations);
   check_certificate(node, violations);
   check_shard(node, violations);
+  check_model_files(node, violations);
   return node;
 }
 

@@ -121,8 +121,10 @@ struct NodeOptions {
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
   OnFinish on_finish = OnFinish::kExit;
-  std::filesystem::path out;    ///< empty: default_output_directory()
-  std::filesystem::path state;  ///< empty: nothing is remembered
+  std::filesystem::path out;      ///< empty: default_output_directory()
+  std::filesystem::path model;    ///< empty: only in `out`
+  std::filesystem::path weights;  ///< empty: only in `out`
+  std::filesystem::path state;    ///< empty: nothing is remembered
   Duration checkpoint_interval{};
   std::string upload;         ///< http:// or https:// URL without a slash at its end; empty: none
   bool upload_model = false;  ///< not statistics and logs alone

@@ -70,14 +70,17 @@ class Local(SwarmTest):
         wait_until(lambda: processes_below(self.directory) == [], "the end of what was started", 15)
 
     def test_nodes_train_and_the_result_is_shown(self):
-        for mode in ["async", "sync"]:
-            ended = self.run_to_end(mode, "3", out=mode)
+        for mode, name in [("async", "model.liblinear"), ("sync", "model.bin")]:
+            model, weights = self.directory / name, self.directory / "weights.csv"
+            ended = self.run_to_end(mode, "3", "--model", model, "--weights-csv", weights, out=mode)
             self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
             self.assertRegex(ended.stdout, r"accuracy +9\d\.\d\d %")
             self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 3 nodes")
             self.assertRegex(ended.stdout, ROW)
             models = {(self.directory / mode / f"node-{i}" / "model.liblinear").read_bytes() for i in [1, 2, 3]}
             self.assertEqual(len(models), 1)
+            for file in [model, weights]:
+                self.assertEqual(file.read_bytes(), (self.directory / mode / "node-1" / file.name).read_bytes())
         self.assert_nothing_is_left()
 
     def test_level_0_shows_the_result_alone_and_a_run_without_test_data_says_so(self):
