@@ -157,9 +157,11 @@ struct EncodedLabels {
 /// Errors: the first weight below 0 or not a number; no weight above 0.
 [[nodiscard]] std::expected<void, DataError> add_weights(const Dataset& dataset, RowLabels& rows);
 
+/// More labels than this may be numbers to predict.
+inline constexpr std::uint64_t kManyClasses = 20;
+
 /// Whether so many different labels of so many rows are rather numbers, or no labels at all.
 [[nodiscard]] constexpr bool are_hardly_classes(std::uint64_t labels, std::uint64_t rows) {
-  constexpr std::uint64_t kManyClasses = 20;
   return labels > kManyClasses && labels > rows / 2;
 }
 

@@ -187,6 +187,11 @@ class Raw(SwarmTest):
         self.assertIn("?from=csv", answer)
         self.assertEqual(node.request("/v1/model.liblinear")[2], model.read_text())
 
+    def test_prices_as_classes_get_a_hint(self):
+        table = self.path("fees.csv", "seats,label\n" + "".join(f'{i % 30},"$1,{i % 30:03}.00"\n' for i in range(90)))
+        self.assertIn("30 different numbers, each taken for a class; --loss squared",
+                      self.hogwild("train", table, "--epochs", "1").stdout)
+
     def test_predictions_stand_beside_their_rows(self):
         """Also where cells have line breaks, and the decimal mark is a comma."""
         model, result = self.directory / "m", self.directory / "result.csv"
