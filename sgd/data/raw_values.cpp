@@ -110,7 +110,7 @@ bool is_missing(std::string_view field) {
     return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
            static_cast<unsigned char>(c) >= 0x80;
   };
-  if (std::ranges::none_of(field, says_something)) return true;
+  if (std::ranges::none_of(field, says_something)) return field.empty() || !raw_number(field);
   constexpr std::size_t kLongest = 19;
   if (field.size() > kLongest) return false;
   return std::ranges::find(kMissing, lower_cased(field)) != kMissing.end();
@@ -121,15 +121,14 @@ std::optional<double> raw_number(std::string_view text, char mark) {
     if (const auto number = plain_number(text)) return number;  // nearly all
   }
   text = trimmed(text);
+  const bool has_dash = text.starts_with('-') || text.ends_with('-');
   double unit = 1.0;
-  bool has_sign = text.starts_with('(') && text.ends_with(')');
-  if (has_sign) {
-    unit = -1.0;
-    text = text.substr(1, text.size() - 2);
-  }
+  bool has_sign = false;
   const auto take_sign = [&] {
     if (has_sign) return;
-    has_sign = take_front(text, kMinus);
+    const bool is_enclosed = text.starts_with('(') && text.ends_with(')');
+    if (is_enclosed) text = text.substr(1, text.size() - 2);
+    has_sign = is_enclosed || take_front(text, kMinus);
     if (has_sign) unit = -1.0;
     if (!has_sign && text.starts_with('+')) {
       has_sign = true;
@@ -137,14 +136,13 @@ std::optional<double> raw_number(std::string_view text, char mark) {
     }
   };
   take_sign();
-  const bool has_currency = take_front(text, kCurrencies);
+  const bool has_currency = take_front(text, kCurrencies) || take_back(text, kCurrencies);
   text = trimmed(text);
   if (has_currency) take_sign();
+  if (has_currency && text.empty() && has_dash) return 0.0;  // Excel's Accounting format
   if (text.ends_with('%')) {
     unit /= 100.0;
     text.remove_suffix(1);
-  } else if (!has_currency) {
-    take_back(text, kCurrencies);
   }
   text = trimmed(text);
   const std::size_t whole = std::min(text.find_first_of(mark == '.' ? ".eE" : ",eE"), text.size());

@@ -20,6 +20,7 @@ namespace hogwild::sgd {
 ///
 ///   1,234.5   1 234.5   1'234.5   12,34,567   groups of digits
 ///   5% = 0.05   $5   -$5   5 €   (5) = -5   +5   1.5E+03
+///   $(5) = -5   $- = 0   - € = 0   Excel's Accounting format
 [[nodiscard]] std::optional<double> raw_number(std::string_view text, char mark = '.');
 
 /// What stands behind a number, in the singular: "m²" for "194 m²", "month" for "12 months". Empty

@@ -29,6 +29,10 @@ BOOST_AUTO_TEST_CASE(numbers_are_read_as_people_write_them) {
       {"£ 2.50", 2.5},
       {"(1,234)", -1234},
       {"($5)", -5},
+      {" $(1,165.00)", -1165},
+      {"(5) €", -5},
+      {" $-   ", 0},
+      {" -   € ", 0},
       {"1.5E+03", 1500},
   };
   for (const auto& [text, number] : with_point) {
@@ -66,7 +70,7 @@ BOOST_AUTO_TEST_CASE(missing_values_are_those_that_pandas_knows_and_marks_alone)
         "0000-00-00", "#DIV/0!", "-",    "--",   "?",    ".",        "\u2013", " NA "}) {
     BOOST_TEST(is_missing(text), text);
   }
-  for (const std::string_view text : {"0", "no", "Nana", "inf", "unknown", "\u00e4", "#5"}) {
+  for (const std::string_view text : {"0", "no", "Nana", "inf", "unknown", "\u00e4", "#5", "$-"}) {
     BOOST_TEST(!is_missing(text), text);
   }
 }
