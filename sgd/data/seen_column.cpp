@@ -4,6 +4,7 @@
 #include <cmath>
 #include <functional>
 
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/raw_date.hpp"
 #include "sgd/data/raw_values.hpp"
 
@@ -45,6 +46,11 @@ void SeenColumn::add(const std::string& value, TextPlace place) {
   }
   words_ += 1 + static_cast<std::uint64_t>(std::count(value.begin(), value.end(), ' '));
   has_comma_ = has_comma_ || value.find(',') != std::string::npos;
+  if (digits_ != 0U && !is_missing(value)) {
+    const bool fits = std::ranges::all_of(value, is_digit) && (!digits_ || digits_ == value.size());
+    digits_ = fits ? value.size() : 0;
+    has_leading_zero_ = has_leading_zero_ || value.front() == '0';
+  }
   auto point = raw_number(value, '.');
   auto comma = raw_number(value, ',');
   std::optional<double> month_first;
@@ -81,6 +87,9 @@ bool SeenColumn::has_unclear_order() const {
 }
 
 ColumnKind SeenColumn::kind(char mark) const {
+  if (has_codes()) {
+    return has_equal_ || count_ < kFewRows ? ColumnKind::kCategorical : ColumnKind::kIgnored;
+  }
   if (numbers(mark).are_all()) {
     return numbers(mark).are_row_numbers() ? ColumnKind::kIgnored : ColumnKind::kNumeric;
   }

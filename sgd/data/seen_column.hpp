@@ -63,6 +63,9 @@ class SeenColumn {
   [[nodiscard]] DateOrder order(char mark) const;
   /// Whether both orders fit all dates, and give others.
   [[nodiscard]] bool has_unclear_order() const;
+  /// Whether the values are codes such as 02134: digits of equal length, some with a leading zero.
+  /// Two digits are more often months or hours.
+  [[nodiscard]] bool has_codes() const { return has_leading_zero_ && digits_ > 2U; }
   /// What a column of such values is, if nobody says.
   [[nodiscard]] ColumnKind kind(char mark) const;
   /// As categories, most values would be learned from a few rows each.
@@ -77,6 +80,8 @@ class SeenColumn {
   std::uint64_t count_ = 0;
   std::uint64_t words_ = 0;
   bool has_comma_ = false;
+  bool has_leading_zero_ = false;
+  std::optional<std::size_t> digits_{};  ///< of each value; 0 if they differ, or have other letters
   bool has_equal_ = false;
   std::unordered_set<std::string> different_{};  ///< the first values, until two are equal
   std::uint64_t sampled_ = 0;                    ///< the first values that are no numbers
