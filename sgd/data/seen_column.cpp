@@ -31,10 +31,21 @@ void SeenNumbers::add(std::optional<double> number, const std::string& value, Te
   counts_up = counts_up && *number == first + static_cast<double>(count);
   ascends = ascends && *number == std::floor(*number) && (count == 0 || *number > last);
   last = *number;
+  if (std::abs(*number) > std::abs(largest)) {
+    largest = *number;
+    largest_line = place.line;
+  }
   ++count;
   const double before = *number - mean;
   mean += before / static_cast<double>(count);
   squares += before * (*number - mean);
+}
+
+bool SeenNumbers::has_extreme() const {
+  if (count < kFewRows) return false;
+  const auto others = static_cast<double>(count - 1);
+  const double own = (largest - mean) * (largest - mean) * (others + 1) / others;
+  return own > squares / 4 && own > 10 * 10 * (squares - own) / others;
 }
 
 void SeenColumn::add(const std::string& value, TextPlace place) {

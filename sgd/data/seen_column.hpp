@@ -28,12 +28,17 @@ struct SeenNumbers {
   std::optional<Misfit> misfit{};  ///< the first value that is no number, nor missing
   double first = 0.0;
   double last = 0.0;
+  double largest = 0.0;  ///< by its absolute value
+  std::uint64_t largest_line = 0;
   bool counts_up = true;  ///< each number is the one before plus one
   bool ascends = true;    ///< each is whole and larger than the one before
 
   void add(std::optional<double> number, const std::string& value, TextPlace place);
   /// Whether all values are numbers, or missing.
   [[nodiscard]] bool are_all() const { return count > 0 && !misfit; }
+  /// Whether `largest` causes a quarter of the variance, and is ten deviations away from the
+  /// others.
+  [[nodiscard]] bool has_extreme() const;
   /// They are 0, 1, 2, … or 1, 2, 3, …: in a file that is sorted by label they would tell it.
   [[nodiscard]] bool are_row_numbers() const {
     return counts_up && (first == 0.0 || first == 1.0) && count >= kFewRows;

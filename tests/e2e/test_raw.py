@@ -192,6 +192,12 @@ class Raw(SwarmTest):
         self.assertIn("30 different numbers, each taken for a class; --loss squared",
                       self.hogwild("train", table, "--epochs", "1").stdout)
 
+    def test_a_row_of_totals_is_named(self):
+        rows = "plan,label\n" + "".join(f"p{i % 3},{i}\n" for i in range(40))
+        train = ["train", "--loss", "squared", "--epochs", "1"]
+        self.assertNotIn("extreme", self.hogwild(*train, self.path("a.csv", rows)).stdout)
+        self.assertIn("extreme value in line 42", self.hogwild(*train, self.path("b.csv", rows + "Total,780\n")).stdout)
+
     def test_predictions_stand_beside_their_rows(self):
         """Also where cells have line breaks, and the decimal mark is a comma."""
         model, result = self.directory / "m", self.directory / "result.csv"
