@@ -39,6 +39,11 @@ const http::Refusal kNoModel{http::RefusalKind::kUnavailable,
 /// `recipe` is for raw rows; null: they are svmlight text.
 http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
+  if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
+    return std::unexpected(
+        http::Refusal{http::RefusalKind::kInvalid,
+                      "the body is a form, as curl -F sends it; use curl --data-binary @FILE"});
+  }
   const sgd::Text body = sgd::Text::copy_of(rows);
   const auto dataset = recipe != nullptr ? sgd::transform(*recipe, body, "body", /*threads=*/1)
                                          : sgd::parse_svmlight(body, "body", /*threads=*/1);

@@ -13,6 +13,7 @@
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
 #include "sgd/data/file_form.hpp"
+#include "sgd/data/raw_values.hpp"
 #include "sgd/data/source.hpp"
 
 namespace hogwild::daemon {
@@ -183,6 +184,12 @@ bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b
 /// No output may destroy an input or another output, and standard input can be read once.
 void check_files(const std::vector<NamedFile>& files, Violations& violations) {
   for (auto file = files.begin(); file != files.end(); ++file) {
+    constexpr std::array kForeign{".xlsx", ".xls", ".ods", ".parquet"};
+    const std::string ending = sgd::lower_cased(file->path.extension().string());
+    if (file->is_written && std::ranges::find(kForeign, ending) != kForeign.end()) {
+      violations.push_back(fmt::format("{} '{}': cannot write this format; for a table, use .csv",
+                                       file->flag, shown(file->path.string())));
+    }
     for (auto other = files.begin(); other != file; ++other) {
       const bool are_read = !file->is_written && !other->is_written;
       const bool are_streams = file->path == "-" && other->path == "-";

@@ -166,6 +166,10 @@ std::string names_of(const std::vector<std::string>& header, std::string_view wa
        wanted.empty() ? header : near_names(wanted, header, header.size())) {
     if (!name.empty()) text += (text.empty() ? "" : ", ") + name;
   }
+  const auto nameless = static_cast<std::size_t>(std::ranges::count(header, std::string()));
+  if (header.size() - nameless <= std::max<std::size_t>(1, nameless)) {
+    text += "; if that is a title, delete the lines above the column names";
+  }
   return text;
 }
 

@@ -185,6 +185,8 @@ class Raw(SwarmTest):
         status, _, answer = node.request("/v1/predict", "POST", body=rows)
         self.assertEqual(status, 400)
         self.assertIn("?from=csv", answer)
+        form = b'--x\r\nContent-Disposition: form-data; name="f"\r\n\r\n' + rows + b"\r\n--x--\r\n"
+        self.assertIn("--data-binary", node.request("/v1/predict?from=csv", "POST", body=form)[2])
         self.assertEqual(node.request("/v1/model.liblinear")[2], model.read_text())
 
     def test_prices_as_classes_get_a_hint(self):
