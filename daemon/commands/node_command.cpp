@@ -160,10 +160,9 @@ class RunView {
     ::waitpid(watcher_, nullptr, 0);
     say(stdout, "\r\x1b[K");  // its live line
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
+    if (last_write_time(directory_ / "report.html", error) < begun_at_) return;  // it had no run
     say(stdout, "{} left before the run was over; other nodes, if any, go on\n", name_);
-    if (std::filesystem::exists(directory_ / "report.html", error)) {
-      say(stdout, "files      {}\n", directory_.string());
-    }
+    say(stdout, "files      {}\n", directory_.string());
   }
 
  private:

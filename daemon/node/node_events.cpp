@@ -79,6 +79,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       run_joined();
       break;
     case Type::kDataMissing:
+      if (event.detail.empty() && waiting_.is_joining()) break;  // join_fails has the reason
       base_.log.warning(
           "data_missing",
           {{"reason", event.detail.empty() ? "no member has training data"

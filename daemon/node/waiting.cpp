@@ -26,7 +26,8 @@ std::string refusal_text(Refusal reason, std::uint8_t version) {
       return fmt::format("it speaks version {} of the protocol, this node version {}", version,
                          protocol_version());
     case Refusal::kOtherCluster:
-      return "it belongs to another cluster, see --cluster";
+      return "it belongs to another cluster, so set --cluster to the name that hogwild status "
+             "shows there";
     case Refusal::kNotSealed:
       return "its cluster has a key and this node has none, see --key-file";
     case Refusal::kSealed:

@@ -20,14 +20,14 @@ class Waiting {
   void begin(const SeedFinder& seeds);
   /// "2 more nodes (1 of 3, see --expect)"; nothing where it waits for nothing.
   [[nodiscard]] std::optional<std::string> text() const;
+  /// It is alone, and there should be others.
+  [[nodiscard]] bool is_joining() const;
 
  private:
   void look();
   void look_again(Duration pause);
   /// It has met nobody.
   [[nodiscard]] bool is_alone() const;
-  /// It is alone, and there should be others.
-  [[nodiscard]] bool is_joining() const;
   [[nodiscard]] std::string why_alone() const;
 
   NodeBase& node_;

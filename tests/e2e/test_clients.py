@@ -152,6 +152,13 @@ class OnATerminal(SwarmTest):
         self.assertFalse((out / "model.liblinear").exists())
         self.assertNotIn("model.liblinear", (out / "report.html").read_text())
 
+    def test_a_node_without_a_run_leaves_none(self):
+        with Terminal([HOGWILD, "node", "--mode", "idle", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"]) as terminal:
+            terminal.await_text("waits for")
+            terminal.process.send_signal(SIGINT)
+            self.assertEqual(terminal.end(), 130)
+            self.assertNotIn("left before", terminal.read())
+
     def test_a_terminal_of_no_known_kind_gets_no_escapes(self):
         for kind in ["", "dumb"]:
             with Terminal([HOGWILD, "node", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0", "--train", TRAIN, "--epochs", "1",

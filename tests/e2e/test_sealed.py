@@ -148,7 +148,7 @@ class KeptOut(SealedTest):
         members = self.start_two("--key-file", key)
         stranger = self.start("stranger", *IDLE, "--key-file", key, "--cluster", "other",
                               "--join", members[0].gossip, "--join-timeout", "2s")
-        self.assert_kept_out(members, stranger, "other_cluster", "another cluster")
+        self.assert_kept_out(members, stranger, "other_cluster", "another cluster, so set --cluster")
 
     def test_another_version_of_the_protocol(self):
         # A node of the future: it reads the request's frame, and answers with a hint of its version.
