@@ -17,6 +17,9 @@
 /// shown as unknown. Control characters are shown as "?".
 namespace hogwild::http {
 
+/// Shown in place of an accuracy.
+inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
+
 /// Seconds since the instant that `text` (UTC, ISO 8601) names.
 [[nodiscard]] std::optional<double> age_of(const boost::json::value& text, WallTime now);
 

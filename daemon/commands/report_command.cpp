@@ -14,6 +14,7 @@
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_upload.hpp"
+#include "http/client_text.hpp"
 #include "http/json_text.hpp"
 
 namespace hogwild::daemon {
@@ -73,7 +74,9 @@ void show(const RunDirectory& run) {
   const auto rmse = number(report, {"result", "measures", "rmse"});
   say(stdout, "result    {}, test loss {}, objective {}\n",
       rmse ? "RMSE " + http::rounded_text(*rmse)
-           : "accuracy " + http::percent(report, {"result", "test_accuracy"}),
+      : http::part(report, {"run", "test_fingerprint"}).is_null()
+          ? "accuracy " + std::string(http::kNoTestData)
+          : "accuracy " + http::percent(report, {"result", "test_accuracy"}),
       http::decimals(report, {"result", "test_loss"}, 5),
       http::decimals(report, {"result", "objective"}, 5));
   say(stdout, "updates   {} = {} epochs in {}, until: {}\n", word(report, {"result", "updates"}),

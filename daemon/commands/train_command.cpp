@@ -339,6 +339,10 @@ int run_train(const TrainOptions& options) {
       say(stdout, ", {} of {} weights are not 0", model.nonzero_weights(), weights.w.size());
     }
     say(stdout, "; trained in {:.4f} s\n", progress.train_s);
+    if (!test && options.folds == 0) {
+      say(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
+          fit.regression ? "the error" : "the accuracy");
+    }
     const std::string search =
         searched.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
     if (const auto advice = sgd::advice_of(losses, search); !advice.empty()) {

@@ -82,7 +82,7 @@ void show_result(const HostPort& from, const json::value& status, const json::va
                  std::optional<double> seconds) {
   const std::string objective = http::decimals(status, {"result", "objective"}, 5);
   if (part(status, {"training", "test_loss"}).is_null()) {
-    say(stdout, "\naccuracy   unknown without test data, see --test   (objective {})\n", objective);
+    say(stdout, "\naccuracy   {}   (objective {})\n", http::kNoTestData, objective);
   } else if (const auto rmse = number(status, {"result", "rmse"})) {
     const auto mean_rmse = number(status, {"result", "mean_rmse"}).value_or(std::nan(""));
     say(stdout, "\nRMSE       {}   (R2 {}, always predicting the mean {}, objective {})\n",

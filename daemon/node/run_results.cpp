@@ -16,6 +16,7 @@
 #include "daemon/report/html_report.hpp"
 #include "daemon/training/run_model.hpp"
 #include "daemon/training/training_data.hpp"
+#include "http/client_text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -283,6 +284,10 @@ void RunResults::print_result() {
                    {"digest", fmt::format("{:016x}", record.digest)},
                    {"partial", !run.unreached().empty()},
                    {"files", out_ ? out_->string() : std::string()}});
+  if (run.info()->constants.test_fingerprint == 0) {
+    node_.log.event(LogLevel::kEvaluations, "advice",
+                    {{"hint", fmt::format("{} is {}", judged_by, http::kNoTestData)}});
+  }
   const bool met_limit = record.stop.reason == "epochs" || record.stop.reason == "updates" ||
                          record.stop.reason == "max_time";
   sgd::LastLosses losses;

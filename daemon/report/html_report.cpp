@@ -14,6 +14,7 @@
 
 #include "daemon/report/svg_chart.hpp"
 #include "http/ascii.hpp"
+#include "http/client_text.hpp"
 #include "http/json_text.hpp"
 #include "http/text.hpp"
 
@@ -104,16 +105,18 @@ std::string tiles(const json::value& report, const Rows& test) {
       nodes, [](const json::value& node) { return word(node, {"state"}) == "dead"; }));
   const std::string majority = percent(report, {"result", "measures", "majority_accuracy"});
   const auto rmse = number(report, {"result", "measures", "rmse"});
+  const bool is_tested = part(report, {"run", "test_fingerprint"}).is_string();
   return "<div class=\"tiles\">\n" +
-         (rmse ? tile("Test RMSE", http::rounded_text(*rmse),
-                      "always predicting the mean: " +
-                          word(report, {"result", "measures", "mean_rmse"}))
-               : tile("Test accuracy",
-                      has_left ? decimals(known(100 * test.back()[kAccuracy]), 2) + " %"
-                               : percent(report, {"result", "test_accuracy"}),
-                      has_left          ? "when it was measured last"
-                      : majority == "-" ? ""
-                                        : "always predicting the largest class: " + majority)) +
+         (!is_tested ? tile("Test accuracy", "-", std::string(http::kNoTestData))
+          : rmse     ? tile("Test RMSE", http::rounded_text(*rmse),
+                            "always predicting the mean: " +
+                                word(report, {"result", "measures", "mean_rmse"}))
+                     : tile("Test accuracy",
+                        has_left ? decimals(known(100 * test.back()[kAccuracy]), 2) + " %"
+                                     : percent(report, {"result", "test_accuracy"}),
+                        has_left          ? "when it was measured last"
+                            : majority == "-" ? ""
+                                              : "always predicting the largest class: " + majority)) +
          tile(rmse ? "Explained variance" : "Test loss",
               rmse       ? percent(report, {"result", "measures", "r2"})
               : has_left ? decimals(known(test.back()[kLoss]), 5)

@@ -88,6 +88,10 @@ class Local(SwarmTest):
         self.assertEqual(ended.returncode, 0, ended.stderr)
         self.assertNotRegex(ended.stdout, ROW)
         self.assertRegex(ended.stdout, r"accuracy +unknown without test data, see --test")
+        out = self.directory / "out" / "node-1"
+        for text in [(out / "report.html").read_text(), (out / "all_logs.txt").read_text(), run("report", out).stdout,
+                     run("train", TRAIN, "--epochs", "1").stdout]:
+            self.assertIn("unknown without test data", text)
 
     def test_rows_from_standard_input_reach_all_nodes(self):
         rows = run("data", "synth", "synth:rcv1?n=1000").stdout
