@@ -39,29 +39,21 @@
 namespace hogwild::daemon {
 namespace {
 
-/// What the last column of the table has: the figure that a model of such labels is judged by.
-std::string_view judged_by(const sgd::LabelEncoding& labels) {
-  return labels.is_numeric() ? "test_rmse" : labels.is_multilabel ? "micro_f1" : "accuracy";
-}
-
-std::string judged(const std::optional<sgd::Evaluation>& test) {
-  if (!test) return "-";
-  if (test->regression) return http::rounded_text(test->regression->rmse);
-  return test->f1 ? cell(test->f1->micro, "", 4) : cell(100 * test->accuracy(), "%", 2);
-}
-
-void print_head(const sgd::LabelEncoding& labels) {
-  say(stdout, "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n", "time_s", "epoch", "updates",
-      "Mnnz/s", "train_loss", "test_loss", judged_by(labels));
-}
-
 void print_row(const LocalProgress& progress, const std::optional<sgd::Evaluation>& test,
-               std::uint64_t rows) {
-  say(stdout, "{:>9.4f} {:>7.2f} {:>12} {:>10.1f} {:>11} {:>10} {:>9}\n", progress.train_s,
-      static_cast<double>(progress.updates) / static_cast<double>(rows), progress.updates,
-      static_cast<double>(progress.nonzeros) / std::max(progress.train_s, 1e-9) / 1e6,
-      http::decimals(progress.train_loss, 5), test ? cell(test->mean_loss, "", 5) : "-",
-      judged(test));
+               std::uint64_t rows, bool is_first) {
+  boost::json::object row = {
+      {"t_seconds", progress.train_s},
+      {"epoch", static_cast<double>(progress.updates) / static_cast<double>(rows)},
+      {"updates", progress.updates},
+      {"nonzeros_per_second", static_cast<double>(progress.nonzeros) / progress.train_s},
+      {"train_loss", progress.train_loss}};
+  if (test) {
+    row["test_loss"] = test->mean_loss;
+    row["test_accuracy"] = test->accuracy();
+    if (test->regression) row["test_rmse"] = test->regression->rmse;
+    if (test->f1) row["micro_f1"] = test->f1->micro;
+  }
+  say(stdout, "{}", evaluation_text(row, is_first));
   std::fflush(stdout);
 }
 
@@ -253,7 +245,6 @@ int run_train(const TrainOptions& options) {
       }
       say(stdout, "\n");
     }
-    print_head(train.labels);
   }
   std::optional<sgd::SumsImage> start;
   if (data->initial) {
@@ -271,6 +262,7 @@ int run_train(const TrainOptions& options) {
   sgd::Weights weights;
   sgd::LastLosses losses;
   do {
+    const bool is_first = progress.updates == 0;
     progress = trainer.train_on();
     weights = sgd::weights_of(trainer.image(), trainer.rule());
     if (data->test) {
@@ -278,7 +270,7 @@ int run_train(const TrainOptions& options) {
                            trainer.rule().class_weight);
     }
     losses.add(progress.train_loss, test ? test->mean_loss : std::nan(""));
-    if (is_verbose) print_row(progress, test, rows);
+    if (is_verbose) print_row(progress, test, rows, is_first);
     if (prints_json) {
       say_event(stdout, LogLevel::kEvaluations, "evaluation",
                 {{"t_seconds", progress.train_s},

@@ -16,6 +16,7 @@
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
+#include "daemon/report/measures_report.hpp"
 #include "http/client.hpp"
 #include "http/client_text.hpp"
 #include "http/events.hpp"
@@ -39,18 +40,6 @@ constexpr std::chrono::seconds kLongestAbsence{60};
 
 std::string nodes_of(const json::value& status, http::JsonKeys keys) {
   return plural(static_cast<std::uint64_t>(number(status, keys).value_or(0)), "node");
-}
-
-void show_row(const json::value& row, bool is_first) {
-  const auto rmse = number(row, {"test_rmse"});
-  if (is_first) {
-    say(stdout, "{:>9} {:>7} {:>12} {:>11} {:>10} {:>9}\n", "seconds", "epoch", "updates",
-        "train loss", "test loss", rmse ? "RMSE" : "accuracy");
-  }
-  say(stdout, "{:>9} {:>7} {:>12} {:>11} {:>10} {:>9}\n", http::decimals(row, {"t_seconds"}, 3),
-      http::decimals(row, {"epoch"}, 2), word(row, {"updates"}),
-      http::decimals(row, {"train_loss"}, 5), http::decimals(row, {"test_loss"}, 5),
-      rmse ? http::rounded_text(*rmse) : http::percent(row, {"test_accuracy"}));
 }
 
 void show_measures(const json::value& result) {
@@ -278,7 +267,7 @@ class RunWatch {
   void tell_row(const json::value& row) {
     const double updates = number(row, {"updates"}).value_or(0);
     if (updates <= told_updates_) return;
-    if (options_.log_level > 0) show_row(row, told_updates_ == 0);
+    if (options_.log_level > 0) say(stdout, "{}", evaluation_text(row, told_updates_ == 0));
     told_updates_ = updates;
     seconds_ = number(row, {"t_seconds"});
   }

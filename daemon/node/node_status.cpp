@@ -25,6 +25,15 @@ std::optional<double> known(double value) {
   return std::isfinite(value) ? std::optional(value) : std::nullopt;
 }
 
+/// The nonzeros of so many average training rows. Nothing if this node has no rows.
+std::optional<double> nonzeros_of(double rows, const RunData& run_data) {
+  const auto data = run_data.of_run();
+  if (!data || !data->train) return std::nullopt;
+  const auto& set = data->train->rows;
+  return known(rows * static_cast<double>(set.nonzero_count()) /
+               static_cast<double>(set.row_count()));
+}
+
 /// The states are the same, in the same order.
 http::MemberState state_of(membership::MemberState state) {
   static_assert(std::size(http::kMemberStates) == 1 + std::size_t(membership::MemberState::kLeft));
@@ -99,7 +108,8 @@ http::HistoryPoint NodeBackend::row_of(const sgd::HistoryPoint& point) const {
           known(point.test_accuracy),
           known(epoch),
           known(point.test_rmse),
-          known(point.test_r2)};
+          known(point.test_r2),
+          nonzeros_of(static_cast<double>(point.updates) / point.t_seconds, node_.data_)};
 }
 
 http::NodeState NodeBackend::state() const {
@@ -170,12 +180,7 @@ http::TrainingInfo NodeBackend::training() const {
   training.updates_total = examples;
   training.epoch = static_cast<double>(examples) / rows;
   training.updates_per_second = run.is_training() ? run.cluster_rate() : 0.0;
-  if (const auto data = node_.data_.of_run(); data && data->train) {
-    const auto& set = data->train->rows;
-    training.nonzeros_per_second = *training.updates_per_second *
-                                   static_cast<double>(set.nonzero_count()) /
-                                   static_cast<double>(set.row_count());
-  }
+  training.nonzeros_per_second = nonzeros_of(*training.updates_per_second, node_.data_);
   training.majority_accuracy = majority_accuracy();
   if (run.is_training() && run.rounds() == nullptr) {
     training.waiting_ratio = node_.training_.waiting_ratio();

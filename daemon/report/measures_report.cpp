@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 #include <cmath>
 
+#include "http/json_text.hpp"
 #include "http/text.hpp"
 #include "sgd/data/labels.hpp"
 
@@ -159,6 +160,27 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
   if (std::isfinite(measures.log_loss))
     text += "; log loss " + http::decimals(measures.log_loss, 4);
   return text + "\n";
+}
+
+std::string evaluation_text(const json::value& row, bool is_first) {
+  using http::decimals;
+  constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
+  std::string_view judged_by = "accuracy";
+  std::string judged = decimals(row, {"test_accuracy"}, 2, 100);
+  if (judged != "-") judged += '%';
+  if (const auto rmse = http::number(row, {"test_rmse"})) {
+    judged_by = "test_rmse";
+    judged = http::rounded_text(*rmse);
+  } else if (const auto f1 = http::number(row, {"micro_f1"})) {
+    judged_by = "micro_f1";
+    judged = decimals(f1, 4);
+  }
+  const std::string heading = fmt::format(kLine, "time_s", "epoch", "updates", "Mnnz/s",
+                                          "train_loss", "test_loss", judged_by);
+  return (is_first ? heading : "") +
+         fmt::format(kLine, decimals(row, {"t_seconds"}, 4), decimals(row, {"epoch"}, 2),
+                     http::word(row, {"updates"}), decimals(row, {"nonzeros_per_second"}, 1, 1e-6),
+                     decimals(row, {"train_loss"}, 5), decimals(row, {"test_loss"}, 5), judged);
 }
 
 }  // namespace hogwild::daemon

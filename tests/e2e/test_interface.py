@@ -126,7 +126,10 @@ class Events(SwarmTest):
         self.assertIn(("node-1", "joined"), [(data["name"], data["change"]) for kind, data in seen if kind == "member"])
         self.assertIn("coordinator", kinds)
         told = [data for kind, data in seen if kind == "evaluation"]
-        self.assertEqual(told, nodes[1].json("/v1/training/history")["points"])
+        points = nodes[1].json("/v1/training/history")["points"]
+        for point in told + points:
+            del point["nonzeros_per_second"]  # unknown until the node has its rows
+        self.assertEqual(told, points)
         end = seen[-1][1]
         self.assertEqual(end["status"]["training"]["stop_reason"], "epochs")
         self.assertTrue(end["report"]["complete"])

@@ -77,6 +77,7 @@ class Local(SwarmTest):
             self.assertRegex(ended.stdout, r"accuracy +9\d\.\d\d %")
             self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 3 nodes")
             self.assertRegex(ended.stdout, ROW)
+            self.assertRegex(ended.stdout, r"time_s +epoch +updates +Mnnz/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+){7}%")
             models = {(self.directory / mode / f"node-{i}" / "model.liblinear").read_bytes() for i in [1, 2, 3]}
             self.assertEqual(len(models), 1)
             for file in [model, weights]:

@@ -72,7 +72,7 @@ name  state  for  note  rtt_ms  gossip  http  version  keys  id
 {"points":[]}
 
 === new: /v1/training/history?format=text
-t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2
+t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
 
 === new: /v1/deltas?format=json
 {"peers":[]}
@@ -237,12 +237,12 @@ gossip  reason     detail              last
 h:9     other_key  it has another key  1970-01-01T00:00:00.000Z
 
 === sync: /v1/training/history?format=json
-{"points":[{"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null},{"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null}]}
+{"points":[{"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null},{"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}]}
 
 === sync: /v1/training/history?format=text
-t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2
-      0.5     1000         0.5       0.25          0.875    0.5          -        -
-        1     2000           -          -              1      -          -        -
+t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
+      0.5     1000         0.5       0.25          0.875    0.5          -        -                    -
+        1     2000           -          -              1      -          -        -                    -
 
 === sync: /v1/deltas?format=json
 {"peers":[{"id":"1f","name":"b","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"range":8,"digest":9},"staleness_seconds":0.5},{"id":"2f","name":"c","datagrams_sent_total":0,"datagrams_received_total":0,"bytes_sent_total":0,"bytes_received_total":0,"lost_total":0,"repaired_total":0,"duplicate_total":0,"rejected_total":{},"staleness_seconds":null}]}
@@ -313,11 +313,11 @@ data: {"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnat
 
 id: x-1
 event: evaluation
-data: {"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null}
+data: {"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
 
 id: x-1
 event: evaluation
-data: {"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null}
+data: {"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
 
 event: status
 data: {"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"lambdas":[0.0001,0.001],"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"no quorum"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25}}
@@ -417,11 +417,11 @@ name         state  for  note  rtt_ms  gossip       http         version  keys  
 1 member: 0 alive, 0 suspect, 1 dead, 0 left
 
 === odd: /v1/training/history?format=json
-{"points":[{"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null}]}
+{"points":[{"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}]}
 
 === odd: /v1/training/history?format=text
-t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2
-  1234568  18446744073709551615      1e-300          -              0      1          -        -
+t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
+  1234568  18446744073709551615      1e-300          -              0      1          -        -                    -
 
 === odd: /v1/deltas?format=json
 {"peers":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"\u001b[2J\"\\\n\t�é":8},"staleness_seconds":0.00001}]}
@@ -480,7 +480,7 @@ data: {"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state"
 
 id: x-1
 event: evaluation
-data: {"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null}
+data: {"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
 
 event: status
 data: {"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"lambdas":null,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
