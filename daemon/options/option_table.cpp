@@ -439,14 +439,17 @@ constexpr CommandSpec kCommands[] = {
      "hogwild local                                        # four nodes, generated data\n"
      "hogwild local sync 8 --train train.svm --test test.svm\n"
      "hogwild local async 4 2 --max-time 60s --rate 20000  # slowly, with joins and elections\n"},
-    {kDemoCommand, "demo", "run several nodes slowly enough to watch, until Ctrl-C", kLocalWords},
+    {kDemoCommand, "demo", "run several nodes slowly enough to watch, until Ctrl-C", kLocalWords,
+     "hogwild demo\n"
+     "hogwild demo sync 8 --max-time 300s\n"
+     "hogwild demo --train customers.csv --label churned --test 10%\n"},
     {kTrainCommand,
      "train",
      "train a model on this machine, without a network",
      {},
      "hogwild train customers.csv --label churned --test 10% --model my.model\n"
      "hogwild train train.svm --cv 5 --lambda 1e-5,1e-4,1e-3 --model my.model\n"
-     "zcat part-*.gz | hogwild train - --loss logistic --model my.model\n",
+     "hogwild train houses.csv --label price --loss squared --test 10% --model my.model\n",
      "train"},
     {kPredictCommand,
      "predict",
@@ -461,7 +464,10 @@ constexpr CommandSpec kCommands[] = {
     {kDataSynthCommand, "data synth", "generate a data set as svmlight text", kSynthWords},
     {kStatusCommand, "status", "show what a node does", kNodeWords},
     {kMembersCommand, "members", "show the members that a node knows", kNodeWords},
-    {kWatchCommand, "watch", "follow a run from any of its nodes to its result", kWatchWords},
+    {kWatchCommand, "watch", "follow a run from any of its nodes to its result", kWatchWords,
+     "hogwild watch                              # a run on this machine\n"
+     "hogwild watch 10.0.0.1:7421 10.0.0.2:7421  # from the first node that answers\n"
+     "hogwild watch https://node-1:7421 --ca-file ca.pem\n"},
     {kStopCommand, "stop", "end the run of a cluster, with its result", kNodeWords},
     {kLeaveCommand, "leave", "make a node leave its cluster", kLeaveWords},
     {kReportCommand, "report", "show the result and files of a run; --upload sends them",

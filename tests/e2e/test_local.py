@@ -94,6 +94,10 @@ class Local(SwarmTest):
                      run("train", TRAIN, "--epochs", "1").stdout]:
             self.assertIn("unknown without test data", text)
 
+    def test_the_help_of_the_main_commands_has_three_examples(self):
+        for command in ["node", "local", "demo", "watch", "train", "predict"]:
+            self.assertEqual(run(command, "--help").stdout.count(f"\n    hogwild {command}"), 3, command)
+
     def test_rows_from_standard_input_reach_all_nodes(self):
         rows = run("data", "synth", "synth:rcv1?n=1000").stdout
         ended = subprocess.run([HOGWILD, *map(str, self.words("local", "async", "2", train="-"))], input=rows, timeout=60,
