@@ -101,6 +101,9 @@ std::expected<void, std::string> RunResults::open() {
 }
 
 void RunResults::note_change(MemberChange change) {
+  if (const auto* run = node_.core->run().joined()) {
+    change.t_seconds = run->elapsed_s(NodeBase::Clock::now());
+  }
   if (changes_.size() < kMostChanges) changes_.push_back(std::move(change));
 }
 

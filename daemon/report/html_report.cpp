@@ -32,10 +32,10 @@ constexpr std::size_t kMostRows = 500;  // of a table; the other files have them
 
 constexpr std::string_view kStyle = R"(
 :root { color-scheme: light dark; --back: #f6f7f9; --card: #fff; --text: #15191e; --soft: #56606c;
-        --line: #dfe4e9; --s0: #b45309; --s1: #1f62b8; }
+        --line: #dfe4e9; --s0: #b45309; --s1: #1f62b8; --s2: #18713a; --bad: #c01f2b; }
 @media (prefers-color-scheme: dark) {
   :root { --back: #0f1216; --card: #171b21; --text: #e7ebf0; --soft: #9ea9b5; --line: #2b323a;
-          --s0: #f0a35e; --s1: #7ab3f5; } }
+          --s0: #f0a35e; --s1: #7ab3f5; --s2: #6fd08c; --bad: #ff8a84; } }
 * { box-sizing: border-box; }
 body { margin: 0 auto; max-width: 1180px; padding: 20px 12px; background: var(--back);
        color: var(--text); font: 15px/1.45 system-ui, "DejaVu Sans", sans-serif;
@@ -48,7 +48,7 @@ p { margin: 0; overflow-wrap: anywhere; } .soft, th { color: var(--soft); font-w
 .tiles div, svg { background: var(--card); border: 1px solid var(--line); border-radius: 10px; }
 .tiles div { padding: 10px 14px; }
 .tiles b { font-size: clamp(1.1rem, 3vw, 1.5rem); display: block; }
-svg { width: 100%; height: auto; }
+svg { width: 100%; height: auto; padding: 8px; overflow: visible; }
 svg text { fill: var(--soft); font: 13px system-ui, sans-serif; }
 svg .title { fill: var(--text); font-weight: 600; }
 svg .x { text-anchor: middle; } svg .y, svg .legend { text-anchor: end; }
@@ -56,7 +56,10 @@ svg .grid { stroke: var(--line); } svg .tick { stroke: var(--soft); }
 svg path { fill: none; stroke-width: 1.8; stroke-linejoin: round; }
 svg path.s0 { stroke: var(--s0); stroke-dasharray: 6 3; } svg path.s1 { stroke: var(--s1); }
 svg .legend { font-weight: 600; } svg circle.s0, svg text.s0 { fill: var(--s0); }
-svg circle.s1, svg text.s1, svg circle.s2, svg text.s2 { fill: var(--s1); }
+svg circle.s1, svg text.s1 { fill: var(--s1); } svg circle.s2, svg text.s2 { fill: var(--s2); }
+svg .event line { stroke: var(--soft); stroke-dasharray: 3 3; }
+svg .bad line { stroke: var(--bad); } svg .bad text { fill: var(--bad); }
+@media (max-width: 480px) { svg text { font-size: 18px; } }
 .table { overflow-x: auto; } table { border-collapse: collapse; }
 td, th { text-align: left; padding: .2rem 1.2rem .2rem 0; border-bottom: 1px solid var(--line);
          white-space: nowrap; }
@@ -132,6 +135,23 @@ std::string tiles(const json::value& report, const Rows& test) {
          "</div>\n";
 }
 
+/// Joins and deaths, in the words of the page.
+std::vector<ChartEvent> member_events(const json::value& report) {
+  std::vector<ChartEvent> events;
+  for (const auto& change : http::elements(report, {"members"})) {
+    const std::string event = word(change, {"event"});
+    const std::string verb = event == "member_joined"     ? "joined"
+                             : event == "member_returned" ? "came back"
+                             : event == "member_failed"   ? "died"
+                             : event == "member_left"     ? "left"
+                                                          : "";
+    const auto seconds = number(change, {"t_seconds"});
+    if (!seconds || verb.empty() || events.size() == kMostRows) continue;
+    events.push_back({*seconds, word(change, {"name"}) + " " + verb, verb == "died"});
+  }
+  return events;
+}
+
 std::string charts(const json::value& report, const Rows& test, const Rows& train) {
   const auto curves = [&](Column y, double factor) {
     std::vector<Series> series = {{"train", {}}, {"test", {}}, {"saved", {}}};
@@ -148,11 +168,13 @@ std::string charts(const json::value& report, const Rows& test, const Rows& trai
     }
     return series;
   };
+  const auto events = member_events(report);
   const std::string text =
       number(report, {"result", "measures", "rmse"})
-          ? svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1)})
-          : svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true}) +
-                svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100)});
+          ? svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1), false, events})
+          : svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
+                svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
+                           false, events});
   if (text.empty()) return "<p class=\"soft\">There are too few evaluations for curves.</p>\n";
   return "<div class=\"charts\">\n" + text + "</div>\n";
 }

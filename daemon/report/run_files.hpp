@@ -49,8 +49,9 @@ struct MemberChange {
   std::string name;
   std::string event;
   std::string evidence;
+  double t_seconds = sgd::kUnknown;  ///< as in val_stats.csv; unknown before the run
 };
-BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence))
+BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
 
 /// The content of report.json.
 struct RunReportFacts {

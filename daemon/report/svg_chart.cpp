@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <iterator>
 #include <limits>
@@ -116,6 +117,30 @@ std::string curve(const Series& series, std::size_t index, const Axis& x, const 
   return fmt::format("<path class=\"s{}\" d=\"{}\"/>{}\n", index, path, marks);
 }
 
+/// Texts go into the first of three lines that has room. The others remain as tool tips.
+std::string event_lines(const std::vector<ChartEvent>& events, const Axis& x) {
+  std::string svg;
+  std::array free_from{kLeft, kLeft, kLeft};
+  for (const ChartEvent& event : events) {
+    const double at = x.place(event.x);
+    if (!(at >= kLeft && at <= kWidth - kRight)) continue;
+    svg += fmt::format(
+        "<g class=\"event{0}\"><title>{1}</title>"
+        "<line x1=\"{2:.1f}\" x2=\"{2:.1f}\" y1=\"{3}\" y2=\"{4}\"/>",
+        event.is_bad ? " bad" : "", html_text(event.text), at, kTop, kHeight - kBottom);
+    const double width = 9.5 * static_cast<double>(event.text.size());  // on a phone
+    const double start = std::min(at + 4, kWidth - kRight - width);
+    const auto line = std::ranges::find_if(free_from, [&](double from) { return start >= from; });
+    if (line != free_from.end()) {
+      *line = start + width;
+      svg += fmt::format("<text x=\"{:.1f}\" y=\"{}\" dy=\"{}em\">{}</text>", start, kTop,
+                         line - free_from.begin() + 1, html_text(event.text));
+    }
+    svg += "</g>\n";
+  }
+  return svg;
+}
+
 }  // namespace
 
 std::string html_text(std::string_view text) {
@@ -180,21 +205,21 @@ std::string svg_chart(const Chart& chart) {
     svg += fmt::format(
         "<line class=\"tick\" x1=\"{0:.1f}\" x2=\"{0:.1f}\" y1=\"{1}\" y2=\"{2}\"/>"
         "<text class=\"x\" x=\"{0:.1f}\" y=\"{3}\">{4}</text>\n",
-        x.place(tick), kHeight - kBottom, kHeight - kBottom + 4, kHeight - kBottom + 17,
+        x.place(tick), kHeight - kBottom, kHeight - kBottom + 4, kHeight - kBottom + 19,
         tick_text(tick));
   }
   svg += fmt::format("<text class=\"x\" x=\"{}\" y=\"{}\">{}</text>\n",
-                     (kLeft + kWidth - kRight) / 2, kHeight - 6, html_text(chart.x_label));
+                     (kLeft + kWidth - kRight) / 2, kHeight - 3, html_text(chart.x_label));
   svg += fmt::format("<text class=\"title\" x=\"{}\" y=\"16\">{}</text>\n", kLeft,
                      html_text(chart.y_label + (is_logarithmic ? " (logarithmic)" : "")));
   double legend = kWidth - kRight;
   for (std::size_t i = shown.size(); i-- > 0;) {
     svg += fmt::format("<text class=\"legend s{}\" x=\"{:.0f}\" y=\"16\">{}</text>\n", i, legend,
                        html_text(shown[i].name));
-    legend -= 8.0 * static_cast<double>(shown[i].name.size()) + 14;
+    legend -= 11.0 * static_cast<double>(shown[i].name.size()) + 14;
   }
   for (std::size_t i = 0; i < shown.size(); ++i) svg += curve(shown[i], i, x, y);
-  return svg + "</svg>\n";
+  return svg + event_lines(chart.events, x) + "</svg>\n";
 }
 
 }  // namespace hogwild::daemon

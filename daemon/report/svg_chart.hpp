@@ -13,12 +13,20 @@ struct Series {
   std::vector<std::pair<double, double>> points;
 };
 
+/// A vertical line with a text.
+struct ChartEvent {
+  double x = 0;
+  std::string text;
+  bool is_bad = false;
+};
+
 struct Chart {
   std::string title;
   std::string x_label;
   std::string y_label;
   std::vector<Series> series;
-  bool may_be_logarithmic = false;  ///< y is, where it spans much and is above 0
+  bool may_be_logarithmic = false;   ///< y is, where it spans much and is above 0
+  std::vector<ChartEvent> events{};  ///< by rising x; those outside the curves are left out
 };
 
 /// `text` with what HTML gives a meaning written as entities.

@@ -199,7 +199,7 @@ function showStatus(status, points, isSealed) {
                            : run.loss === "squared" ? line("train_loss", (y) => Math.sqrt(2 * y), isTelling) : [];
   draw("loss-chart", {
     train: {colour: "train", points: train, borderDash: [7, 5]}, test: {colour: "test", points: line(judged)},
-    [isOver ? "saved model" : "best so far"]: {colour: "test", points: saved ? [{x: saved.t_seconds, y: saved[judged]}] : [],
+    [isOver ? "saved model" : "best so far"]: {colour: "good", points: saved ? [{x: saved.t_seconds, y: saved[judged]}] : [],
                                                 pointRadius: 5, pointStyle: "circle"}}, judge);
   if ($("details").open) {
     draw("accuracy-chart", {test: {colour: "test", points: line(isNumeric ? "test_r2" : "test_accuracy", (y) => 100 * y)}}, (y) => percent(y / 100));

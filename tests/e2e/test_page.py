@@ -120,7 +120,7 @@ class ThePage(SwarmTest):
         self.addCleanup(proxy.shutdown)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{proxy.server_port}{PREFIX}"
-        for page in [self.open(url) for _ in range(8)]:  # browsers open six connections to one host
+        for page in [self.open(url) for _ in range(10)]:  # browsers open six connections to one host
             page.wait("document.querySelector('#headline').innerText.startsWith('Finished: 9')")
             self.check_clean(page, url)
 
