@@ -13,7 +13,9 @@
 #include <memory>
 #include <random>
 #include <string_view>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/child_process.hpp"
@@ -207,7 +209,9 @@ int run_train(const TrainOptions& options) {
       options.stop.max_time ? std::chrono::duration<double>(*options.stop.max_time).count() : 0.0;
   LocalLimits limits{options.stop.epochs.value_or(0), options.stop.updates.value_or(0), max_time_s};
   if (limits.epochs == 0 && limits.updates == 0 && limits.max_time_s == 0) {
-    limits.epochs = sgd::enough_epochs(train.rows.nonzero_count(), train.rows.column_count());
+    info.settings.choose_missing({}, std::max<std::uint64_t>(1, train.rows.nonzero_count()),
+                                 train.rows.column_count());
+    limits.epochs = info.settings.epochs;
   }
   info.settings.epochs = limits.epochs;
   info.settings.updates = limits.updates;
@@ -261,6 +265,9 @@ int run_train(const TrainOptions& options) {
   std::optional<sgd::Evaluation> test;
   sgd::Weights weights;
   sgd::LastLosses losses;
+  std::vector<sgd::HistoryPoint> history;  // empty without early stopping
+  sgd::Improvement improvement;
+  std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
   do {
     const bool is_first = progress.updates == 0;
     progress = trainer.train_on();
@@ -287,7 +294,18 @@ int run_train(const TrainOptions& options) {
                                   learn.train, train.scale.largest_norm, progress.updates),
                       kFailed);
     }
+    if (test && info.settings.early_stopping > 0) {
+      history.push_back({.updates = progress.updates, .test_loss = test->mean_loss});
+      improvement = sgd::improvement_of(history, rows);
+      if (improvement.best_row == history.size() - 1) best = {std::exchange(weights, {}), test};
+      if (improvement.epochs_since >= info.settings.early_stopping) break;
+    }
   } while (!progress.is_over);
+  if (improvement.best_row) std::tie(weights, test) = std::move(best);
+  if (is_verbose && improvement.epochs_since > 0) {
+    say(stdout, "keeping the model of epoch {}, which has the best test loss\n",
+        history[*improvement.best_row].updates / rows);
+  }
   if (progress.updates == 0) {
     return complain("train", "interrupted: nothing was saved", kInterrupted);
   }

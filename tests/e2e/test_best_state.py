@@ -1,6 +1,7 @@
 """Early stopping, and the best weights as the model, also when the evaluator dies."""
 
 import csv
+import json
 import unittest
 
 from swarm import SIGKILL, SwarmTest, cache, run
@@ -32,6 +33,14 @@ class BestState(SwarmTest):
         self.assertEqual(report["result"]["stop_reason"], "early_stopping")
         self.assertLess(report["result"]["epochs"], 100)
         self.check_model(nodes[1])
+
+    def test_train_keeps_the_best_model_unless_it_has_a_limit(self):
+        for limit in [[], ["--epochs", "40"]]:
+            report = self.directory / "report.json"
+            table = run("train", *OVERFITS, "--loss", "logistic", "--seed", "1", "--report", report, *limit).stdout
+            losses = [float(line.split()[-2]) for line in table.splitlines() if line.endswith("%")]
+            self.assertLess(min(losses), losses[-1])
+            self.assertAlmostEqual(json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4)
 
     def test_zero_switches_it_off(self):
         nodes = self.start_swarm(1, "--epochs", "40", "--rate", "40000", "--early-stopping", "0", data=OVERFITS)
