@@ -45,12 +45,12 @@ class Ordinary(SwarmTest):
         self.rows = {name: make() for name, make in sets.SETS.items()}
 
     def trained(self, name, seed, loss):
-        """The accuracy of `hogwild train`."""
+        """The accuracy of `hogwild train`. It never sees the test rows: it would choose its model by them."""
         train, test = self.write(name, seed)
-        ended = run("train", "--train", train, "--test", test, "--loss", loss, "--log-level", "0", "--seed", seed + 1,
-                    "--report", self.directory / "report.json")
+        model = self.directory / "model"
+        ended = run("train", "--train", train, "--loss", loss, "--log-level", "0", "--seed", seed + 1, "--model", model)
         self.assertEqual(ended.returncode, 0, ended.stderr)
-        return json.loads((self.directory / "report.json").read_text())["test_accuracy"]
+        return self.accuracy(model, test)
 
     def swarm_of_four(self, name, seed, loss):
         """The accuracy of the model that four nodes make, which never saw the test rows."""
@@ -58,7 +58,10 @@ class Ordinary(SwarmTest):
         nodes = self.start_swarm(4, "--loss", loss, "--log-level", "0", data=("--train", train))
         for node in nodes:
             self.assertEqual(node.end(), 0, node.log)
-        ended = run("predict", "--model", nodes[0].out / "model.liblinear", "--data", test, "--output", "/dev/null")
+        return self.accuracy(nodes[0].out / "model.liblinear", test)
+
+    def accuracy(self, model, test):
+        ended = run("predict", "--model", model, "--data", test, "--output", "/dev/null")
         return float(re.search(r"accuracy ([\d.]+)%", ended.stderr)[1]) / 100
 
     def compare(self, name, loss, splits, accuracy):
