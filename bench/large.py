@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""Text that is larger than the memory: on one node, on four with --split, and with Vowpal Wabbit.
+
+    sudo python3 bench/large.py [--gigabytes 10] [--memory 1000] [--disk 500] [--vw COMMAND] [convert] [cache] [text] [vw]
+
+Each process has MEMORY megabytes in a control group of its own (cgroup v1), and all files are dropped from memory before each
+step. The four nodes also run with so much memory that they hold the rows together. "Epoch" is the median of all but the first.
+"""
+import argparse
+import contextlib
+import csv
+import json
+import os
+import shlex
+import statistics
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+from nodes import Swarm, make_cache, results
+
+ROWS_PER_GIGABYTE = 860_000
+EPOCHS = 4
+
+
+@contextlib.contextmanager
+def control_group(controller, name, limit):
+    """The words before a command that give it this limit."""
+    group = Path(tempfile.mkdtemp(prefix="hogwild-", dir=f"/sys/fs/cgroup/{controller}"))
+    try:
+        (group / f"{controller}.{name}").write_text(str(limit))
+        yield ["sh", "-c", f'echo $$ >{group}/cgroup.procs && exec "$@"', "sh"]
+    finally:
+        group.rmdir()
+
+
+def show(what, seconds, ends_of_epochs=(), accuracy=None):
+    later = [end - begin for begin, end in zip(ends_of_epochs, ends_of_epochs[1:])]
+    print(f"{what:52}{seconds:8.1f} s" + (f"   epoch {statistics.median(later):6.2f} s" if later else "") +
+          (f"   accuracy {accuracy:.2f} %" if accuracy else ""), flush=True)
+
+
+class Bench:
+    def __init__(self, options):
+        self.options, self.hogwild = options, options.hogwild
+        self.work = Path(options.work) / f"large-{options.gigabytes}"
+        self.text, self.cache = self.work / "text", self.work / "rows.hwd"
+        self.text.mkdir(parents=True, exist_ok=True)
+        self.test = make_cache(self.hogwild, "synth:rcv1?part=test", self.work / "test.hwd")
+        first = self.text / "part-0.svm"
+        if not any(self.text.iterdir()):
+            source = f"synth:rcv1?part=train&n={ROWS_PER_GIGABYTE * options.gigabytes}"
+            subprocess.run([self.hogwild, "data", "synth", source, first], check=True)
+
+    @contextlib.contextmanager
+    def limited(self, megabytes):
+        with contextlib.ExitStack() as groups:
+            words = groups.enter_context(control_group("memory", "limit_in_bytes", int(megabytes * 1e6)))
+            if self.options.disk:
+                device = self.work.stat().st_dev
+                speed = f"{os.major(device)}:{os.minor(device)} {self.options.disk * 10**6}"
+                words += groups.enter_context(control_group("blkio", "throttle.read_bps_device", speed))
+            yield words
+
+    def drop_files(self):
+        for path in filter(Path.is_file, self.work.rglob("*")):
+            with path.open("rb") as file:
+                os.fdatasync(file.fileno())
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def run(self, *command, output=subprocess.PIPE):
+        """Its seconds, and what it printed."""
+        self.drop_files()
+        with self.limited(self.options.memory) as small:
+            begin = time.monotonic()
+            printed = subprocess.run([*small, *map(str, command)], check=True, stdout=output, text=True).stdout
+            return time.monotonic() - begin, printed
+
+    def convert(self):
+        show("data convert", self.run(self.hogwild, "data", "convert", self.text, self.cache)[0])
+
+    def from_cache(self):
+        show(f"cat of the cache, {self.cache.stat().st_size / 1e9:.1f} GB", self.run("cat", self.cache, output=subprocess.DEVNULL)[0])
+        self.train("cache", self.cache)
+
+    def from_text(self):
+        self.train("text", self.text)
+
+    def train(self, name, data):
+        seconds, printed = self.run(self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json")
+        points = [line for line in map(json.loads, printed.splitlines()) if line["event"] == "evaluation"]
+        show(f"train, {EPOCHS} epochs from {name}", seconds, [point["t_seconds"] for point in points], 100 * points[-1]["test_accuracy"])
+        enough = round(self.cache.stat().st_size / 4e6 + 400, -2)
+        for memory in [self.options.memory, enough]:
+            self.swarm(name, data, 4, memory)
+
+    def swarm(self, name, data, count, memory):
+        self.drop_files()
+        flags = ["--split", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--threads", max(1, os.cpu_count() // count)]
+        with contextlib.ExitStack() as stack:
+            begin = time.monotonic()
+            nodes = Swarm(self.hogwild, self.work / "nodes", count, *flags, where=lambda _: {"host": stack.enter_context(self.limited(memory))})
+            result = results(stack.enter_context(nodes), 3600)[0]
+            seconds = time.monotonic() - begin
+        points = list(csv.DictReader((nodes[0].out / "val_stats.csv").read_text().splitlines()))
+        rows = ROWS_PER_GIGABYTE * self.options.gigabytes
+        ends = [next(float(point["t_seconds"]) for point in points if int(point["updates"]) >= epoch * rows) for epoch in range(1, EPOCHS + 1)]
+        show(f"{count} x {memory:.0f} MB, --split, {EPOCHS} epochs from {name}", seconds, ends, 100 * result["test_accuracy"])
+
+    def vw(self):
+        if not self.options.vw:
+            return print("Vowpal Wabbit: no --vw COMMAND, left out")
+        text = self.work / "rows.vw"
+        with (self.text / "part-0.svm").open("rb") as lines, text.open("wb") as converted:
+            converted.writelines(line.replace(b" ", b" | ", 1) for line in lines)
+        command = [*shlex.split(self.options.vw), "-d", text, "--cache_file", self.work / "vw.cache", "--loss_function", "hinge", "--holdout_off", "--quiet"]
+        show("Vowpal Wabbit, 1 epoch from text, writes its cache", self.run(*command, "-k")[0])
+        show("Vowpal Wabbit, 1 epoch from its cache", self.run(*command)[0])
+        text.unlink()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("steps", nargs="*", default=["convert", "cache", "text", "vw"])
+    parser.add_argument("--hogwild", default="build/daemon/hogwild")
+    parser.add_argument("--gigabytes", type=int, default=10, help="of text")
+    parser.add_argument("--memory", type=int, default=1000, help="megabytes per process")
+    parser.add_argument("--disk", type=int, help="megabytes per second that each process may read")
+    parser.add_argument("--vw", help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'")
+    parser.add_argument("--work", default="bench.work", help="where the data go: three times the text")
+    options = parser.parse_args()
+    bench = Bench(options)
+    for step in options.steps:
+        {"convert": bench.convert, "cache": bench.from_cache, "text": bench.from_text, "vw": bench.vw}[step]()
+
+
+if __name__ == "__main__":
+    main()
