@@ -106,7 +106,7 @@ class Guides(SwarmTest):
             self.await_shown(terminal, sign)
 
     def await_shown(self, terminal, expected):
-        wait_until(lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None, expected, 20)
+        wait_until(lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None, expected)
         self.assertRegex(without_controls(terminal.read()), expected)
 
     def end_what_runs(self):
