@@ -6,11 +6,13 @@
     bench/faults.py end       10 % of the datagrams lost: seconds from the order to stop until the last node holds the final state
     bench/faults.py repair    1, 10 and 30 % lost: deltas that came again, as a share of those sent first
     bench/faults.py failover  the coordinator of a synchronous run is killed, or stopped: seconds until rounds go on
+    bench/faults.py churn     8 nodes are killed at random and restarted after 5 s: work in the model, beside the time that they were up
 
 `--hogwild BIN` if it is not build/daemon/hogwild; `--runs N` prints all N.
 """
 
 import argparse
+import concurrent.futures
 import pathlib
 import random
 import re
@@ -112,9 +114,39 @@ def failover(swarm_of, directory):
                 print(f"{count} nodes, {way.name}: rounds go on after {time.monotonic() - begin:.2f} s", flush=True)
 
 
+def churn(swarm_of, directory):
+    count, rate, seconds, pause = 8, 1000, 90, 5
+
+    def measure(mode, lifetime):
+        draw = random.Random(1)
+        flags = *SLOW, "--rate", rate, "--mode", mode, "--cluster", mode, "--max-time", f"{seconds}s"
+        with swarm_of(count, *flags, folder=mode) as nodes:
+            wait_for_updates(nodes[0], 1)
+            begin, down, failures = time.monotonic(), set(), 0
+            due = [draw.expovariate(1 / lifetime) for _ in nodes]  # each node's next death or restart
+            while (at := min(due)) < seconds:
+                time.sleep(max(0, begin + at - time.monotonic()))
+                i = due.index(at)
+                due[i] += draw.expovariate(1 / lifetime)
+                if i in down:
+                    seeds = [word for other in set(range(count)) - down for word in ("--join", nodes[other].where)]
+                    nodes[i] = Node(nodes.hogwild, directory / mode, nodes[i].name, "--train", directory / "train.hwd", *flags, *seeds)
+                    down.remove(i)
+                elif at < seconds - pause - 2 and len(down) < count - 2:  # all are back for the end, and some hold the state
+                    nodes[i].end()
+                    down.add(i)
+                    due[i], failures = at + pause, failures + 1
+            work = results(nodes)[0]["updates"] / (count * rate * seconds)
+        return f"{mode}, a node lives {lifetime} s: {failures} failures, up {1 - failures * pause / count / seconds:.2f}, work {work:.2f}"
+
+    for lifetime in (10, 30, 100):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            print(*pool.map(measure, ["async", "sync"], [lifetime] * 2), sep="\n", flush=True)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    measures = {measure.__name__: measure for measure in (kill, join, end, repair, failover)}
+    measures = {measure.__name__: measure for measure in (kill, join, end, repair, failover, churn)}
     parser.add_argument("what", choices=measures)
     parser.add_argument("--hogwild", default="build/daemon/hogwild")
     parser.add_argument("--runs", type=int, default=3)
@@ -123,8 +155,8 @@ def main():
         directory = pathlib.Path(directory)
         train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
 
-        def swarm_of(count, *flags):
-            return Swarm(options.hogwild, directory, count, "--train", train, *flags)
+        def swarm_of(count, *flags, folder=""):
+            return Swarm(options.hogwild, directory / folder, count, "--train", train, *flags)
         for _ in range(options.runs):
             measures[options.what](swarm_of, directory)
 
