@@ -1,3 +1,5 @@
+from dataclasses import KW_ONLY, dataclass
+
 import numpy as np
 from joblib import effective_n_jobs
 from scipy import sparse
@@ -18,10 +20,9 @@ except ImportError:  # scikit-learn before 1.6
         return estimator._validate_data(*rows, **options)
 
 
-_L1_SHARES = {"l2": lambda l1_ratio: 0, "l1": lambda l1_ratio: 1, "elasticnet": lambda l1_ratio: l1_ratio}
-
-
 _FEW_ROWS = 10_000
+_MOST_PASSES = 1000  # that the program chooses
+_parameters = dataclass(repr=False, eq=False)  # makes only __init__
 
 
 def _merge_equal(X, labels, weights):
@@ -41,8 +42,18 @@ def _labels_of(classes):
     return np.arange(len(classes), dtype=np.float32)
 
 
+@_parameters
 class _LinearModel(BaseEstimator):
     """What all estimators share: training by the program, and scores by NumPy."""
+
+    loss: str = "hinge"
+    _: KW_ONLY
+    fit_intercept: bool = True
+    max_iter: int | None = None
+    tol: float | None = None
+    n_jobs: int | None = None
+    random_state: object = None
+    verbose: int = 0
 
     def __sklearn_tags__(self):
         tags = super().__sklearn_tags__()
@@ -62,10 +73,12 @@ class _LinearModel(BaseEstimator):
 
     def _run(self, X, labels, weights, alphas, epochs, start=None, options=(), folds=None):
         """Trains on checked rows, whose labels are numbers. Returns the report."""
-        for name, known in ("loss", self._losses), ("penalty", _L1_SHARES):
+        l1_shares = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
+        for name, known in ("loss", self._losses), ("penalty", l1_shares):
             if getattr(self, name) not in known:
                 raise ValueError(f"{name}={getattr(self, name)!r}; expected one of {', '.join(map(repr, known))}")
-        l1_share = _L1_SHARES[self.penalty](self.l1_ratio)
+        l1_share = l1_shares[self.penalty]
+        alphas = alphas if self.penalty else [0]
         options = [
             *options,
             f"--loss={self._losses[self.loss]}",
@@ -75,7 +88,7 @@ class _LinearModel(BaseEstimator):
             f"--threads={effective_n_jobs(self.n_jobs)}",
             f"--seed={check_random_state(self.random_state).randint(2**31)}",
         ]
-        if epochs is not None:
+        if epochs is not None and (self.tol is None or epochs < _MOST_PASSES):
             options.append(f"--epochs={epochs}")
         if X.shape[0] <= _FEW_ROWS:
             X, labels, weights = _merge_equal(X, labels, weights)
@@ -98,7 +111,20 @@ class _LinearModel(BaseEstimator):
         return X @ np.atleast_2d(self.coef_).T + self.intercept_
 
 
+@_parameters
+class _OneAlpha(_LinearModel):
+    _: KW_ONLY
+    penalty: str | None = "l2"
+    alpha: float = 1e-4
+    l1_ratio: float = 0.15
+    join: str | None = None
+    key_file: str | None = None
+
+
+@_parameters
 class _LinearClassifier(ClassifierMixin, _LinearModel):
+    _: KW_ONLY
+    class_weight: dict | str | None = None
     _losses = {"hinge": "hinge", "log_loss": "logistic", "squared_hinge": "squared-hinge"}
 
     def _check_rows(self, X, y, sample_weight, reset=True):
@@ -137,32 +163,19 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
         return np.column_stack([expit(-scores), expit(scores)]) if scores.ndim == 1 else softmax(scores, axis=1)
 
 
-class HogwildClassifier(_LinearClassifier):
+@_parameters
+class HogwildClassifier(_LinearClassifier, _OneAlpha):
     """A linear SVM or logistic regression. Its parameters are those of SGDClassifier, and these:
 
     max_iter : number of passes over the rows. None is enough for a good model: 5, and more for small data.
+    tol : with any number, a max_iter of 1000 or more is only an upper limit, as in SGDClassifier.
     n_jobs : number of threads. None is 1, and a fit with a random_state repeats bit for bit. -1 is all CPUs.
     join : HOST:PORT of a node that waits for a run. Its swarm then trains along.
     key_file : the key of that swarm. Nodes on other machines need one.
     """
 
-    def __init__(
-        self, loss="hinge", *, penalty="l2", alpha=1e-4, l1_ratio=0.15, fit_intercept=True, max_iter=None,
-        class_weight=None, warm_start=False, n_jobs=None, random_state=None, verbose=0, join=None, key_file=None,
-    ):  # fmt: skip
-        self.loss = loss
-        self.penalty = penalty
-        self.alpha = alpha
-        self.l1_ratio = l1_ratio
-        self.fit_intercept = fit_intercept
-        self.max_iter = max_iter
-        self.class_weight = class_weight
-        self.warm_start = warm_start
-        self.n_jobs = n_jobs
-        self.random_state = random_state
-        self.verbose = verbose
-        self.join = join
-        self.key_file = key_file
+    _: KW_ONLY
+    warm_start: bool = False
 
     @classmethod
     def load(cls, path):
@@ -209,6 +222,7 @@ class HogwildClassifier(_LinearClassifier):
         return self
 
 
+@_parameters
 class HogwildClassifierCV(_LinearClassifier):
     """HogwildClassifier with the best of several alphas: that of the smallest mean loss in a cross-validation.
 
@@ -216,20 +230,9 @@ class HogwildClassifierCV(_LinearClassifier):
     `scores_` holds the accuracies, with a row per alpha and a column per fold.
     """
 
-    def __init__(
-        self, loss="hinge", *, alphas=(1e-6, 1e-5, 1e-4, 1e-3), folds=5, fit_intercept=True, max_iter=None,
-        class_weight=None, n_jobs=None, random_state=None, verbose=0,
-    ):  # fmt: skip
-        self.loss = loss
-        self.alphas = alphas
-        self.folds = folds
-        self.fit_intercept = fit_intercept
-        self.max_iter = max_iter
-        self.class_weight = class_weight
-        self.n_jobs = n_jobs
-        self.random_state = random_state
-        self.verbose = verbose
-
+    _: KW_ONLY
+    alphas: tuple = (1e-6, 1e-5, 1e-4, 1e-3)
+    folds: int = 5
     penalty, l1_ratio, join, key_file = "l2", 0, None, None
 
     def fit(self, X, y, sample_weight=None):
@@ -241,33 +244,25 @@ class HogwildClassifierCV(_LinearClassifier):
         return self
 
 
-class HogwildRegressor(RegressorMixin, _LinearModel):
+@_parameters
+class HogwildRegressor(RegressorMixin, _OneAlpha):
     """Linear regression. Its parameters are those of SGDRegressor with the losses "squared_error" and "huber", and those of
     HogwildClassifier."""
 
+    loss: str = "squared_error"
     _losses = {"squared_error": "squared", "huber": "huber"}
 
-    def __init__(
-        self, loss="squared_error", *, penalty="l2", alpha=1e-4, l1_ratio=0.15, fit_intercept=True, max_iter=None,
-        n_jobs=None, random_state=None, verbose=0, join=None, key_file=None,
-    ):  # fmt: skip
-        self.loss = loss
-        self.penalty = penalty
-        self.alpha = alpha
-        self.l1_ratio = l1_ratio
-        self.fit_intercept = fit_intercept
-        self.max_iter = max_iter
-        self.n_jobs = n_jobs
-        self.random_state = random_state
-        self.verbose = verbose
-        self.join = join
-        self.key_file = key_file
-
-    def fit(self, X, y, sample_weight=None):
-        X, y, weights = self._check_rows(X, y, sample_weight, y_numeric=True)
-        self._run(X, y.astype(np.float32), weights, [self.alpha], self.max_iter)
+    def _train(self, X, y, sample_weight, epochs, start=None):
+        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None, y_numeric=True)
+        self._run(X, y.astype(np.float32), weights, [self.alpha], epochs, start)
         self.coef_ = self.coef_.ravel()
         return self
+
+    def fit(self, X, y, sample_weight=None):
+        return self._train(X, y, sample_weight, self.max_iter)
+
+    def partial_fit(self, X, y, sample_weight=None):
+        return self._train(X, y, sample_weight, 1, getattr(self, "_model", None))
 
     def predict(self, X):
         return self._scores(X).ravel()

@@ -23,7 +23,7 @@ def find_program():
 def write_rows(file, rows, labels, weights):
     """Writes rows in canonical CSR form. The arrays are copied only if their types differ from the file's."""
     file.write(b"\x89HWR\r\n\x1a\n")
-    has_weights = np.ptp(weights) > 0
+    has_weights = np.any(weights != 1)
     counts = [rows.shape[0], rows.nnz, int(has_weights)]
     for numbers, kind in (
         (counts, "<u8"), (rows.indptr, "<u8"), (rows.indices, "<u4"), (rows.data, "<f4"), (labels, "<f4"),

@@ -104,6 +104,18 @@ class Estimator(SwarmTest):
         with self.assertRaisesRegex(ValueError, "classes that the first call did not name"):
             model.partial_fit(self.X[:2], ["a", "d"])
 
+    def test_equal_weights_of_a_part_count_beside_other_parts(self):
+        model = HogwildRegressor(random_state=0)
+        for weight in [5, 1]:
+            model.partial_fit(self.X[:100], self.X[:100, 0], sample_weight=np.full(100, weight))
+        model.save(self.directory / "model.bin")
+        shown = run("train", "synth:rcv1?n=100", "--loss", "squared", "--epochs", 1, "--init", self.directory / "model.bin")
+        self.assertIn("it counts as 600 rows", shown.stdout)
+
+    def test_takes_the_usual_arguments_of_scikit_learn(self):
+        self.assertEqual(HogwildClassifier(penalty=None, max_iter=5, tol=None).fit(self.X, self.y).n_iter_, 5)
+        self.assertLess(HogwildClassifier(max_iter=1000, tol=1e-3).fit(self.X, self.y).n_iter_, 1000)
+
     def test_the_weighted_objective_is_that_of_scikit_learn(self):
         from sklearn.linear_model import LogisticRegression
         X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
