@@ -24,6 +24,7 @@
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/svmlight_writer.hpp"
@@ -252,10 +253,9 @@ class LocalSwarm {
   int load_rows(int train_file, int test_file, int recipe_file) const {
     const LearnOptions& learn = options_.learn;
     LoadDisplay display;
-    auto text = read_recipe(learn.recipe);
-    if (!text) return complain("local", text.error().message(), kBadData);
     LearnOptions named = learn;
-    named.recipe_text = std::move(*text);
+    const auto initial = load_initial_model(named);
+    if (!initial) return complain("local", initial.error().message, initial.error().exit_code);
     const auto data = read_named_data(named, learn.threads, display.progress());
     if (!data) return complain("local", data.error().message, data.error().exit_code);
     if (options_.log.level > 0) {

@@ -199,9 +199,6 @@ int run_node(const NodeOptions& given) {
   auto service = ServiceManager::from_environment();
   auto log = Logging::open(options.log);
   if (!log) return complain("node", log.error(), kUsage);
-  auto recipe = read_recipe(options.learn.recipe);
-  if (!recipe) return complain("node", recipe.error().message(), kBadData);
-  options.learn.recipe_text = std::move(*recipe);
   KeyRing keys;
   if (!options.key_file.empty()) {
     auto read = read_key_file(options.key_file);

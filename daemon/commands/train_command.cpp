@@ -154,9 +154,6 @@ int run_train(const TrainOptions& options) {
     if (!opened) return complain("train", opened.error(), kFailed);
     *file = std::move(*opened);
   }
-  auto recipe = read_recipe(learn.recipe);
-  if (!recipe) return complain("train", recipe.error().message(), kBadData);
-  learn.recipe_text = std::move(*recipe);
   const auto initial = load_initial_model(learn);
   if (!initial) return complain("train", initial.error().message, initial.error().exit_code);
   const std::uint64_t seed = learn.seed.value_or(std::random_device{}());

@@ -9,6 +9,7 @@
 
 #include "daemon/host/exit_code.hpp"
 #include "sgd/data/block_hash.hpp"
+#include "sgd/data/recipe.hpp"
 #include "sgd/learn/loss.hpp"
 #include "sgd/model/binary_model.hpp"
 
@@ -18,13 +19,11 @@ namespace {
 /// The number of rows used to measure the gradients at the initial weights.
 constexpr std::uint64_t kMostProbed = 10'000;
 
-std::unexpected<DataFailure> refused(int exit_code, const InitialModel& initial,
-                                     std::string_view why) {
-  return std::unexpected(DataFailure{exit_code, fmt::format("--init {}: {}", initial.path, why)});
+std::unexpected<DataFailure> refused(int exit_code, std::string_view path, std::string_view why) {
+  return std::unexpected(DataFailure{exit_code, fmt::format("--init {}: {}", path, why)});
 }
 
 std::string labels_text(const std::vector<float>& labels) {
-  if (labels.empty()) return "numbers to predict (--loss squared)";
   constexpr std::size_t kMost = 8;
   std::string text;
   for (std::size_t i = 0; i < std::min(kMost, labels.size()); ++i) {
@@ -113,15 +112,52 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
   return sums;
 }
 
+/// The option of `learn` that asks for another recipe than `text`, or nothing.
+std::string_view option_against(const std::string& text, const LearnOptions& learn) {
+  const auto recipe = sgd::parse_recipe(text, "recipe");
+  if (!recipe) return {};  // reading the rows reports it
+  if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
+  const sgd::RecipeOptions& raw = learn.raw;
+  const sgd::RecipeOptions unset;
+  if (!raw.label_column.empty() && raw.label_column != recipe->label_column) return "--label";
+  if (raw.hash_bits != unset.hash_bits && raw.hash_bits != recipe->hash_bits) return "--hash";
+  if (raw.ngrams != unset.ngrams && raw.ngrams != recipe->ngrams) return "--ngrams";
+  if (raw.weight != unset.weight && raw.weight != recipe->weight) return "--weight";
+  for (const auto& [name, kind] : raw.columns) {
+    const auto column = std::ranges::find(recipe->columns, name, &sgd::RecipeColumn::name);
+    const bool is_known = column != recipe->columns.end();
+    if (kind != (is_known ? column->kind : sgd::ColumnKind::kIgnored)) return "--columns";
+  }
+  return {};
+}
+
 }  // namespace
 
 std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_model(
     LearnOptions& learn) {
+  if (!learn.recipe.empty()) {
+    const auto recipe = sgd::load_recipe(learn.recipe.string());
+    if (!recipe) return std::unexpected(DataFailure{kBadData, recipe.error().message()});
+    learn.recipe_text = sgd::to_text(*recipe);
+  }
   if (learn.init.empty()) return nullptr;
   const std::string path = learn.init.string();
   auto model = sgd::load_model(path);
   if (!model) {
     return std::unexpected(DataFailure{kBadData, "--init: " + model.error().message()});
+  }
+  if (!learn.train.empty() && model->is_numeric() != sgd::is_numeric(learn.loss)) {
+    return refused(kBadData, path,
+                   model->is_numeric() ? "it predicts numbers; expected --loss squared or huber"
+                                       : "it predicts classes; expected a --loss for classes");
+  }
+  // The weights only fit rows that are scaled and numbered like the old ones.
+  if (!model->recipe.empty()) {
+    if (const auto option = option_against(model->recipe, learn); !option.empty()) {
+      return refused(kUsage, path,
+                     fmt::format("it was trained with another {0}; expected no {0}", option));
+    }
+    learn.recipe_text = model->recipe;
   }
   if (learn.shape.labels.empty()) {
     learn.shape.labels = model->labels;
@@ -148,13 +184,13 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
   const sgd::Rule rule = info.rule();
   const auto sources = column_sources(model, constants.labels);
   if (sources.empty()) {
-    return refused(kBadData, initial,
+    return refused(kBadData, initial.path,
                    fmt::format("its labels are {} and those of the training rows {}; expected the "
                                "same ones",
                                labels_text(model.labels), labels_text(constants.labels.labels)));
   }
   if (!model.intercept.empty() && !settings.bias) {
-    return refused(kUsage, initial, "it has an intercept; expected --bias too");
+    return refused(kUsage, initial.path, "it has an intercept; expected --bias too");
   }
 
   const std::size_t columns = sources.size();
@@ -181,7 +217,7 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
   const sgd::StartingPoint start{std::move(weights), std::move(slopes)};
   if (!sgd::image_of(start, rule)) {
     return refused(
-        kBadData, initial,
+        kBadData, initial.path,
         "its weights are too large to continue training; expected a model of similar rows");
   }
   data.initial = std::make_shared<const sgd::StartingPoint>(start);

@@ -24,7 +24,8 @@ struct InitialModel {
 
 /// Reads the model of --init, or returns null without --init. Its labels become those of the run,
 /// unless --labels is given. The new rows may lack some of its labels and features.
-/// Errors: a file that cannot be read, or is not a model (exit code 3).
+/// Sets learn.recipe_text to the recipe of --recipe or of the model.
+/// Errors: an unusable file (exit code 3); options that contradict the model's recipe (2).
 [[nodiscard]] std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_model(
     LearnOptions& learn);
 

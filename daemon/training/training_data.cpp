@@ -534,13 +534,6 @@ sgd::RunConstants run_constants(const TrainingData& data) {
   return constants;
 }
 
-std::expected<std::string, sgd::DataError> read_recipe(const std::filesystem::path& path) {
-  if (path.empty()) return {};
-  const auto recipe = sgd::load_recipe(path.string());
-  if (!recipe) return std::unexpected(recipe.error());
-  return sgd::to_text(*recipe);
-}
-
 sgd::RowSpan held_back(const sgd::RunInfo& info) {
   return {info.trained_rows(), info.constants.rows};
 }

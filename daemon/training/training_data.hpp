@@ -147,11 +147,6 @@ struct FetchedData {
 /// What a run that trains on `data` has as its constants.
 [[nodiscard]] sgd::RunConstants run_constants(const TrainingData& data);
 
-/// The recipe that a user named, as it is kept in models; nothing where none was. Error: it cannot
-/// be read, or is none.
-[[nodiscard]] std::expected<std::string, sgd::DataError> read_recipe(
-    const std::filesystem::path& path);
-
 /// The last rows of a run's training set, which it keeps back to fit sigmoids; perhaps none.
 [[nodiscard]] sgd::RowSpan held_back(const sgd::RunInfo& info);
 /// Why the rows are too few to keep some back; empty where they are not, or none are wanted.

@@ -108,6 +108,18 @@ class Days(Rows):
         data = self.write("each.svm", ["1 1:1\n", "-1 2:1\n", "1 4:1\n", "-1 5:1\n", "1 6:1\n"])
         self.assertEqual(run("predict", "--model", self.model, "--data", data).stdout.split(), ["1", "-1", "1", "-1", "1"])
 
+    def test_a_table_is_read_as_on_the_first_day(self):
+        def day(name, sizes):
+            return self.write(name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes])
+
+        self.train(day("monday.csv", [*range(100)] * 2), "--label", "kind")
+        start = ["--init", self.model]
+        tuesday = day("tuesday.csv", range(20))  # with another mean, and without the first class
+        self.assertIn("another --label", self.train(tuesday, *start, "--label", "size", code=2))
+        self.assertIn("it predicts classes", self.train(tuesday, *start, "--loss", "squared", code=3))
+        self.train(tuesday, *start)
+        self.assertEqual(run("predict", "--model", self.model, "--data", day("new.csv", [40, 60])).stdout.split(), ["small", "large"])
+
     def test_old_rows_can_be_forgotten(self):
         before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
         data = self.write("data.svm", after)
