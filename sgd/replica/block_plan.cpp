@@ -84,6 +84,21 @@ RowRange BlockPlan::take(const Block& block) {
   return {first, static_cast<std::uint32_t>(std::min<std::uint64_t>(block_rows_, rows_ - first))};
 }
 
+std::optional<BlockPlan::Block> BlockPlan::block_to_help_with(const BlockTally& tally) {
+  if (static_cast<double>(epoch_) < last_epochs_ || rows_ >= kManyRows) return std::nullopt;
+  const auto end = static_cast<std::uint64_t>(last_epochs_);
+  const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
+  while (looked_at_ < epochs * block_count_) {
+    const std::uint64_t epoch = end - epochs + looked_at_ / block_count_;
+    const std::uint64_t index = drawn_place(epoch, looked_at_++ % block_count_, block_count_);
+    const auto is_it = [&](const Block& own) { return own.epoch == epoch && own.index == index; };
+    if (!tally.has(epoch, index) && std::ranges::none_of(taken_, is_it)) {
+      return Block{epoch, index, true};
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<RowRange> BlockPlan::next(const BlockTally& tally) {
   assert(has_started());
   while (!next_.empty()) {
@@ -92,6 +107,7 @@ std::optional<RowRange> BlockPlan::next(const BlockTally& tally) {
     if (!tally.has(block.epoch, block.index)) return take(block);
   }
   for (int ahead = 0; ahead < kEpochsAhead;) {
+    if (const auto block = block_to_help_with(tally)) return take(*block);
     const std::uint64_t size = piece_.end - piece_.begin;
     if (done_of_piece_ == size) {
       begin_epoch(epoch_ + 1);

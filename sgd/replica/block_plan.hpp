@@ -37,6 +37,9 @@ class BlockPlan {
   [[nodiscard]] bool has_started() const { return has_started_; }
   /// Sets the members that share the blocks, and their progress.
   void set_sharers(Sharers sharers);
+  /// The run ends after `epochs`. A member that is through with them takes blocks that slower ones
+  /// have not trained on yet, so that all rows count alike. Two members may take the same block.
+  void help_after(double epochs) { last_epochs_ = epochs; }
 
   /// The next block of this member, or nothing if it has none in the coming epochs. Skips blocks
   /// that `tally` contains. REQUIRES: has_started().
@@ -92,6 +95,7 @@ class BlockPlan {
   [[nodiscard]] std::uint64_t drawn_place(std::uint64_t epoch, std::uint64_t i,
                                           std::uint64_t size) const;
   void take_left_over(std::uint64_t epoch, const BlockTally& tally, Share share);
+  [[nodiscard]] std::optional<Block> block_to_help_with(const BlockTally& tally);
   [[nodiscard]] RowRange take(const Block& block);
 
   // Fixed after construction.
@@ -108,6 +112,8 @@ class BlockPlan {
   Piece piece_;                      ///< this member's of epoch_
   std::uint64_t done_of_piece_ = 0;  ///< blocks
   std::uint64_t open_epoch_ = 0;     ///< the first one of which nothing was shared out
+  double last_epochs_ = 0;           ///< see help_after(); 0: never
+  std::uint64_t looked_at_ = 0;      ///< blocks of the last two epochs, in order to help
   std::deque<Block> next_;           ///< before what is left of piece_: put back, or left over
   std::deque<Block> taken_;          ///< by next(), and not reported yet
 };

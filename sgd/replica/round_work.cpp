@@ -29,7 +29,9 @@ RoundWork::Limit RoundWork::limit() const {
   const auto nodes = static_cast<double>(std::max<std::size_t>(1, trainers()));
   const auto rows = static_cast<double>(run_.info.trained_rows());
   const auto examples = static_cast<double>(run_.replica.sums().examples());
-  const double guard = std::min(rows / 2, std::max(2000.0, examples / 2)) / nodes;
+  const double unknown = is_numeric(run_.info.settings.loss) ? most_unknown_numbers(examples)
+                                                             : std::max(2000.0, examples / 2);
+  const double guard = std::min(rows / 2, unknown) / nodes;
   const double left = std::ceil(std::max(0.0, run_.most_updates() - examples) / nodes);
   const double most = std::min(std::max(1.0, std::floor(guard)), left);
   const Interval& interval = run_.info.settings.broadcast_interval;

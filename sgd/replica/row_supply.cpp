@@ -74,6 +74,9 @@ bool RowSupply::update_plan(Instant now) {
   if (!plan_.has_started()) {
     const std::uint64_t end = tally.end_epoch();
     plan_.start(!run_.came_later && end > 0 ? end - 1 : end, sharers(now));
+    if (is_numeric(run_.info.settings.loss) && !run_.is_reproducible()) {
+      plan_.help_after(run_.info.settings.epochs);
+    }
   } else {
     plan_.set_sharers(sharers(now));
     plan_.take_left_over(tally, [this](std::uint64_t epoch) { return share_of(epoch); });
@@ -188,8 +191,11 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
   // come last are taken back. So are those of a member that turns out to be slow.
   double most = run_.most_updates() - unheard_updates(lookahead_now, kLongestUnheardAtEnd, now);
   if (lookahead_now > 1) {
-    const double under_way = std::min(2 * static_cast<double>(run_.info.trained_rows()),
-                                      std::max(kLeastUnderWay, kMostUnderWay * known));
+    const bool has_numbers = is_numeric(run_.info.settings.loss);
+    const double under_way =
+        std::min(2 * static_cast<double>(run_.info.trained_rows()),
+                 has_numbers ? most_unknown_numbers(known)
+                             : std::max(kLeastUnderWay, kMostUnderWay * known));
     most = std::min(most, known + under_way - unheard_updates(lookahead_now, kLongestUnheard, now));
   }
   const auto expected = [&] {
