@@ -206,8 +206,9 @@ int run_train(const TrainOptions& options) {
       options.stop.max_time ? std::chrono::duration<double>(*options.stop.max_time).count() : 0.0;
   LocalLimits limits{options.stop.epochs.value_or(0), options.stop.updates.value_or(0), max_time_s};
   if (limits.epochs == 0 && limits.updates == 0 && limits.max_time_s == 0) {
-    info.settings.choose_missing({}, std::max<std::uint64_t>(1, train.rows.nonzero_count()),
-                                 train.rows.column_count());
+    info.settings.choose_missing(
+        {}, info.with_old_rows(std::max<std::uint64_t>(1, train.rows.nonzero_count())),
+        train.rows.column_count());
     limits.epochs = info.settings.epochs;
   }
   info.settings.epochs = limits.epochs;

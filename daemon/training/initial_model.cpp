@@ -56,16 +56,11 @@ std::vector<ColumnSource> column_sources(const sgd::LinearModel& model,
   return sources;
 }
 
-/// −ℓ′ of a row of which the label is a number.
-double numeric_slope(const sgd::Rule& rule, float number, double score) {
-  const double residual = (static_cast<double>(number) - score) / rule.target.unit;
-  constexpr auto kWidth = static_cast<double>(sgd::kHuberWidth);
-  return rule.loss == sgd::Loss::kHuber ? std::clamp(residual, -kWidth, kWidth) : residual;
-}
-
 /// The mean of (weight·ℓ′)², scaled, at `weights`, one per column.
 std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
                                         const sgd::TrainingRows& rows) {
+  // The curvature of a square does not depend on the residuals.
+  if (sgd::is_numeric(rule.loss)) return {1.0};
   const std::size_t columns = weights.column_count();
   const std::uint64_t count = std::min(rows.row_count(), kMostProbed);
   std::vector<double> sums(columns);
@@ -83,11 +78,6 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
     const double counts = rows.weights().empty() ? 1.0
                                                  : static_cast<double>(rows.weights()[row]) /
                                                        rows.labels().mean_weight();
-    if (sgd::is_numeric(rule.loss)) {
-      const double slope = counts * numeric_slope(rule, rows.sign(row), score[0]);
-      sums[0] += slope * slope;
-      continue;
-    }
     if (columns == 1) {
       sign[0] = rows.sign(row);
     } else {
@@ -104,8 +94,7 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
       sums[c] += slope * slope;
     }
   }
-  // Slopes of numbers are in the target's unit already.
-  const double scale = sgd::is_numeric(rule.loss) ? 1.0 : rule.loss_scale;
+  const double scale = rule.loss_scale;
   for (double& sum : sums) {
     sum /= static_cast<double>(std::max<std::uint64_t>(1, count)) * scale * scale;
   }

@@ -272,7 +272,8 @@ std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agr
     info.settings.train_source = data.train_source;
     info.constants = data.changed ? *data.changed : *data.constants;
   }
-  info.settings.choose_missing(agreed.given, nonzeros, info.constants.labels.column_count());
+  info.settings.choose_missing(agreed.given, info.with_old_rows(nonzeros),
+                               info.constants.labels.column_count());
   if (std::string complaint = model_complaint(info); !complaint.empty()) {
     return std::unexpected(std::move(complaint));
   }

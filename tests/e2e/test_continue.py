@@ -94,6 +94,23 @@ class Days(Rows):
         self.assertEqual(self.rows_of_model(), 40000)
         self.assertLess(self.objective(everything), 1.005 * expected)
 
+    def predicted(self, *lines):
+        return [float(number) for number in run("predict", "--model", self.model, "--data", self.write("new.svm", lines)).stdout.split()]
+
+    def test_numbers_of_the_last_day_count_as_much_as_the_others(self):
+        def day(slope, level, rows):
+            return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
+
+        self.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
+        low, high = self.predicted("0 1:-1\n", "0 1:1\n")
+        self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares has 11, and the last day alone 20
+        self.assertAlmostEqual((high + low) / 2, 101.5, delta=1)
+
+    def test_a_day_may_have_one_number(self):
+        self.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
+        for found, expected in zip(self.predicted("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
+            self.assertAlmostEqual(found, expected, delta=1)
+
     def test_fifty_parts_are_as_good_as_one_pass(self):
         lines = lines_of("synth:rcv1?n=50000&part=train")
         everything = self.write("all.svm", lines)

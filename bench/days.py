@@ -1,0 +1,74 @@
+"""Ten days with --init beside all rows at once: days.py HOGWILD LOSS FILE.svm … Needs scikit-learn.
+
+Prints how much higher the objective is. With the hinge loss it also prints the same for an exact solver. That solver replaces
+the rows of earlier days by their gradient sums, or by these and their whole matrix of second derivatives.
+"""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+import numpy as np
+from scipy import optimize, sparse
+from sklearn.datasets import load_svmlight_file
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "python"))
+from hogwild._program import read_model, write_rows
+
+LAMBDA = 1e-4
+LOSSES = {"hinge": lambda s, y: np.maximum(0, 1 - s * y), "logistic": lambda s, y: np.logaddexp(0, -s * y),
+          "squared": lambda s, y: (s - y) ** 2 / 2}
+
+
+def by_program(X, y, days, program, loss):
+    with tempfile.TemporaryDirectory() as directory:
+        start = []
+        for number, day in enumerate(days):
+            rows, model = pathlib.Path(directory, "rows.csr"), pathlib.Path(directory, f"{number}.bin")
+            with rows.open("wb") as file:
+                write_rows(file, X[day], y[day], np.ones(len(day)))
+            subprocess.run([program, "train", rows, "--loss", loss, "--model", model, "--seed=1", "--threads=1", "--log-level=0",
+                            *start], check=True)
+            start = ["--init", model]
+        return np.append(*read_model(model.read_bytes(), X.shape[1])[2:])
+
+
+def by_solver(X, y, days, keeps_matrix):
+    """L-BFGS on a hinge whose corner is rounded. Its second derivative counts as 1 near the corner."""
+    X = sparse.hstack([X, np.ones((len(y), 1))]).tocsr()
+    penalty = np.append(np.full(X.shape[1] - 1, LAMBDA), 0)
+    w, near, old = np.zeros(X.shape[1]), X[:0], 0
+    for day in days:
+        rows = sparse.diags(y[day]) @ X[day]
+        unit = ((old + len(day)) * penalty + 0.05 * sparse.vstack([rows, near]).power(2).sum(axis=0).A1) ** -0.5
+
+        def objective(z):
+            step, margin = z * unit, rows @ (w + z * unit)
+            slope = np.clip((1.05 - margin) / 0.1, 0, 1)
+            hold, pull = old * penalty * step + near.T @ (near @ step), len(day) * penalty * (w + step)
+            loss = np.where(margin < 0.95, 1 - margin, 0.05 * slope**2).sum()
+            return loss + (step @ hold + (w + step) @ pull) / 2, unit * (hold + pull - rows.T @ slope)
+
+        w = w + unit * optimize.minimize(objective, 0 * w, jac=True, method="L-BFGS-B", tol=1e-6).x
+        old += len(day)
+        if keeps_matrix:
+            near = sparse.vstack([near, rows[np.abs(rows @ w - 1) < 0.5]])
+    return w
+
+
+def main(program, loss, *paths):
+    ways = {"hogwild": (by_program, program, loss)}
+    if loss == "hinge":
+        ways |= {"solver with sums": (by_solver, False), "solver with matrix": (by_solver, True)}
+    for path in paths:
+        X, y = load_svmlight_file(path)
+        order = np.random.default_rng(0).permutation(len(y))
+        for name, (train, *more) in ways.items():
+            models = (train(X, y, np.array_split(order, days), *more) for days in (1, 10))
+            once, daily = (LAMBDA / 2 * w[:-1] @ w[:-1] + LOSSES[loss](X @ w[:-1] + w[-1], y).mean() for w in models)
+            print(f"{path}, {name}: {100 * (daily / once - 1):+.2f} %", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
