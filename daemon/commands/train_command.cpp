@@ -41,6 +41,12 @@
 namespace hogwild::daemon {
 namespace {
 
+/// The figure that a model is judged by, in a line for programs.
+LogField judged_field(const std::optional<sgd::Evaluation>& test) {
+  if (test && test->regression) return {"test_rmse", test->regression->rmse};
+  return {"test_accuracy", test ? test->accuracy() : std::nan("")};
+}
+
 void print_row(const LocalProgress& progress, const std::optional<sgd::Evaluation>& test,
                std::uint64_t rows, bool is_first) {
   boost::json::object row = {
@@ -283,7 +289,7 @@ int run_train(const TrainOptions& options) {
                  {"updates", progress.updates},
                  {"train_loss", progress.train_loss},
                  {"test_loss", test ? test->mean_loss : std::nan("")},
-                 {"test_accuracy", test ? test->accuracy() : std::nan("")}});
+                 judged_field(test)});
     }
     if (progress.has_fault) {
       return complain("train",
@@ -309,10 +315,13 @@ int run_train(const TrainOptions& options) {
   }
 
   // A pass over all rows, for those who see it.
-  const auto fit = is_watched || report_file
-                       ? sgd::evaluate(weights, train.rows, {0, rows}, learn.loss, learn.threads,
-                                       trainer.rule().class_weight)
-                       : sgd::Evaluation{.mean_loss = progress.train_loss};
+  sgd::Evaluation fit{.mean_loss = progress.train_loss};
+  double train_rmse = 0;
+  if (is_watched || report_file) {
+    fit = sgd::evaluate(weights, train.rows, {0, rows}, learn.loss, learn.threads,
+                        trainer.rule().class_weight);
+    if (fit.regression) train_rmse = fit.regression->rmse;
+  }
   const double objective = sgd::objective(weights, trainer.rule(), fit.mean_loss);
   if (!std::isfinite(objective)) {
     return complain(
@@ -335,7 +344,7 @@ int run_train(const TrainOptions& options) {
   if (is_verbose) {
     if (fit.regression) {
       say(stdout, "objective {}, train RMSE {}", http::rounded_text(objective),
-          http::rounded_text(fit.regression->rmse));
+          http::rounded_text(train_rmse));
     } else {
       say(stdout, "objective {:.6f}, train accuracy {:.2f}%", objective, 100 * fit.accuracy());
       if (test) say(stdout, ", test accuracy {:.2f}%", 100 * test->accuracy());
@@ -363,7 +372,7 @@ int run_train(const TrainOptions& options) {
     say_event(stdout, LogLevel::kEvaluations, "result",
               {{"objective", objective},
                {"train_accuracy", fit.accuracy()},
-               {"test_accuracy", test ? test->accuracy() : std::nan("")},
+               judged_field(test),
                {"t_seconds", progress.train_s}});
   }
   boost::json::object report = {
@@ -400,7 +409,7 @@ int run_train(const TrainOptions& options) {
                               : boost::json::value(nullptr)},
   };
   if (train.labels.is_numeric()) {
-    report["train_rmse"] = fit.regression.value_or(sgd::RegressionScores{}).rmse;
+    report["train_rmse"] = train_rmse;
   }
   if (is_multilabel) {
     report["micro_f1"] = test ? json_number(test->f1->micro) : boost::json::value(nullptr);

@@ -74,9 +74,10 @@ void show_result(const HostPort& from, const json::value& status, const json::va
     say(stdout, "\naccuracy   {}   (objective {})\n", http::kNoTestData, objective);
   } else if (const auto rmse = number(status, {"result", "rmse"})) {
     const auto mean_rmse = number(status, {"result", "mean_rmse"}).value_or(std::nan(""));
-    say(stdout, "\nRMSE       {}   (R2 {}, always predicting the mean {}, objective {})\n",
-        http::rounded_text(*rmse), http::decimals(status, {"result", "r2"}, 4),
-        http::rounded_text(mean_rmse), objective);
+    say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
+        http::rounded_text(*rmse),
+        http::rounded_text(number(status, {"result", "mae"}).value_or(std::nan(""))),
+        http::decimals(status, {"result", "r2"}, 4), http::rounded_text(mean_rmse), objective);
   } else {
     say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
         http::percent(status, {"training", "test_accuracy"}),

@@ -118,6 +118,10 @@ void NodeBackend::add_training(http::Exposition& out) const {
       .sample(info.test_accuracy, {{"set", "test"}});
   out.gauge("hogwild_rmse", "Latest root mean squared error, with numbers to predict.")
       .sample(info.test_rmse, {{"set", "test"}});
+  out.gauge("hogwild_r2", "Latest share of explained variance, with numbers to predict.")
+      .sample(info.test_r2, {{"set", "test"}});
+  out.gauge("hogwild_mae", "Mean absolute error of the final model, with numbers to predict.")
+      .sample(status().result.value_or(http::ResultInfo{}).mae, {{"set", "test"}});
   out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
                 node_.evaluation_duration_);
   if (replica == nullptr) return;

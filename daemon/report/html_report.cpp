@@ -113,7 +113,8 @@ std::string tiles(const json::value& report, const Rows& test) {
          (!is_tested ? tile("Test accuracy", "-", std::string(http::kNoTestData))
           : rmse     ? tile("Test RMSE", http::rounded_text(*rmse),
                             "always predicting the mean: " +
-                                word(report, {"result", "measures", "mean_rmse"}))
+                                word(report, {"result", "measures", "mean_rmse"}) +
+                                "; MAE of the model: " + word(report, {"result", "measures", "mae"}))
                      : tile("Test accuracy",
                         has_left ? decimals(known(100 * test.back()[kAccuracy]), 2) + " %"
                                      : percent(report, {"result", "test_accuracy"}),

@@ -59,6 +59,7 @@ std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& i
     auto& figures =
         data.train->labels.is_numeric() ? results.back().rmses : results.back().accuracies;
     figures.resize(models);
+    results.back().maes = results.back().r2s = results.back().rmses;
   }
   sgd::for_each_part(results.size() * models, plan.threads, [&](std::size_t job) {
     SearchResult& result = results[job / models];
@@ -83,6 +84,8 @@ std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& i
         progress.has_fault ? std::numeric_limits<double>::quiet_NaN() : measured.mean_loss;
     if (measured.regression) {
       result.rmses[index] = measured.regression->rmse;
+      result.maes[index] = measured.regression->mae;
+      result.r2s[index] = measured.regression->r2;
     } else {
       result.accuracies[index] = measured.accuracy();
     }
@@ -103,16 +106,20 @@ const SearchResult* best_of(std::span<const SearchResult> results) {
 
 std::string search_text(std::span<const SearchResult> results, const SearchResult* best) {
   const bool is_numeric = !results.empty() && !results.front().rmses.empty();
-  std::string text = fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}\n", "lambda", "loss", "spread",
-                                 is_numeric ? "RMSE" : "accuracy", "spread");
+  std::string text = fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}\n", "lambda", "loss", "spread",
+                                 is_numeric ? "RMSE" : "accuracy", "spread",
+                                 is_numeric ? "       MAE      R2" : "");
   const auto figure = [&](double value) {
     return is_numeric ? http::rounded_text(value) : cell(100 * value, "%", 2);
   };
   for (const SearchResult& result : results) {
     const auto& figures = is_numeric ? result.rmses : result.accuracies;
-    text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}\n", result.lambda,
+    const std::string more =
+        is_numeric ? fmt::format(" {:>9} {:>7.4f}", figure(mean(result.maes)), mean(result.r2s))
+                   : "";
+    text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
                         cell(result.mean_loss(), "", 5), cell(spread(result.losses), "", 5),
-                        figure(mean(figures)), figure(spread(figures)),
+                        figure(mean(figures)), figure(spread(figures)), more,
                         &result == best ? "  best" : "");
   }
   return text;
@@ -132,6 +139,9 @@ json::object search_json(std::span<const SearchResult> results, const SearchResu
     setting[is_numeric ? "rmse" : "accuracy"] = json_number(mean(figures));
     setting[is_numeric ? "rmse_spread" : "accuracy_spread"] = json_number(spread(figures));
     setting[is_numeric ? "rmses" : "accuracies"] = numbers(figures);
+    if (!is_numeric) continue;
+    setting["mae"] = json_number(mean(result.maes));
+    setting["r2"] = json_number(mean(result.r2s));
   }
   return {{"folds", folds},
           {"best_lambda", best == nullptr ? json::value(nullptr) : json::value(best->lambda)},

@@ -28,6 +28,8 @@ struct SearchResult {
   std::vector<double> losses{};  ///< NaN where its sums left their range
   std::vector<double> accuracies{};
   std::vector<double> rmses{};  ///< where labels are numbers; then there are no accuracies
+  std::vector<double> maes{};
+  std::vector<double> r2s{};
 
   [[nodiscard]] double mean_loss() const;
 };

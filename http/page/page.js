@@ -183,7 +183,8 @@ function showStatus(status, points, isSealed) {
                                                             : rows.length ? "" : "no test data, see --test");
   show("loss-title", isNumeric ? "Explained variance" : "Test loss");
   show("loss", isNumeric ? percent(training.test_r2) : loss(training.test_loss));
-  show("loss-note", isNumeric ? "" : savedNote ?? `train ${loss(training.train_loss)}`);
+  show("loss-note", isKnown(result?.mae) ? `MAE ${figure(result.mae)}; always predicting the mean has RMSE ${figure(result.mean_rmse)}`
+                    : isNumeric ? "" : savedNote ?? `train ${loss(training.train_loss)}`);
   show("speed", `${rate(isOver ? training.updates_total / elapsed : training.updates_per_second)} rows/s`);
   show("speed-note", `${count(training.updates_total)} rows in ${span(elapsed)}`);
   const {alive, suspect, dead} = cluster.members;

@@ -50,6 +50,10 @@ class Numbers(SwarmTest):
         self.hogwild("train", *self.options, "squared", "--init", model, "--updates", "1", "--report", report)
         self.assert_right(json.loads(report.read_text())["measures"]["rmse"])
 
+    def test_lines_for_programs_have_the_error(self):
+        for line in self.hogwild("train", *self.options, "squared", "--log-format", "json").stdout.splitlines()[-2:]:
+            self.assert_right(json.loads(line)["test_rmse"])
+
     def test_who_means_numbers_is_told_how_to_say_so(self):
         refused = self.hogwild("train", "--train", self.file, "--label", "price", "--test", "20%", code=3)
         self.assertIn("--loss squared", refused.stderr)
@@ -67,6 +71,8 @@ class Numbers(SwarmTest):
         self.assertIn("RMSE", shown)
         found = json.loads(report.read_text())
         self.assertEqual(found["lambda"], 1e-6)
+        self.assert_right(found["search"]["settings"][0]["mae"] / 0.8)  # of normal noise
+        self.assertRegex(shown, r"MAE +R2\n.* 0\.99\d\d  best")
         self.assert_right(found["measures"]["rmse"])
 
     def test_nodes_in_both_modes_end_with_one_model_of_prices(self):
@@ -85,6 +91,8 @@ class Numbers(SwarmTest):
                     self.assertLess(abs(float(answer.split()[0]) - 350_000), 5_000)
                 metrics = nodes[0].request("/metrics")[2]
                 self.assert_right(float(re.search(r'^hogwild_rmse{set="test"} (\S+)', metrics, re.M)[1]))
+                self.assert_right(float(re.search(r'^hogwild_mae{set="test"} (\S+)', metrics, re.M)[1]) / 0.8)
+                self.assertIn('hogwild_r2{set="test"} 0.99', metrics)
                 points = nodes[0].json("/v1/training/history")["points"]
                 self.assert_right(points[-1]["test_rmse"])
 
