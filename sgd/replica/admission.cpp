@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cmath>
 #include <numeric>
 #include <utility>
 
@@ -304,9 +303,7 @@ bool Admission::take_part(PeerId of, PartSummary part) {
     return true;
   }
   const auto both = constants_of(std::array{*own_.data->part, part}, own_.options.settings.shape);
-  const auto is_possible = [](float metric) { return metric > 0 && std::isfinite(metric); };
-  if (!both || part.share.count != 0 || both->rows > kMostRows ||
-      !std::ranges::all_of(both->metric, is_possible)) {
+  if (!both || part.share.count != 0) {
     unfit_.insert(of);  // its owner gets the reason when it joins
     return false;
   }

@@ -246,6 +246,12 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
     return std::unexpected(std::move(complaint));
   }
   set_features(std::move(sums), parts, constants);
+  const auto is_possible = [](float metric) { return metric > 0 && std::isfinite(metric); };
+  if (constants.rows == 0 || constants.rows > kMostRows || constants.metric.empty() ||
+      constants.segments.size() > kMostSegments ||
+      !std::ranges::all_of(constants.metric, is_possible)) {
+    return std::unexpected("the members report numbers of rows or values that no data can have");
+  }
   constants.positives.assign(constants.labels.column_count(), 0);  // nobody tells them
   return constants;
 }
