@@ -103,10 +103,10 @@ class Guides(SwarmTest):
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
         else:
             self.running.append((command, terminal))
-            self.await_shown(terminal, sign)
+            self.await_shown(terminal, sign, 60 if command == "hogwild demo" else 20)  # the demo first makes 200,000 rows
 
-    def await_shown(self, terminal, expected):
-        wait_until(lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None, expected)
+    def await_shown(self, terminal, expected, limit=20):
+        wait_until(lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None, expected, limit)
         self.assertRegex(without_controls(terminal.read()), expected)
 
     def end_what_runs(self):
