@@ -24,8 +24,8 @@ namespace hogwild::sgd {
 /// Threads: network thread only.
 class SplitPlan {
  public:
-  /// A member without work takes any missing blocks if no member finishes one for this time. Their
-  /// owner may hang, or the members may disagree about who is there.
+  /// If no block is finished for this long, idle members train on the missing blocks. This keeps
+  /// the run going when a worker hangs, or when members have different member lists.
   static constexpr std::chrono::seconds kLongestStandstill{30};
   /// More time for each row of the largest segment of text. A worker may read 32 segments before it
   /// reports any work, at some 200,000 rows per second.
