@@ -8,7 +8,8 @@
 # Keys are in it for a moment.
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-run.XXXXXX") || die 1 "no temporary directory in ${TMPDIR:-/tmp}, see TMPDIR"
 child= # see start()
-trap '[ -z "$child" ] || kill "$child" 2>/dev/null || :; rm -rf -- "$scratch"' EXIT
+shows= # see watch_run()
+trap 'kill $child $shows 2>/dev/null || :; rm -rf -- "$scratch" || :' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 trap 'exit 129' HUP
@@ -298,21 +299,20 @@ await_pods() {
 
 # `hogwild watch` runs in a pod. If that pod goes, another one takes over, and what it repeats is not shown again.
 watch_run() {
-  : >"$scratch/shown"
+  exec 3>"$scratch/shown" # opened here: a job that creates files could do so while the trap removes them
   mkfifo "$scratch/lines"
   attempts=0
   while :; do
     cp "$scratch/shown" "$scratch/known"
     while IFS= read -r line; do
-      grep -qxF -e "$line" "$scratch/known" || say "$line" | tee -a "$scratch/shown"
+      grep -qxF -e "$line" "$scratch/known" || { say "$line" >&3; say "$line"; }
     done <"$scratch/lines" 2>/dev/null &
     shows=$!
     start_kube exec statefulset/hogwild -- /hogwild watch hogwild-http >"$scratch/lines" 2>"$scratch/kube-error"
-    if await_child; then
-      wait "$shows"
-      return 0
-    fi
+    await_child || :
     wait "$shows"
+    shows=
+    [ "$code" -ne 0 ] || return 0
     if cmp -s "$scratch/shown" "$scratch/known"; then attempts=$((attempts + 1)); else attempts=0; fi
     if [ "$attempts" -eq 60 ] || grep -q 'statefulsets.* not found\|forbidden' "$scratch/kube-error"; then
       die_if_never
