@@ -39,6 +39,11 @@ void NodeTraining::start(const sgd::TrainingRows& rows, std::shared_ptr<const sg
   session_->pool.start();
   node_.log.event(LogLevel::kMembership, "training_started",
                   {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
+  if (const std::size_t most = run.info()->most_trainers(); most < run.info()->founders.size()) {
+    node_.log.event(
+        LogLevel::kEvaluations, "run_is_short",
+        {{"trainers", most}, {"hint", "the other nodes stand by; more --epochs use more nodes"}});
+  }
 }
 
 void NodeTraining::stop() {

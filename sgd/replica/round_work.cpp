@@ -20,7 +20,8 @@ double seconds_between(Instant from, Instant to) {
 
 std::size_t RoundWork::trainers() const {
   const auto& roster = run_.rounds->border().roster;
-  return static_cast<std::size_t>(std::ranges::count(roster, true, &RosterEntry::trains));
+  const auto able = std::ranges::count(roster, true, &RosterEntry::trains);
+  return std::min(static_cast<std::size_t>(able), run_.info.most_trainers());
 }
 
 // Early rounds move the model far, so that all nodes together add no more than half of what is

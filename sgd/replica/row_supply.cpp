@@ -102,25 +102,45 @@ std::set<std::uint64_t> RowSupply::holders(Instant now) const {
   return keys;
 }
 
-// The other members that train. In synchronous runs, the roster lists them.
+// The members that train, this one included. In synchronous runs, the roster lists those that can.
+std::vector<PeerId> RowSupply::trainers(Instant now) const {
+  std::vector<PeerId> ids;
+  if (run_.may_train()) ids.push_back(run_.own.id);
+  if (run_.rounds) {
+    for (const RosterEntry& entry : run_.rounds->border().roster) {
+      if (entry.trains && entry.peer != run_.own.id) ids.push_back(entry.peer);
+    }
+  } else {
+    for (const auto& [id, peer] : run_.own.peers) {
+      if (counts_as_trainer(id, peer, now)) ids.push_back(id);
+    }
+  }
+  if (const std::size_t most = run_.info.most_trainers(); ids.size() > most) {
+    std::ranges::sort(ids, {}, [this](PeerId id) { return key_of(id); });
+    ids.resize(most);
+  }
+  return ids;
+}
+
+std::vector<PeerId> RowSupply::other_trainers(Instant now) const {
+  std::vector<PeerId> ids = trainers(now);
+  std::erase(ids, run_.own.id);
+  return ids;
+}
+
+bool RowSupply::is_trainer(Instant now) const {
+  return std::ranges::count(trainers(now), run_.own.id) > 0;
+}
+
 BlockPlan::Sharers RowSupply::sharers(Instant now) const {
   BlockPlan::Sharers sharers;
-  const auto add = [&](PeerId id) {
+  for (const PeerId id : other_trainers(now)) {
     BlockPlan::Sharer sharer;
     if (const Status* status = run_.own.peers.status_of(id)) {
       sharer.first_epoch = status->first_epoch;
       sharer.epoch = std::max(status->first_epoch, run_.replica.epoch_of(status->origin));
     }
     sharers.emplace(key_of(id), sharer);
-  };
-  if (run_.rounds) {
-    for (const RosterEntry& entry : run_.rounds->border().roster) {
-      if (entry.trains && entry.peer != run_.own.id) add(entry.peer);
-    }
-  } else {
-    for (const auto& [id, peer] : run_.own.peers) {
-      if (counts_as_trainer(id, peer, now)) add(id);
-    }
   }
   return sharers;
 }
@@ -145,7 +165,7 @@ std::optional<std::uint64_t> RowSupply::epoch_to_skip_to() const {
 
 std::uint64_t RowSupply::passed_epochs(Instant now) const {
   if (run_.info.settings.is_split) return run_.replica.tally().progress().epoch;
-  std::uint64_t past = run_.may_train() ? plan_.epoch() : run_.replica.tally().end_epoch();
+  std::uint64_t past = is_trainer(now) ? plan_.epoch() : run_.replica.tally().end_epoch();
   for (const auto& [key, sharer] : sharers(now)) past = std::min(past, sharer.epoch);
   return past;
 }
@@ -180,6 +200,7 @@ std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
 
 Supply RowSupply::feed(RowQueue& queue, Instant now) {
   note_news(now);
+  if (!is_trainer(now)) return Supply::kShort;
   const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
   const bool is_limited = std::isfinite(allowance(block_rows, now));
   if (update_plan(now)) withdraw(queue);
@@ -243,6 +264,7 @@ double RowSupply::allowance(std::uint64_t most, Instant now) {
 }
 
 std::vector<RowRange> RowSupply::take(std::uint64_t most, Instant now) {
+  if (!is_trainer(now)) return {};
   update_plan(now);
   if (const auto later_epoch = epoch_to_skip_to()) plan_.skip_to(*later_epoch);
   std::vector<RowRange> rows;
@@ -299,8 +321,7 @@ double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds lon
                                   Instant now) const {
   double trainers = 0;
   double published = 0;
-  for (const auto& [id, peer] : run_.own.peers) {
-    if (!counts_as_trainer(id, peer, now)) continue;
+  for (const PeerId id : other_trainers(now)) {
     const News& news = news_.at(id);
     if (now - news.at > longest) continue;
     ++trainers;
@@ -314,10 +335,10 @@ double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds lon
 double RowSupply::lookahead(Instant now) const {
   std::vector<double> known;
   double trainers = 1;
-  for (const auto& [id, peer] : run_.own.peers) {
-    if (!counts_as_trainer(id, peer, now)) continue;
+  for (const PeerId id : other_trainers(now)) {
     ++trainers;
-    if (peer.status.rate > 0) known.push_back(static_cast<double>(peer.status.rate));
+    const Status* status = run_.own.peers.status_of(id);
+    if (status != nullptr && status->rate > 0) known.push_back(static_cast<double>(status->rate));
   }
   const double own = rate();
   if (own <= 0 || known.empty()) return trainers;

@@ -69,6 +69,9 @@ class RowSupply {
   [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
   [[nodiscard]] std::optional<RowRange> next_block();
   [[nodiscard]] std::uint64_t key_of(PeerId peer) const;
+  [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
+  [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
+  [[nodiscard]] bool is_trainer(Instant now) const;
   [[nodiscard]] BlockPlan::Sharers sharers(Instant now) const;
   [[nodiscard]] BlockPlan::Share share_of(std::uint64_t epoch) const;
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to() const;

@@ -98,15 +98,15 @@ class Numbers(SwarmTest):
 
     def test_six_nodes_do_not_overshoot_on_text(self):
         text = self.directory / "text.svm"
-        self.hogwild("data", "synth", "synth:rcv1?n=3000&part=train", text)
-        options = ["--train", text, "--loss", "squared", "--lambda", "1e-3", "--epochs", 2, "--seed", 1]
+        self.hogwild("data", "synth", "synth:rcv1?n=8000&part=train", text)
+        options = ["--train", text, "--loss", "squared", "--epochs", 2, "--seed", 1]
         alone = json.loads(self.hogwild("train", *options, "--threads", 1, "--report", "-").stdout)["objective"]
         options += ["--mode", "sync", "--broadcast-interval", "1000i", "--expect", 6]  # repeats bit for bit
         nodes = [self.start("node-1", *options)]
         nodes += [self.launch(f"node-{i}", *options, "--join", nodes[0].gossip) for i in range(2, 7)]
         for node in nodes:
             self.assertEqual(node.end(), 0, node.log)
-        self.assertLess(json.loads((nodes[0].out / "report.json").read_text())["result"]["objective"], 1.03 * alone)
+        self.assertLess(json.loads((nodes[0].out / "report.json").read_text())["result"]["objective"], 1.01 * alone)
 
     def test_private_parts_make_one_model(self):
         random_ = random.Random(8)

@@ -1,0 +1,41 @@
+#!/usr/bin/env python3
+"""The squared loss with many workers: how far their objective ends above that of one thread, as median (worst)."""
+
+import argparse
+import json
+import pathlib
+import statistics
+import subprocess
+import tempfile
+
+from nodes import Swarm, results
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("data", nargs="+")
+    parser.add_argument("--hogwild", default="build/daemon/hogwild")
+    parser.add_argument("--epochs", default="2")
+    parser.add_argument("--runs", type=int, default=5)
+    options = parser.parse_args()
+
+    def objective(data, form, count, seed):
+        flags = ["--train", data, "--loss", "squared", "--epochs", options.epochs, "--seed", str(seed)]
+        if form == "threads":
+            return json.loads(subprocess.check_output([options.hogwild, "train", *flags, f"--threads={count}", "--report=-"]))["objective"]
+        with tempfile.TemporaryDirectory() as directory:
+            with Swarm(options.hogwild, pathlib.Path(directory), count, *flags, "--mode", form, "--threads", 1) as swarm:
+                return results(swarm)[0]["objective"]
+
+    seeds = range(1, options.runs + 1)
+    for data in options.data:
+        alone = statistics.median(objective(data, "threads", 1, seed) for seed in seeds)
+        print(data, end="")
+        for form, count in [("threads", 16), ("async", 4), ("async", 16), ("sync", 4), ("sync", 16)]:
+            above = [100 * (objective(data, form, count, seed) / alone - 1) for seed in seeds]
+            print(f" | {form} {count}: {statistics.median(above):+.1f} ({max(above):+.1f}) %", end="", flush=True)
+        print()
+
+
+if __name__ == "__main__":
+    main()
