@@ -171,6 +171,7 @@ int run_train(const TrainOptions& options) {
   info.settings.l1 = learn.l1;
   info.settings.class_weight = learn.class_weight;
   info.settings.bias = learn.bias;
+  info.settings.keeps_state = learn.keep_state;
   info.settings.probabilities = learn.probabilities;
   info.settings.seed = seed;
   if (*initial != nullptr) info.settings.init = (*initial)->start;
@@ -256,6 +257,7 @@ int run_train(const TrainOptions& options) {
   }
   std::optional<sgd::SumsImage> start;
   if (data->initial) {
+    info.old_metric = data->initial->metric;
     start = sgd::image_of(*data->initial, info.rule());
     if (!start) {
       return complain("train", "--init: its weights are too large to continue training", kBadData);

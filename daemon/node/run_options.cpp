@@ -25,6 +25,7 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   settings.shape = learn.shape;
   settings.init = initial;
   settings.bias = learn.bias;
+  settings.keeps_state = learn.keep_state;
   settings.probabilities = learn.probabilities;
   settings.recipe = sgd::text_id(learn.recipe_text);
   settings.epochs = options.stop.epochs.value_or(0);

@@ -100,6 +100,10 @@ constexpr OptionSpec kTable[] = {
      "trained on. A model of LIBLINEAR does not know them, and counts as two epochs. Nodes that "
      "load data themselves all need the same --init.",
      into<&Values::learn, &LearnOptions::init>()},
+    {"keep-state", {}, kLearning, {}, "off",
+     "The model file also keeps the sums that --init needs to continue where this run ends. Use it "
+     "in each run that another one will continue. The file becomes about twice as large.",
+     into<&Values::learn, &LearnOptions::keep_state>()},
     {"forget", "ROWS", kLearning, {}, "all rows count alike",
      "The model of --init counts as this number of rows at most. Use it if the data change over "
      "time: the smaller the number, the faster old rows are forgotten.",

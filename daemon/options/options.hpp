@@ -70,8 +70,9 @@ struct LearnOptions {
   double l1 = 0;
   sgd::ClassWeightSetting class_weight;
   sgd::DeclaredShape shape{};
-  std::filesystem::path init;                  ///< a model to start from; empty: zeros
-  std::optional<std::uint64_t> forget{};       ///< most rows that it stands for
+  std::filesystem::path init;             ///< a model to start from; empty: zeros
+  std::optional<std::uint64_t> forget{};  ///< most rows that it stands for
+  bool keep_state = false;
   std::vector<std::uint32_t> more_features{};  ///< that it has, once it has been read
   bool bias = true;
   bool probabilities = false;      ///< the model's scores are to become probabilities

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <span>
 #include <vector>
 
@@ -101,6 +102,27 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
   return sums;
 }
 
+/// Puts the kept `state` into the run's order and units.
+void add_state(const sgd::TrainingState& state, const std::vector<ColumnSource>& sources,
+               const sgd::RunConstants& constants, sgd::StartingPoint& start) {
+  if (state.feature.empty()) return;
+  const std::size_t columns = state.subgradient.empty() ? 0 : sources.size();
+  start.metric.resize(constants.metric.size());
+  start.weights.subgradient.resize(constants.metric.size() * columns);
+  for (std::size_t rank = 0; rank < constants.file_index.size(); ++rank) {
+    const auto found = std::ranges::lower_bound(state.feature, constants.file_index[rank]);
+    if (found == state.feature.end() || *found != constants.file_index[rank]) continue;
+    const auto place = static_cast<std::size_t>(found - state.feature.begin());
+    start.metric[rank] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[place]) *
+                                                      constants.unit_of(rank));
+    for (std::size_t c = 0; c < columns; ++c) {
+      start.weights.subgradient[rank * columns + c] =
+          static_cast<float>(sources[c].sign) *
+          state.subgradient[place * columns + sources[c].column];
+    }
+  }
+}
+
 /// The option of `learn` that asks for another recipe than `text`, or nothing.
 std::string_view option_against(const std::string& text, const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(text, "recipe");
@@ -152,7 +174,9 @@ std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_mod
     learn.shape.labels = model->labels;
     std::ranges::sort(learn.shape.labels);
   }
-  learn.more_features = model->feature;
+  learn.more_features.clear();
+  std::ranges::set_union(model->feature, model->state.feature,
+                         std::back_inserter(learn.more_features));
   const std::string bytes = sgd::to_binary(*model);
   std::string start = fmt::format("{:016x}", sgd::hash_block(std::as_bytes(std::span(bytes))));
   if (learn.forget)
@@ -203,13 +227,15 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
   }
 
   auto slopes = mean_squared_slopes(weights, rule, data.train->rows);
-  const sgd::StartingPoint start{std::move(weights), std::move(slopes)};
-  if (!sgd::image_of(start, rule)) {
+  sgd::StartingPoint start{std::move(weights), std::move(slopes)};
+  add_state(model.state, sources, constants, start);
+  info.old_metric = start.metric;
+  if (!sgd::image_of(start, info.rule())) {
     return refused(
         kBadData, initial.path,
         "its weights are too large to continue training; expected a model of similar rows");
   }
-  data.initial = std::make_shared<const sgd::StartingPoint>(start);
+  data.initial = std::make_shared<const sgd::StartingPoint>(std::move(start));
   return {};
 }
 

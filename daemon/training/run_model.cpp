@@ -1,6 +1,7 @@
 #include "daemon/training/run_model.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -27,6 +28,23 @@ std::vector<double> intercepts_of_data(const sgd::Weights& weights,
     }
   }
   return intercept;
+}
+
+sgd::TrainingState training_state(const sgd::Weights& weights, const sgd::RunInfo& info,
+                                  const sgd::FeatureOrder& features) {
+  const std::vector<double> squares = info.mean_squares();
+  const std::size_t columns = weights.subgradient.empty() ? 0 : weights.column_count();
+  sgd::TrainingState state;
+  for (const auto& [feature, rank] : features.ranks_of(0, 1)) {
+    if (squares[rank] == 0.0) continue;
+    state.feature.push_back(feature);
+    state.scale.push_back(
+        sgd::TrainingState::to_scale(std::sqrt(squares[rank]) / info.constants.unit_of(rank)));
+    for (std::size_t c = 0; c < columns; ++c) {
+      state.subgradient.push_back(weights.subgradient[rank * columns + c]);
+    }
+  }
+  return state;
 }
 
 }  // namespace
@@ -73,6 +91,7 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
   model.sigmoids = sigmoids;
   model.recipe = info.recipe;
   model.rows = info.rows_learned();
+  if (info.settings.keeps_state) model.state = training_state(weights, info, features);
   return model;
 }
 

@@ -218,7 +218,7 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
             self._find_classes(y if classes is None else classes)
         if not np.isin(y, self.classes_).all():
             raise ValueError(f"y has classes that the first call did not name: expected some of {self.classes_}")
-        self._train(X, y, weights, [self.alpha], 1, start)
+        self._train(X, y, weights, [self.alpha], 1, start, ["--keep-state"])
         return self
 
 
@@ -252,9 +252,9 @@ class HogwildRegressor(RegressorMixin, _OneAlpha):
     loss: str = "squared_error"
     _losses = {"squared_error": "squared", "huber": "huber"}
 
-    def _train(self, X, y, sample_weight, epochs, start=None):
+    def _train(self, X, y, sample_weight, epochs, start=None, options=()):
         X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None, y_numeric=True)
-        self._run(X, y.astype(np.float32), weights, [self.alpha], epochs, start)
+        self._run(X, y.astype(np.float32), weights, [self.alpha], epochs, start, options)
         self.coef_ = self.coef_.ravel()
         return self
 
@@ -262,7 +262,7 @@ class HogwildRegressor(RegressorMixin, _OneAlpha):
         return self._train(X, y, sample_weight, self.max_iter)
 
     def partial_fit(self, X, y, sample_weight=None):
-        return self._train(X, y, sample_weight, 1, getattr(self, "_model", None))
+        return self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])
 
     def predict(self, X):
         return self._scores(X).ravel()

@@ -17,6 +17,9 @@ struct Weights {
   std::vector<double> w;           ///< of feature j, column c: w[j·K + c]
   std::vector<double> bias = {0};  ///< one per column
   double unit = 1.0;               ///< of numbers: see Target. Scores are in that of the labels.
+  /// With λ₁, else empty. One per weight, from −1 to 1: its sum over the threshold. It shows how
+  /// near a weight of 0 is to becoming another number.
+  std::vector<float> subgradient{};
 
   /// K.
   [[nodiscard]] std::uint32_t column_count() const {
@@ -38,6 +41,7 @@ struct Weights {
 struct StartingPoint {
   Weights weights;
   std::vector<double> squared_slope;  ///< the mean of ℓ′² of rows there, one per column
+  std::vector<float> metric{};        ///< see RunInfo::old_metric
 };
 
 /// The inverse of weights_of(), for rules of one candidate: a state without examples whose weights

@@ -28,6 +28,7 @@ constexpr std::uint32_t kInterceptFlag = 2;
 constexpr std::uint32_t kSigmoidFlag = 4;
 constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
+constexpr std::uint32_t kStateFlag = 32;  // the last one
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMostIds = 0x7fffffff;
 
@@ -111,8 +112,7 @@ std::string complaint_of(const Head& head) {
   if (head.loss != kNoLoss && head.loss >= kLossNames.size()) {
     return "an unknown loss " + std::to_string(head.loss);
   }
-  if (head.flags > (kMultilabelFlag | kInterceptFlag | kSigmoidFlag | kRecipeFlag | kRowsFlag))
-    return "unknown flags";
+  if (head.flags >= 2 * kStateFlag) return "unknown flags";
   const bool is_numeric = head.loss != kNoLoss && sgd::is_numeric(static_cast<Loss>(head.loss));
   if (is_numeric && head.labels == 0 && !head.is_multilabel() && head.columns == 1) return {};
   if (is_numeric || head.labels < 2 || head.labels > kMostColumns) {
@@ -155,6 +155,20 @@ std::expected<std::vector<std::uint32_t>, std::string> read_features(const Head&
     next = std::uint64_t{feature} + 1;
   }
   return features;
+}
+
+/// Nothing if it is cut short, or is none of such a model.
+std::optional<TrainingState> read_state(const Head& head, Bytes& bytes) {
+  if ((head.flags & kStateFlag) == 0) return TrainingState{};
+  const auto sizes = bytes.take<std::uint64_t>(2);
+  if (!sizes || sizes->front() == 0) return std::nullopt;
+  auto feature = bytes.take<std::uint32_t>(sizes->front());
+  auto scale = bytes.take<float>(sizes->front());
+  auto subgradient = bytes.take<float>(sizes->back());
+  if (!feature || !scale || !subgradient) return std::nullopt;
+  TrainingState state{std::move(*feature), std::move(*scale), std::move(*subgradient)};
+  if (!state.fits(head.largest_id, head.columns)) return std::nullopt;
+  return state;
 }
 
 /// Whether each feature has a weight that is not zero.
@@ -205,6 +219,8 @@ std::expected<LinearModel, std::string> read_body(const Head& head, Bytes bytes)
   }
   const auto values = bytes.take<double>(count);
   if (!values) return std::unexpected(too_short);
+  auto state = read_state(head, bytes);
+  if (!state) return std::unexpected("a state that does not fit the weights");
   if (bytes.left() != 0) {
     return std::unexpected(std::to_string(bytes.left()) + " bytes too many");
   }
@@ -226,7 +242,8 @@ std::expected<LinearModel, std::string> read_body(const Head& head, Bytes bytes)
                     .intercept = std::move(*intercept),
                     .sigmoids = std::move(*sigmoids),
                     .recipe = std::move(recipe),
-                    .rows = rows->empty() ? 0 : rows->front()};
+                    .rows = rows->empty() ? 0 : rows->front(),
+                    .state = std::move(*state)};
   if (head.loss != kNoLoss) model.loss = static_cast<Loss>(head.loss);
   auto value = values->begin();
   for (std::size_t i = 0; i < present->size(); ++i) {
@@ -272,7 +289,9 @@ std::string to_binary(const LinearModel& model) {
   Head head{.flags = (model.is_multilabel ? kMultilabelFlag : 0U) |
                      (model.intercept.empty() ? 0U : kInterceptFlag) |
                      (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
-                     (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag),
+                     (model.recipe.empty() ? 0U : kRecipeFlag) |
+                     (model.rows == 0 ? 0U : kRowsFlag) |
+                     (model.state.feature.empty() ? 0U : kStateFlag),
             .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
             .labels = static_cast<std::uint32_t>(model.labels.size()),
             .columns = model.column_count(),
@@ -303,6 +322,13 @@ std::string to_binary(const LinearModel& model) {
   }
   append(std::span<const std::uint64_t>(present), out);
   append(std::span<const double>(values), out);
+  if (const TrainingState& state = model.state; !state.feature.empty()) {
+    append<std::uint64_t>(
+        std::array<std::uint64_t, 2>{state.feature.size(), state.subgradient.size()}, out);
+    append<std::uint32_t>(state.feature, out);
+    append<float>(state.scale, out);
+    append<float>(state.subgradient, out);
+  }
   const std::uint64_t sum = checksum(out);
   append(std::span<const std::uint64_t>(&sum, 1), out);
   return out;

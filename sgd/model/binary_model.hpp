@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 ///   u32     version, 1
 ///   u32     0x01020304, the byte order
 ///   u32     flags: 1 multi-label, 2 with intercepts, 4 with sigmoids,
-///           8 with a recipe, 16 with the number of rows
+///           8 with a recipe, 16 with the number of rows, 32 with a TrainingState
 ///   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 none of ours
 ///   u32     labels L (0 of a model of numbers), columns K (1, or L), largest id D, features F that
 ///           have weights
@@ -27,6 +27,7 @@ namespace hogwild::sgd {
 ///   u8[]    for each feature, by id: ids passed over since the one before, as a LEB128 varint
 ///   u64[⌈F·K/64⌉]  bit i·K + c, from the low end: feature i has a weight in column c
 ///   f64[]   the weights that are there, in that order; none is 0
+///   u64 N, u64 G, u32[N], f32[N], f32[G]  features, scales and subgradients, where flagged
 ///   u64     checksum of all bytes before
 ///
 /// So a file takes about a byte per feature, a bit a cell (feature times column) and eight bytes a

@@ -119,6 +119,22 @@ class Days(Rows):
         self.train_days([lines[first:first + 1000] for first in range(0, 50000, 1000)], "--epochs", 1)
         self.assertLess(self.objective(everything), 1.005 * expected)
 
+    def test_a_kept_state_makes_small_parts_as_good_as_one_pass_with_little_regularisation(self):
+        lines = lines_of("synth:rcv1?n=10000&part=train")
+        everything = self.write("all.svm", lines)
+        options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
+        self.train(everything, *options)
+        expected = self.objective(everything, 1e-6)
+        self.train_days([lines[first:first + 500] for first in range(0, 10000, 500)], *options)
+        self.assertLess(self.objective(everything, 1e-6), 1.005 * expected)
+
+    def test_a_kept_state_adds_up_what_speaks_for_a_weight_of_zero(self):
+        usual = ["1 1:1\n", "-1 2:1\n"] * 50
+        days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # no day alone has 2 % of all rows with feature 3
+        for more, is_used in [([], False), (["--keep-state"], True)]:
+            self.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
+            self.assertEqual(float(self.model.read_text().split("\nw\n")[1].split()[2]) > 0, is_used)
+
     def test_days_may_have_new_features_lack_old_ones_or_have_one_class(self):
         first = ["1 1:1 3:1\n", "-1 2:1 3:1\n"] * 50
         self.train_days([first, ["1 4:1\n", "-1 5:1\n"] * 20, ["1 6:1\n"] * 5])
@@ -148,14 +164,16 @@ class Days(Rows):
 
     def test_nodes_go_on_together(self):
         lines = lines_of("synth:rcv1?n=6000&part=train")
-        self.train(self.write("old.svm", lines[:4000]), "--epochs", 5)
+        self.train(self.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
         common = ["--train", self.write("new.svm", lines[4000:]), "--test", "synth:rcv1?n=2000&part=test", "--expect", 3]
-        first = self.start("node-1", *common, "--init", self.model)
+        first = self.start("node-1", *common, "--init", self.model, "--keep-state")
         nodes = [first, self.start("node-2", *common, "--init", self.model, "--join", first.gossip),
                  self.start("node-3", "--expect", 3, "--join", first.gossip)]
         self.assert_same_result(nodes)
         self.model = first.out / "model.liblinear"
         self.assertEqual(self.rows_of_model(), 6000)
+        self.assertIn("\nstate ", self.model.read_text())
+        self.assertEqual(len({(node.out / "model.bin").read_bytes() for node in nodes}), 1)
 
 
 if __name__ == "__main__":
