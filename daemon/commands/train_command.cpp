@@ -251,6 +251,10 @@ int run_train(const TrainOptions& options) {
           (*initial)->model.nonzero_weights());
       if (const auto before = info.settings.rows_before()) {
         say(stdout, "; it counts as {} rows", *before);
+        constexpr std::uint64_t kFewRows = 100'000;
+        if (info.rows_learned() < kFewRows && !learn.forget) {
+          say(stdout, "\nwith so few rows, training on all files at once gives a better model");
+        }
       }
       say(stdout, "\n");
     }

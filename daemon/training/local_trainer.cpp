@@ -55,9 +55,7 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan left_out,
       queue_(queue_capacity(row_count_)),
       pool_({rows, rule_, published_, own_, queue_, pace_, kernels, threads}, {},
             cpus_to_keep(pinning, threads)) {
-  if ((limits_.epochs > 0 || limits_.updates > 0) && initial == nullptr) {
-    rule_.last_example = static_cast<double>(most_updates_);
-  }
+  if (rule_.last_example > 0) rule_.last_example = static_cast<double>(most_updates_);  // of a fold
   if (initial != nullptr) published_.install(*initial);
   plan_.start(0, {});
 }
