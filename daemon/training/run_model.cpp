@@ -21,8 +21,8 @@ std::vector<double> intercepts_of_data(const sgd::Weights& weights,
   std::vector<double> intercept = weights.bias;
   const std::size_t columns = intercept.size();
   for (std::size_t rank = 0; rank < constants.column_mean.size(); ++rank) {
+    if (constants.mean_of(rank) == 0.0) continue;
     const double taken = constants.unit_of(rank) * constants.mean_of(rank);
-    if (taken == 0.0) continue;
     for (std::size_t c = 0; c < columns; ++c) {
       intercept[c] -= weights.w[rank * columns + c] * taken;
     }
@@ -63,7 +63,11 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
   const sgd::FeatureOrder& features = order == nullptr ? found : *order;
   model.feature_count = features.id_count();
   constexpr std::size_t kParts = 256;
-  const double unit = constants.unit_of(0);
+  // Rare features have one unit, so it is not looked up for each of millions.
+  const auto& factors = constants.column_factor;
+  std::size_t first_alike = factors.size();
+  while (first_alike > 0 && factors[first_alike - 1] == factors.back()) --first_alike;
+  const double unit = constants.unit_of(first_alike);
   std::vector<sgd::LinearModel> parts(kParts);
   sgd::for_each_part(kParts, threads, [&](std::size_t part) {
     constexpr std::size_t kAhead = 32;  // features whose weights are on their way from memory
@@ -74,7 +78,7 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
       const std::size_t soon = ranks[std::min(i + kAhead, ranks.size() - 1)].second;
       __builtin_prefetch(&weights.w[soon * columns]);
       const auto [feature, rank] = ranks[i];
-      const double factor = constants.has_changed_columns() ? constants.unit_of(rank) : unit;
+      const double factor = rank < first_alike ? constants.unit_of(rank) : unit;
       for (std::size_t c = 0; c < columns; ++c) weight[c] = weights.w[rank * columns + c] * factor;
       piece.add_feature(feature, weight);
     }

@@ -40,7 +40,7 @@ inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSect
 /// As PNG's: a transfer that changes line ends, or cuts the eighth bit, spoils it.
 inline constexpr std::string_view kCacheMagic = "\x89HWD\r\n\x1a\n";
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
-inline constexpr std::uint32_t kCacheVersion = 6;
+inline constexpr std::uint32_t kCacheVersion = 7;
 inline constexpr std::size_t kCachePage = 4096;
 inline constexpr std::size_t kCachePadding = 64;
 

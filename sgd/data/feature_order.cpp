@@ -1,7 +1,6 @@
 #include "sgd/data/feature_order.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <numeric>
 #include <utility>
 
@@ -13,14 +12,7 @@ namespace {
 /// A table of this many ids is small beside any program.
 constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
 
-// While features are numbered, each has a group in place of its rank, the lowest one that applies:
-// kFrequent less its frequency in the sample, or kFrequent and the first place of a row.
-constexpr std::uint32_t kFrequent = 2 * FeatureOrder::kSample;
-constexpr std::uint32_t kGroups = kFrequent + (1U << 16U);
-
-constexpr std::uint64_t kPlaces = std::uint64_t{1} << 32U;
-
-using Parts = std::span<const CountedRows>;
+using Parts = std::span<const FeatureOrder::Features>;
 
 /// All features of the rows, ascending, each once. Memory: for twice as many, or for 64 MiB.
 std::vector<std::uint32_t> features_in(Parts parts) {
@@ -30,8 +22,8 @@ std::vector<std::uint32_t> features_in(Parts parts) {
     features.erase(std::unique(features.begin(), features.end()), features.end());
   };
   std::size_t most = std::size_t{1} << 24U;
-  for (const CountedRows& part : parts) {
-    features.insert(features.end(), part.features.begin(), part.features.end());
+  for (const auto part : parts) {
+    features.insert(features.end(), part.begin(), part.end());
     if (features.size() < most) continue;
     keep_each_once();
     most = std::max(most, 2 * features.size());
@@ -62,98 +54,45 @@ std::vector<std::uint64_t> ranks_by_feature(std::span<const std::uint32_t> featu
 
 }  // namespace
 
-FeatureOrder FeatureOrder::by_frequency(Parts parts, std::uint32_t feature_count,
-                                        unsigned threads) {
+FeatureOrder::Numbering::Numbering(Parts sample, Parts all, std::uint32_t feature_count,
+                                   unsigned threads) {
   std::size_t entries = 0;
-  std::size_t rows = 0;
-  for (const CountedRows& part : parts) {
-    entries += part.features.size();
-    rows += part.rows.size();
-  }
-  FeatureOrder order;
-  // Or a table that is small beside these rows.
+  for (const Features part : all) entries += part.size();
   const bool is_dense = feature_count <= std::max(kSmallTable, 8 * entries);
-  if (!is_dense) order.ids_ = features_in(parts);
-  order.rank_.resize(is_dense ? feature_count : order.ids_.size());
+  if (!is_dense) order_.ids_ = features_in(all);
+  auto& table = order_.rank_;
+  table.resize(is_dense ? feature_count : order_.ids_.size());
   constexpr std::size_t kStep = std::size_t{1} << 19U;
-  for_each_range(order.rank_.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
-    std::fill(order.rank_.data() + first, order.rank_.data() + last, kNoRank);
+  for_each_range(table.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
+    std::fill(table.data() + first, table.data() + last, kNoRank);
   });
-  order.count_sample(parts, rows <= kSample ? kPlaces : kPlaces * kSample / rows);
-  order.find_first_places(parts, threads);
-  order.number_groups(threads);
-  return order;
-}
 
-/// Calls take(row, group) for each entry of the rows before `end_place`.
-template <class Take>
-void FeatureOrder::for_each_group(const CountedRows& part, std::uint64_t end_place,
-                                  const Take& take) {
-  constexpr std::size_t kAhead = 48;  // entries
-  const std::span<const std::uint32_t> features = part.features;
-  std::size_t entry = 0;
-  for (const CountedRow& row : part.rows) {
-    const std::size_t end = entry + row.entries;
-    for (; row.place < end_place && entry < end; ++entry) {
-      prefetch(features[std::min(entry + kAhead, features.size() - 1)]);
-      take(row, rank_[slot_of(features[entry])]);
+  // The table counts the sample, downwards from kNoRank.
+  std::vector<std::uint32_t> seen;
+  std::size_t sampled = 0;
+  for (const Features row : sample) {
+    sampled += row.size();
+    for (const std::uint32_t feature : row) prefetch(feature);
+    for (const std::uint32_t feature : row) {
+      if (table[order_.slot_of(feature)]-- == kNoRank) seen.push_back(feature);
     }
-    entry = end;
   }
+  std::vector<std::uint64_t> frequent;
+  for (const std::uint32_t feature : seen) {
+    const std::uint64_t rarity = std::exchange(table[order_.slot_of(feature)], kNoRank);
+    if (rarity < kNoRank - 1) frequent.push_back(rarity << 32U | feature);
+  }
+  std::ranges::sort(frequent);
+  frequent_size_ = frequent.size();
+  const std::size_t once = seen.size() - frequent.size();
+  expected_size_ = std::min(table.size(), seen.size() + once * (entries / (sampled + 1)));
+  order_.feature_of_rank_.reserve(expected_size_);
+  for (const std::uint64_t key : frequent) add(static_cast<std::uint32_t>(key));
 }
 
-/// Gives features that are more than once in rows before `end_place` the group of their frequency.
-void FeatureOrder::count_sample(Parts parts, std::uint64_t end_place) {
-  for (const CountedRows& part : parts) {
-    for_each_group(part, end_place, [](const CountedRow&, std::uint32_t& group) {
-      // After the first row it is past all groups still, as kNoRank is.
-      group = group == kNoRank ? kNoRank - 1 : std::min(group, kFrequent - 1) - 1;
-    });
-  }
-}
-
-/// Gives all others the group of the first row that has them.
-void FeatureOrder::find_first_places(Parts parts, unsigned threads) {
-  for_each_part(parts.size(), threads, [&](std::size_t part) {
-    for_each_group(parts[part], kPlaces, [](const CountedRow& row, std::uint32_t& group) {
-      const std::uint32_t place = kFrequent + (row.place >> 16U);
-      const std::atomic_ref shared(group);
-      // Relaxed: the lowest one stays, whoever comes first. Few are written more than once.
-      std::uint32_t known = shared.load(std::memory_order_relaxed);
-      while (place < known &&
-             !shared.compare_exchange_weak(known, place, std::memory_order_relaxed)) {
-      }
-    });
-  });
-}
-
-/// Replaces groups by ranks: those of a group ascend by id.
-void FeatureOrder::number_groups(unsigned threads) {
-  const std::size_t slices = std::clamp<std::size_t>(rank_.size() >> 18U, 1, threads);
-  const auto for_each_group = [&](std::size_t slice, const auto& take) {
-    const std::size_t last = rank_.size() * (slice + 1) / slices;
-    for (std::size_t slot = rank_.size() * slice / slices; slot < last; ++slot) {
-      if (rank_[slot] != kNoRank) take(slot, rank_[slot]);
-    }
-  };
-  std::vector<std::vector<std::uint32_t>> next(slices);  // rank of each group
-  for_each_part(slices, threads, [&](std::size_t slice) {
-    next[slice].resize(kGroups);
-    for_each_group(slice, [&](std::size_t, std::uint32_t group) { ++next[slice][group]; });
-  });
-  std::uint32_t size = 0;
-  for (std::uint32_t group = 0; group < kGroups; ++group) {
-    for (auto& ranks : next) size += std::exchange(ranks[group], size);
-  }
-  feature_of_rank_.resize(size);
-  for_each_part(slices, threads, [&](std::size_t slice) {
-    for_each_group(slice, [&](std::size_t slot, std::uint32_t& group) {
-      const std::uint32_t rank = next[slice][group]++;
-      feature_of_rank_[rank] = ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot];
-      group = rank;
-    });
-  });
-  while (size > 0 && rank_.back() == kNoRank) rank_.pop_back();
+FeatureOrder FeatureOrder::Numbering::finish() && {
+  while (!order_.rank_.empty() && order_.rank_.back() == kNoRank) order_.rank_.pop_back();
+  return std::move(order_);
 }
 
 FeatureOrder FeatureOrder::of_features(std::span<const std::uint32_t> features) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <span>
 #include <utility>
@@ -8,18 +9,6 @@
 #include "sgd/data/array.hpp"
 
 namespace hogwild::sgd {
-
-/// A row among those whose features are numbered.
-struct CountedRow {
-  std::uint32_t place;    ///< its place in the training order: leading bits of its key
-  std::uint32_t entries;  ///< its features
-};
-
-/// Rows in any order: the features of all of them, one after another.
-struct CountedRows {
-  std::span<const std::uint32_t> features;
-  std::vector<CountedRow> rows;
-};
 
 /// The numbering of features that a run trains in: by descending frequency in the first rows that
 /// are trained, then by the first row that has them, then by id.
@@ -38,16 +27,8 @@ class FeatureOrder {
   /// No features.
   FeatureOrder() = default;
 
-  /// Features that occur more than once in a sample of rows come first, ordered by how often they
-  /// do. All others follow, ordered by the first row that has them (by the leading 16 bits of its
-  /// place). `parts` are all rows, in any order and division (it takes least time if places
-  /// ascend); any number of threads gives the same numbering.
-  /// REQUIRES: every feature < feature_count; places are spread evenly over all numbers; the
-  /// entries of a part's rows are its features.
-  /// Cost: one pass over the rows, and 4 bytes per feature id (or 8 a used one, and a sort of all
-  /// entries, where ids are so wide that this would be more than the rows themselves).
-  [[nodiscard]] static FeatureOrder by_frequency(std::span<const CountedRows> parts,
-                                                 std::uint32_t feature_count, unsigned threads);
+  using Features = std::span<const std::uint32_t>;
+  class Numbering;
 
   /// The order that another node found: `features` by rank. REQUIRES: no feature twice.
   [[nodiscard]] static FeatureOrder of_features(std::span<const std::uint32_t> features);
@@ -86,17 +67,55 @@ class FeatureOrder {
     return ids_.empty() ? feature : find_slot(feature);
   }
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
-  template <class Take>
-  void for_each_group(const CountedRows& part, std::uint64_t end_place, const Take& take);
-  void count_sample(std::span<const CountedRows> parts, std::uint64_t end_place);
-  void find_first_places(std::span<const CountedRows> parts, unsigned threads);
-  void number_groups(unsigned threads);
 
   std::vector<std::uint32_t, HugeAllocator<std::uint32_t>> feature_of_rank_;
   /// Features that have a rank, ascending, where a table of all ids would be too large; else empty.
   std::vector<std::uint32_t> ids_;
   /// One per feature id, up to the last that has a rank, or one per feature in ids_.
   std::vector<std::uint32_t, HugeAllocator<std::uint32_t>> rank_;
+};
+
+/// Makes a FeatureOrder in one pass over the rows, in the order in which they are trained.
+///
+/// Threads: add() from one at a time; const members from any, also meanwhile.
+/// Cost: 4 bytes per feature id. If that were more than the rows themselves, 8 bytes per used id
+/// and a sort of all entries.
+class FeatureOrder::Numbering {
+ public:
+  /// Numbers the features that occur more than once in `sample`, the first rows. `all` has the
+  /// features of all rows, in any order and division. REQUIRES: every feature < feature_count.
+  Numbering(std::span<const Features> sample, std::span<const Features> all,
+            std::uint32_t feature_count, unsigned threads);
+
+  /// The number of features that got their ranks from the sample.
+  [[nodiscard]] std::size_t frequent_size() const { return frequent_size_; }
+  /// A generous estimate of the number of features: new ones keep coming as at the end of the
+  /// sample (Good 1953).
+  [[nodiscard]] std::size_t expected_size() const { return expected_size_; }
+  void prefetch(std::uint32_t feature) const { order_.prefetch(feature); }
+  /// The rank of a feature of the rows, or kNoRank if it has none yet.
+  [[nodiscard]] std::uint32_t find(std::uint32_t feature) const {
+    return rank(feature).load(std::memory_order_relaxed);  // a rank never changes once it is set
+  }
+  /// The rank of a feature of the rows. If it has none yet, it gets the next one.
+  std::uint32_t add(std::uint32_t feature) {
+    if (const std::uint32_t known = find(feature); known != kNoRank) return known;
+    const std::uint32_t next = order_.size();
+    order_.feature_of_rank_.push_back(feature);
+    rank(feature).store(next, std::memory_order_relaxed);
+    return next;
+  }
+  /// REQUIRES: each feature of the rows has a rank.
+  [[nodiscard]] FeatureOrder finish() &&;
+
+ private:
+  [[nodiscard]] std::atomic_ref<std::uint32_t> rank(std::uint32_t feature) const {
+    return std::atomic_ref(order_.rank_[order_.slot_of(feature)]);
+  }
+
+  mutable FeatureOrder order_;  ///< std::atomic_ref takes no const value
+  std::size_t frequent_size_ = 0;
+  std::size_t expected_size_ = 0;
 };
 
 }  // namespace hogwild::sgd

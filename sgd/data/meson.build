@@ -4,6 +4,7 @@ sgd_data_lib = static_library('hogwild_sgd_data',
    'labels.cpp', 'lazy_rows.cpp', 'line_numbers.cpp', 'load_error.cpp', 'lyrl2004.cpp', 'near_names.cpp', 'raw_date.cpp', 'raw_records.cpp', 'raw_values.cpp', 'recipe_fit.cpp', 'recipe_text.cpp', 'recipe_transform.cpp', 'row_check.cpp', 'row_notes.cpp', 'row_room.cpp', 'row_weights.cpp', 'seen_column.cpp', 'source.cpp', 'standardization.cpp', 'svmlight.cpp', 'svmlight_file.cpp', 'svmlight_line.cpp',
    'svmlight_writer.cpp', 'synthetic.cpp', 'terms.cpp', 'text.cpp', 'text_blocks.cpp', 'text_builder.cpp', 'text_files.cpp', 'text_segments.cpp',
    'training_builder.cpp', 'training_rows.cpp', 'unpacker.cpp'],
-  include_directories: root_include, dependencies: [threads, zlib, bzip2, zstd])
+  include_directories: root_include, dependencies: [threads, zlib, bzip2, zstd],
+  cpp_args: meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap'))  # loops of unknown length, too
 sgd_data_dep = declare_dependency(link_with: sgd_data_lib, include_directories: root_include,
   dependencies: [threads, zlib, bzip2, zstd])

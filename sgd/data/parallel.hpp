@@ -2,9 +2,14 @@
 
 #include <algorithm>
 #include <atomic>
+#include <condition_variable>
 #include <cstddef>
 #include <exception>
+#include <expected>
+#include <mutex>
+#include <optional>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -45,6 +50,109 @@ template <class Work>
 void for_each_range(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
   for_each_part((size + step - 1) / step, threads,
                 [&](std::size_t part) { work(part * step, std::min(size, (part + 1) * step)); });
+}
+
+/// The place of a piece among those of for_each_in_turn(). Between await() and pass(), its thread
+/// may use what all pieces share. Threads: const members from any.
+class Turn {
+ public:
+  struct Queue {
+    std::mutex mutex;  ///< of all below
+    std::condition_variable moved;
+    std::size_t current = 0;  ///< the piece that has the turn
+    bool has_failed = false;
+
+    void fail() {
+      const std::lock_guard lock(mutex);
+      has_failed = true;
+      moved.notify_all();
+    }
+  };
+
+  Turn(Queue& queue, std::size_t piece, std::size_t thread)
+      : queue_(queue), piece_(piece), thread_(thread) {}
+
+  /// The thread that works on the piece, from 0.
+  [[nodiscard]] std::size_t thread() const { return thread_; }
+  /// Whether await() would return at once.
+  [[nodiscard]] bool is_due() const {
+    const std::lock_guard lock(queue_.mutex);
+    return has_come();
+  }
+  /// Waits until all earlier pieces have passed. False if another piece has failed.
+  [[nodiscard]] bool await() const {
+    std::unique_lock lock(queue_.mutex);
+    queue_.moved.wait(lock, [this] { return has_come(); });
+    return !queue_.has_failed;
+  }
+  /// Gives the turn to the next piece. REQUIRES: await() was true, and this piece will not fail.
+  void pass() {
+    const std::lock_guard lock(queue_.mutex);
+    queue_.current = std::max(queue_.current, piece_ + 1);
+    queue_.moved.notify_all();
+  }
+
+ private:
+  [[nodiscard]] bool has_come() const { return queue_.current >= piece_ || queue_.has_failed; }
+
+  Queue& queue_;
+  std::size_t piece_;
+  std::size_t thread_;
+};
+
+/// Works on the pieces of a sequence in parallel, and on what needs their order one by one.
+///
+/// A free thread calls `next()`, one at a time, which returns an optional piece. It then calls
+/// `work(piece, turn)`, which returns a std::expected<void, E>. So reading runs beside the work
+/// without a queue, and each thread holds one piece. Returns the error of the first piece that
+/// fails, with any number of threads. Throws what `next` or `work` throws.
+template <class Next, class Work>
+[[nodiscard]] auto for_each_in_turn(unsigned threads, Next next, const Work& work) {
+  decltype(work(*next(), std::declval<Turn&>())) outcome;
+  Turn::Queue queue;
+  std::mutex fetching;  // of the next two
+  std::size_t fetched = 0;
+  bool is_over = false;
+  const auto work_on_next = [&](std::size_t thread) {
+    std::unique_lock lock(fetching);
+    if (std::exchange(is_over, true)) return false;  // it stays so if next() throws
+    auto piece = next();
+    if (!piece) return false;
+    is_over = false;
+    Turn turn(queue, fetched++, thread);
+    lock.unlock();
+    auto worked = work(std::move(*piece), turn);
+    if (!turn.await()) return false;
+    if (worked) {
+      turn.pass();
+      return true;
+    }
+    outcome = std::move(worked);
+    queue.fail();
+    return false;
+  };
+  for_each_part(threads, threads, [&](std::size_t thread) {
+    try {
+      while (work_on_next(thread)) continue;
+    } catch (...) {
+      queue.fail();
+      throw;
+    }
+  });
+  return outcome;
+}
+
+/// Calls for_each_in_turn() on ranges of at most `step` of [0, size): work(first, last, turn).
+template <class Work>
+[[nodiscard]] auto for_each_range_in_turn(std::size_t size, std::size_t step, unsigned threads,
+                                          const Work& work) {
+  std::size_t at = 0;
+  return for_each_in_turn(
+      static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1)),
+      [&] { return at < size ? std::optional(std::exchange(at, at + step)) : std::nullopt; },
+      [&](std::size_t first, Turn& turn) {
+        return work(first, std::min(size, first + step), turn);
+      });
 }
 
 }  // namespace hogwild::sgd

@@ -46,31 +46,38 @@ double norm_of(std::span<const float> values) {
 /// Sums of squares by rank, as integers: they do not depend on who adds what, and when.
 class SquareSums {
  public:
+  /// The sums of one thread. It grows with the ranks that this thread meets.
+  using Lane = std::vector<std::uint64_t, HugeAllocator<std::uint64_t>>;
+
   /// REQUIRES: no row is longer than `largest_norm`.
-  SquareSums(std::uint64_t rows, double largest_norm, std::size_t lanes, std::uint32_t ranks)
-      : ranks_(ranks) {
-    for (std::size_t i = 0; i < lanes; ++i) sums_.emplace_back(ranks);
+  SquareSums(std::uint64_t rows, double largest_norm, std::size_t lanes,
+             const FeatureOrder::Numbering& numbering)
+      : sums_(lanes) {
+    for (Lane& lane : sums_) {
+      lane.reserve(numbering.expected_size() + 1);
+      lane.resize(numbering.frequent_size(), 0);
+    }
     // The unit is so small that no sum passes 2^62.
     int exponent = 0;
     std::frexp(static_cast<double>(rows) * largest_norm * largest_norm, &exponent);
     units_ = std::ldexp(1.0, 61 - exponent);
   }
 
-  /// The sums of one thread, without contents at first.
-  [[nodiscard]] std::span<std::uint64_t> lane(std::size_t index) { return sums_[index].span(); }
+  [[nodiscard]] Lane& lane(std::size_t index) { return sums_[index]; }
   /// The square of a value, to the nearest unit.
   [[nodiscard]] std::uint64_t square(float value) const {
     const auto wide = static_cast<double>(value);
     return static_cast<std::uint64_t>(static_cast<std::int64_t>(wide * wide * units_ + 0.5));
   }
   /// Sums over all lanes, divided by `rows`.
-  [[nodiscard]] std::vector<double> means(std::uint64_t rows, unsigned threads) const {
+  [[nodiscard]] std::vector<double> means(std::uint32_t ranks, std::uint64_t rows,
+                                          unsigned threads) const {
     constexpr std::size_t kStep = std::size_t{1} << 16U;
-    std::vector<double> means(ranks_);
-    for_each_range(ranks_, kStep, threads, [&](std::size_t first, std::size_t last) {
+    std::vector<double> means(ranks);
+    for_each_range(ranks, kStep, threads, [&](std::size_t first, std::size_t last) {
       for (std::size_t rank = first; rank < last; ++rank) {
         std::uint64_t sum = 0;
-        for (const auto& lane : sums_) sum += lane[rank];
+        for (const auto& lane : sums_) sum += rank < lane.size() ? lane[rank] : 0;
         means[rank] = static_cast<double>(sum) / units_ / static_cast<double>(rows);
       }
     });
@@ -79,8 +86,7 @@ class SquareSums {
 
  private:
   double units_ = 1.0;
-  std::size_t ranks_;
-  std::vector<Array<std::uint64_t>> sums_;
+  std::vector<Lane> sums_;
 };
 
 }  // namespace
@@ -88,9 +94,9 @@ class SquareSums {
 /// The final rows in the making. Threads: each lays out other buckets.
 class TrainingBuilder::Layout {
  public:
-  Layout(std::span<const Bucket> buckets, const FeatureOrder& order, RowScale scale,
+  Layout(std::span<const Bucket> buckets, FeatureOrder::Numbering& numbering, RowScale scale,
          const std::function<SparseRows(std::uint64_t, std::uint64_t)>& make_rows)
-      : order_(order), factor_(scale.factor) {
+      : numbering_(numbering), factor_(scale.factor) {
     places_.resize(buckets.size() + 1);
     for (std::size_t i = 0; i < buckets.size(); ++i) {
       places_[i + 1] = {.row = places_[i].row + buckets[i].row.size(),
@@ -113,9 +119,8 @@ class TrainingBuilder::Layout {
     used.value.give_to(rows_.value().subspan(first, count));
   }
 
-  /// Puts the rows of bucket `index` into their places, and adds their squares to `sums`.
-  void lay_out(std::size_t index, Bucket& bucket, const SquareSums& squares,
-               std::span<std::uint64_t> sums) {
+  /// Puts the rows of bucket `index` into their places, and adds up their squares.
+  void lay_out(std::size_t index, Bucket& bucket, SquareSums& squares, Turn& turn) {
     constexpr std::size_t kAhead = 6;  // rows
     for (GrowingMemory* memory : bucket.memories()) memory->bring_back();
     const std::vector<Taken> taken = in_order(bucket);
@@ -132,8 +137,9 @@ class TrainingBuilder::Layout {
       if (i + kAhead < taken.size()) {
         prefetch(features_of(taken[i + kAhead]), values_of(taken[i + kAhead]));
       }
-      std::ranges::copy(features_of(taken[i]), features + entry);
-      std::ranges::copy(values_of(taken[i]), values + entry);
+      // Not std::ranges::copy: with GCC 12 it copies spans value by value.
+      std::copy_n(features_of(taken[i]).data(), taken[i].entries, features + entry);
+      std::copy_n(values_of(taken[i]).data(), taken[i].entries, values + entry);
       entry += taken[i].entries;
       const std::uint64_t row = places_[index].row + i;
       rows_.starts()[row + 1] = entry;
@@ -141,7 +147,7 @@ class TrainingBuilder::Layout {
     }
     const std::size_t first = places_[index].entry;
     if (factor_ != 1.0F) scale({values + first, entry - first});
-    number({features + first, entry - first}, values + first, squares, sums);
+    number({features + first, entry - first}, values + first, squares, turn);
   }
 
   [[nodiscard]] std::uint64_t row_count() const { return source_.size(); }
@@ -164,32 +170,62 @@ class TrainingBuilder::Layout {
     std::uint64_t entries;
   };
 
+  /// An entry whose feature is new to its thread.
+  struct Waiting {
+    std::size_t entry;
+    std::uint32_t feature;  ///< later its rank
+    float value;
+  };
+
   void scale(std::span<float> values) {
     const float factor = factor_;
+    // The factor is a power of two, so only the smallest numbers can lose digits.
+    std::uint32_t inexact = 0;
     for (float& value : values) {
-      const float scaled = value * factor;
-      // The factor is a power of two, so only the smallest numbers can lose digits.
-      if (std::abs(scaled) <= std::numeric_limits<float>::min() && scaled / factor != value)
-        is_exact_ = false;
-      value = scaled;
+      inexact |= value * factor / factor != value ? 1U : 0U;
+      value *= factor;
     }
+    if (inexact != 0) is_exact_ = false;
   }
 
-  /// Replaces features by their ranks.
-  void number(std::span<std::uint32_t> features, const float* values, const SquareSums& squares,
-              std::span<std::uint64_t> sums) const {
+  /// Replaces features by their ranks. New features wait for the bucket's turn, so that any number
+  /// of threads gives the same ranks.
+  void number(std::span<std::uint32_t> features, const float* values, SquareSums& squares,
+              Turn& turn) {
     // Entries between asking for a rank and using it, and again for a sum.
-    constexpr std::size_t kAhead = 64;
+    constexpr std::size_t kAhead = 48;
+    SquareSums::Lane& lane = squares.lane(turn.thread());
+    const auto known = static_cast<std::uint32_t>(lane.size());
+    lane.push_back(0);  // takes the squares of entries that wait
+    std::uint64_t* const sums = lane.data();
+    std::vector<Waiting> waiting;
     const std::size_t size = features.size();
     for (std::size_t i = 0; i < size + 2 * kAhead; ++i) {
-      if (i < size) order_.prefetch(features[i]);
-      if (i >= kAhead && i < size + kAhead) {
-        std::uint32_t& rank = features[i - kAhead];
-        rank = order_.rank_of(rank);
-        __builtin_prefetch(&sums[rank], 1);
+      if (i < size) numbering_.prefetch(features[i]);
+      if (const std::size_t at = i - kAhead; at < size) {
+        const std::uint32_t rank = std::min(numbering_.find(features[at]), known);
+        if (rank == known) waiting.push_back({at, features[at], values[at]});
+        features[at] = rank;
+        __builtin_prefetch(sums + rank, 1);
       }
-      if (i < 2 * kAhead) continue;
-      sums[features[i - 2 * kAhead]] += squares.square(values[i - 2 * kAhead]);
+      if (const std::size_t at = i - 2 * kAhead; at < size) {
+        sums[features[at]] += squares.square(values[at]);
+      }
+    }
+    lane.pop_back();
+
+    if (!turn.await()) return;
+    std::uint32_t ranks = known;
+    for (std::size_t i = 0; i < waiting.size(); ++i) {
+      if (i + kAhead < waiting.size()) numbering_.prefetch(waiting[i + kAhead].feature);
+      waiting[i].feature = numbering_.add(waiting[i].feature);
+      ranks = std::max(ranks, waiting[i].feature + 1);
+    }
+    turn.pass();
+    lane.resize(ranks, 0);
+    for (const auto& [entry, rank, value] : waiting) {
+      features[entry] = rank;
+      lane[rank] += squares.square(value);
     }
   }
 
@@ -207,7 +243,7 @@ class TrainingBuilder::Layout {
   }
 
   // Fixed after construction.
-  const FeatureOrder& order_;
+  FeatureOrder::Numbering& numbering_;
   float factor_;
   std::vector<Place> places_;
   // Threads write the rows of their buckets.
@@ -293,17 +329,25 @@ RowScale TrainingBuilder::find_scale() const {
   return scale_of_norms(std::move(norms));
 }
 
-FeatureOrder TrainingBuilder::find_order(std::uint32_t feature_count, unsigned threads) const {
-  std::vector<CountedRows> parts(buckets_.size());
-  for_each_part(buckets_.size(), threads, [&](std::size_t i) {
-    parts[i].features = buckets_[i].feature.span();
-    parts[i].rows.reserve(buckets_[i].row.size());
+FeatureOrder::Numbering TrainingBuilder::begin_numbering(std::uint32_t feature_count,
+                                                         unsigned threads) const {
+  std::uint64_t rows = 0;
+  for (const Bucket& bucket : buckets_) rows += bucket.row.size();
+  // Keys are spread evenly over all numbers.
+  constexpr auto kLastKey = std::numeric_limits<std::uint64_t>::max();
+  const std::uint64_t last_key =
+      rows <= FeatureOrder::kSample ? kLastKey : kLastKey / rows * FeatureOrder::kSample;
+  std::vector<FeatureOrder::Features> sample;
+  std::vector<FeatureOrder::Features> all;
+  for (std::size_t i = 0; i < buckets_.size(); ++i) {
+    FeatureOrder::Features left = all.emplace_back(buckets_[i].feature.span());
+    if (i > last_key >> (64U - bucket_bits_)) continue;
     for (const TakenRow& row : buckets_[i].row.span()) {
-      parts[i].rows.push_back({.place = static_cast<std::uint32_t>(row_key(row.index) >> 32U),
-                               .entries = static_cast<std::uint32_t>(row.entries)});
+      if (row_key(row.index) <= last_key) sample.push_back(left.first(row.entries));
+      left = left.subspan(row.entries);
     }
-  });
-  return FeatureOrder::by_frequency(parts, feature_count, threads);
+  }
+  return {sample, all, feature_count, threads};
 }
 
 std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, unsigned threads,
@@ -325,50 +369,47 @@ std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, 
                   .scale = find_scale(),
                   .fingerprint = noted.fingerprint,
                   .feature_count = noted.feature_count};
-  set.order = find_order(noted.feature_count, threads);
-  if (set.order.size() == 0) {
+  if (std::ranges::all_of(buckets_,
+                          [](const Bucket& bucket) { return bucket.feature.size() == 0; })) {
     return std::unexpected(DataError{
         .file = noted.name, .reason = "no row has a feature; expected some to learn from"});
   }
-  if (auto complaint = size_complaint(set.order.size(), set.labels.column_count());
-      !complaint.empty()) {
-    return std::unexpected(DataError{.file = noted.name, .reason = std::move(complaint)});
-  }
+  FeatureOrder::Numbering numbering = begin_numbering(noted.feature_count, threads);
 
   const auto make_rows = [&](std::uint64_t rows, std::uint64_t nonzeros) {
     if (file) return rows_in_file(*file, rows, nonzeros);
     if (taken_bytes_ > room_.memory) return rows_on_disk(room_.new_file, rows, nonzeros);
     return SparseRows(rows, nonzeros);
   };
-  Layout layout(buckets_, set.order, set.scale, make_rows);
-  // All threads' sums are no more than the rows; their buckets are no more than the memory.
+  Layout layout(buckets_, numbering, set.scale, make_rows);
+  // All threads' sums are about the rows at most; their buckets are no more than the memory.
   const std::uint64_t bucket_bytes = taken_bytes_ / buckets_.size() + 1;
   const std::size_t lanes = std::clamp<std::size_t>(
-      std::min<std::uint64_t>(layout.entry_count() / (std::uint64_t{set.order.size()} + 1),
+      std::min<std::uint64_t>(2 * layout.entry_count() / (numbering.expected_size() + 1),
                               room_.memory / bucket_bytes / 2),
       1, threads);
   SquareSums squares(layout.row_count(),
                      set.scale.largest_norm * static_cast<double>(set.scale.factor), lanes,
-                     set.order.size());
-  std::atomic<std::size_t> next{0};
-  for_each_part(lanes, threads, [&](std::size_t lane) {
-    const std::span<std::uint64_t> sums = squares.lane(lane);
-    std::ranges::fill(sums, 0);
-    Bucket* used = nullptr;
-    // Relaxed: the counter only hands out buckets.
-    for (std::size_t i = next.fetch_add(1, std::memory_order_relaxed); i < buckets_.size();
-         i = next.fetch_add(1, std::memory_order_relaxed)) {
-      if (used != nullptr) layout.reuse(*used, i);
-      layout.lay_out(i, buckets_[i], squares, sums);
-      if (progress != nullptr) progress->laid_out_rows += buckets_[i].row.size();
-      buckets_[i].row.memory().clear();
-      used = &buckets_[i];
-    }
-    if (used != nullptr) Layout::clear(*used);
-  });
+                     numbering);
+  std::vector<Bucket*> used(lanes);  // by each thread, last
+  const auto lay_out = [&](std::size_t i, std::size_t /*last*/,
+                           Turn& turn) -> std::expected<void, DataError> {
+    if (Bucket* before = std::exchange(used[turn.thread()], &buckets_[i])) layout.reuse(*before, i);
+    layout.lay_out(i, buckets_[i], squares, turn);
+    if (progress != nullptr) progress->laid_out_rows += buckets_[i].row.size();
+    buckets_[i].row.memory().clear();
+    return {};
+  };
+  for_each_range_in_turn(buckets_.size(), 1, static_cast<unsigned>(lanes), lay_out).value();
+  for (Bucket& bucket : buckets_) Layout::clear(bucket);
+  set.order = std::move(numbering).finish();
+  if (auto complaint = size_complaint(set.order.size(), set.labels.column_count());
+      !complaint.empty()) {
+    return std::unexpected(DataError{.file = noted.name, .reason = std::move(complaint)});
+  }
   if (progress != nullptr) progress->laid_out_rows = 0;  // others may be read now
   set.scale.is_exact = layout.is_exact();
-  set.mean_square = squares.means(layout.row_count(), threads);
+  set.mean_square = squares.means(set.order.size(), layout.row_count(), threads);
   RowLabels row_labels = file_labels->rows.in_order(layout.source());
   set.rows = TrainingRows(std::move(layout).finish(), std::move(row_labels), set.order.size());
   return set;

@@ -42,7 +42,7 @@ class TrainingBuilder : public RowSink {
   /// `file`, the rows are laid out in it, at their places in a cache, and mapped.
   /// Errors: labels that cannot be trained on (find_labels()), not a single feature in any row, or
   /// more weights than a model may have.
-  /// Cost: two passes over the rows; 8 bytes a feature id, or 16 a used one where ids are sparse.
+  /// Cost: one pass over the rows, and the memory of FeatureOrder::Numbering.
   [[nodiscard]] std::expected<TrainingSet, DataError> finish(std::string name, unsigned threads,
                                                              std::optional<int> file = std::nullopt,
                                                              LoadProgress* progress = nullptr) &&;
@@ -74,7 +74,8 @@ class TrainingBuilder : public RowSink {
   [[nodiscard]] std::size_t resident_buckets(std::uint64_t taken_bytes) const;
   [[nodiscard]] std::expected<LabelEncoding, DataError> find_labels(const Dataset& noted) const;
   [[nodiscard]] RowScale find_scale() const;
-  [[nodiscard]] FeatureOrder find_order(std::uint32_t feature_count, unsigned threads) const;
+  [[nodiscard]] FeatureOrder::Numbering begin_numbering(std::uint32_t feature_count,
+                                                        unsigned threads) const;
 
   // Fixed after construction.
   std::optional<LabelKind> kind_;
