@@ -89,7 +89,7 @@ std::expected<std::optional<sgd::Snapshot>, CheckpointFailure> find_checkpoint(
         fmt::format("{} belongs to cluster {}, but --cluster is {}; expected another --state",
                     path.string(), (*file)->cluster, options.cluster)});
   }
-  auto checkpoint = sgd::decode_snapshot((*file)->content);
+  auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
   if (!checkpoint) {
     return std::unexpected(CheckpointFailure{
         kBadData,

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/replica/wire.hpp"
+#include "sgd/replica/codec.hpp"
 
 namespace hogwild::sgd {
 
@@ -66,9 +66,7 @@ class BlockTally {
   [[nodiscard]] std::uint64_t missed() const;
   [[nodiscard]] std::uint64_t repeated() const;
 
-  void write(ByteWriter& writer) const;
-  /// Fails the reader where the bytes are no tally.
-  [[nodiscard]] static BlockTally read(ByteReader& reader);
+  friend void code(Codec& codec, BlockTally& tally);
 
  private:
   struct Epoch {

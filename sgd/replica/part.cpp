@@ -11,8 +11,6 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::int32_t kLargestExponent = 300;
-
 /// What find_classes() says of a set with these labels.
 LabelEncoding encoding_of(const std::set<float>& labels, bool is_multilabel) {
   LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
@@ -134,38 +132,20 @@ PartSummary summary_of(const TrainingSet& part, std::uint64_t test_fingerprint) 
   return summary;
 }
 
-namespace {
-
-void code_part(auto& codec, auto& part) {
-  codec.counted(part.rows, kMostRows - 1);
-  codec.u64(part.fingerprint);
-  codec.u64(part.test_fingerprint);
-  codec.zigzag(part.scale_exponent);
+void code(Codec& codec, PartSummary& part) {
+  codec.bounded(part.rows, kMostRows - 1);
+  codec.fixed(part.fingerprint, part.test_fingerprint);
+  codec.zigzag(part.scale_exponent, kLargestExponent);
   codec.flags(part.is_multilabel);
   codec.array(part.labels, kMostColumns);
-  code_numbers(codec, part.numbers);
+  code(codec, part.numbers);
   codec.array(part.features, DeclaredShape::kMostFeatures);
   codec.raw(part.frequency, part.features.size());
   codec.raw(part.mean_square, part.features.size());
-  codec.counted(part.share.index, kMostSegments);
-  codec.counted(part.share.count, kMostSegments);
-  code_segments(codec, part.segments);
+  codec.bounded(part.share.index, kMostSegments);
+  codec.bounded(part.share.count, kMostSegments);
+  codec.list(part.segments, kMostSegments);
   codec.array(part.columns, DeclaredShape::kMostFeatures);
-}
-
-}  // namespace
-
-Bytes encode_part(const PartSummary& part) {
-  Bytes bytes;
-  ByteWriter writer(bytes);
-  code_part(writer, part);
-  return bytes;
-}
-
-std::optional<PartSummary> decode_part(std::span<const std::byte> bytes) {
-  ByteReader reader(bytes);
-  PartSummary part;
-  code_part(reader, part);
   const auto fits = [](double square) { return square >= 0 && square < 1e300; };
   const auto is_change = [](const ChangedColumn& column) {
     return std::isnormal(column.factor) && column.factor > 0 && std::isfinite(column.mean);
@@ -175,14 +155,13 @@ std::optional<PartSummary> decode_part(std::span<const std::byte> bytes) {
       part.share.count == 0
           ? part.rows > 0 && !part.features.empty() && part.segments.empty() && part.columns.empty()
           : part.rows == row_count_of(part.segments);
-  const bool is_valid =
-      reader.done() && has_its_rows && std::ranges::all_of(part.columns, is_change) &&
-      std::abs(part.scale_exponent) <= kLargestExponent &&
-      std::ranges::all_of(part.labels, [](float label) { return std::isfinite(label); }) &&
-      sgd::is_valid(part.numbers) && are_distinct(part.features) &&
-      std::ranges::all_of(part.frequency, [&](auto rows) { return rows <= part.rows; }) &&
-      std::ranges::all_of(part.mean_square, fits);
-  return is_valid ? std::optional(std::move(part)) : std::nullopt;
+  codec.check([&] {
+    return has_its_rows && std::ranges::all_of(part.columns, is_change) &&
+           std::ranges::all_of(part.labels, [](float label) { return std::isfinite(label); }) &&
+           are_distinct(part.features) &&
+           std::ranges::all_of(part.frequency, [&](auto rows) { return rows <= part.rows; }) &&
+           std::ranges::all_of(part.mean_square, fits);
+  });
 }
 
 std::expected<RunConstants, std::string> constants_of(std::span<const PartSummary> given,

@@ -9,8 +9,8 @@
 
 #include "sgd/data/row_room.hpp"
 #include "sgd/data/training_rows.hpp"
+#include "sgd/replica/codec.hpp"
 #include "sgd/replica/run_info.hpp"
-#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 
@@ -57,9 +57,7 @@ struct PartSummary {
 /// Cost: one pass over the rows.
 [[nodiscard]] PartSummary summary_of(const TrainingSet& part, std::uint64_t test_fingerprint);
 
-[[nodiscard]] Bytes encode_part(const PartSummary& part);
-/// Nothing where the bytes are no summary that data can have.
-[[nodiscard]] std::optional<PartSummary> decode_part(std::span<const std::byte> bytes);
+void code(Codec& codec, PartSummary& part);
 
 /// The constants of a run of all parts: as if their rows were one set, but for the scale, which is
 /// the smallest of the parts' own, and medians of labels, which are the means of the parts' own.

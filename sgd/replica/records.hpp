@@ -88,13 +88,8 @@ struct RunReport {
 
 /// The run's description and its state apart: the first never changes.
 [[nodiscard]] Bytes encode_snapshot(const RunInfo& info, const RunState& state);
-/// Nothing where the bytes are no consistent snapshot.
-[[nodiscard]] std::optional<Snapshot> decode_snapshot(std::span<const std::byte> bytes);
-[[nodiscard]] Bytes encode_report(const RunReport& report);
-[[nodiscard]] std::optional<RunReport> decode_report(std::span<const std::byte> bytes,
-                                                     const RunInfo& info);
-[[nodiscard]] Bytes encode_kept_state(const KeptState& kept);
-[[nodiscard]] std::optional<KeptState> decode_kept_state(std::span<const std::byte> bytes,
-                                                         const SumsLayout& layout);
+void code(Codec& codec, Snapshot& snapshot);
+void code(Codec& codec, RunReport& report, const RunInfo& info);
+void code(Codec& codec, KeptState& kept, const RunInfo& info);
 
 }  // namespace hogwild::sgd

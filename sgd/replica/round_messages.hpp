@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/replica/codec.hpp"
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 
@@ -54,16 +54,9 @@ struct RoundReport {
 };
 
 /// A datagram about rounds: a report, or one part of a border. Long rosters need several parts.
-///
-// clang-format off
-///     u8 4 (kRound), u64 run, u8 parts (0: a report follows)
-///     report  u64 peer, u64 origin, u8 flags (1 trains, 2 is leaving), varint number, contributed, through
-///     border  u8 part, varint number, term, round, round_us, u8 is_open, varint count,
-///             count × (u64 origin, u64 peer, u8 trains, varint through)
-// clang-format on
 struct RoundMessage {
   RunId run = 0;
-  std::uint8_t parts = 0;
+  std::uint8_t parts = 0;  ///< of the border; 0: this is a report
   std::uint8_t part = 0;
   Border border{};
   RoundReport report{};
@@ -74,11 +67,7 @@ inline constexpr std::size_t kMostInRoster = 1024;
 
 [[nodiscard]] std::vector<Bytes> encode_border(RunId run, const Border& border);
 [[nodiscard]] Bytes encode_round_report(RunId run, const RoundReport& report);
-/// Nothing if the datagram is malformed.
-[[nodiscard]] std::optional<RoundMessage> decode_round_message(std::span<const std::byte> datagram);
-
-/// A border as it stands in datagrams and snapshots (wire.hpp).
-void code_border(auto& codec, auto& border);
-[[nodiscard]] bool is_valid(const Border& border);
+void code(Codec& codec, Border& border);
+void code(Codec& codec, RoundMessage& message);
 
 }  // namespace hogwild::sgd

@@ -102,7 +102,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
     case Content::kTest:
       return out.pieces.push_back(std::move(*arrived));
     case Content::kState: {
-      auto snapshot = decode_snapshot(arrived->bytes);
+      auto snapshot = decode<Snapshot>(arrived->bytes);
       if (snapshot) return take_state(std::move(*snapshot), *arrived, now, out);
       ++snapshots_.failed_total;
       // Two that want each other's run refuse each other: both think again at the next status.
@@ -110,20 +110,20 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
       break;
     }
     case Content::kPart: {
-      auto part = decode_part(arrived->bytes);
+      auto part = decode<PartSummary>(arrived->bytes);
       if (!part || run_) break;
       if (admission_.take_part(arrived->from, std::move(*part))) return;
       return own_.peers.reject(arrived->from, Rejection::kState);
     }
     case Content::kBestState: {
-      auto kept = decode_kept_state(arrived->bytes, run_->info.layout());
+      auto kept = decode<KeptState>(arrived->bytes, run_->info);
       if (!kept) break;
       run_->evaluator.consider(std::move(*kept));
       telling_.is_due = true;
       return;
     }
     case Content::kReport: {
-      auto report = decode_report(arrived->bytes, run_->info);
+      auto report = decode<RunReport>(arrived->bytes, run_->info);
       if (report) return take_report(std::move(*report), now, out);
       break;
     }
@@ -134,7 +134,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
 void Run::take_report(RunReport report, Instant now, RunOutbox& out) {
   wants_report_ = false;
   const std::size_t known = run_->evaluator.history().size();
-  if (report.final_record && report.final_record->run == run_->info.id) {
+  if (report.final_record) {
     adopt_final(*report.final_record, std::move(report.kept), now, out);
   } else if (!run_->final_record) {
     for (std::size_t i = known; i < report.history.size(); ++i) {
@@ -155,7 +155,7 @@ void Run::offer_data(DataPart part, OfferedData data) {
 }
 
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
-  const auto asked = decode_piece_request(request);
+  const auto asked = decode<PieceRequest>(request);
   if (!asked) return Donor::refusal();
   const bool is_data = asked->content == Content::kTrain || asked->content == Content::kTest;
   const auto make = [&] { return make_content(*asked, now); };
@@ -165,18 +165,19 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
 std::optional<Bytes> Run::make_content(const PieceRequest& asked, Instant now) {
   if (asked.content == Content::kPart) {
     if (!own_.data || !own_.data->part) return std::nullopt;
-    return encode_part(*own_.data->part);
+    return encode(*own_.data->part);
   }
   if (!run_ || asked.run != run_->info.id || switch_to_) return std::nullopt;
   const std::optional<KeptState>& kept = run_->evaluator.kept();
   const auto& record = run_->final_record;
   const bool is_model = record && record->kept_row;
   if (asked.content == Content::kReport) {
-    return encode_report(
-        {run_->evaluator.history(), record, is_model ? kept : std::nullopt, run_->links});
+    return encode(
+        RunReport{run_->evaluator.history(), record, is_model ? kept : std::nullopt, run_->links},
+        run_->info);
   }
   if (asked.content == Content::kBestState) {
-    return kept ? std::optional(encode_kept_state(*kept)) : std::nullopt;
+    return kept ? std::optional(encode(*kept, run_->info)) : std::nullopt;
   }
   // A member that is about to leave this run, or lacks the final state, cannot be a donor.
   if (wanted_run_ != 0 || (record && run_->phase < Phase::kConfirmed)) return std::nullopt;

@@ -23,31 +23,9 @@ constexpr std::uint64_t kMostBytes = std::uint64_t{1} << 50U;
 
 }  // namespace
 
-namespace {
-
-void code_request(auto& codec, auto& request) {
-  codec.u64(request.run);
-  codec.u64(request.id);
-  codec.u64(request.offset);
-}
-
-}  // namespace
-
-Bytes encode_piece_request(const PieceRequest& request) {
-  Bytes bytes;
-  ByteWriter writer(bytes);
-  writer.u8(static_cast<std::uint8_t>(request.content));
-  code_request(writer, request);
-  return bytes;
-}
-
-std::optional<PieceRequest> decode_piece_request(std::span<const std::byte> bytes) {
-  ByteReader reader(bytes);
-  const std::uint8_t content = reader.u8();
-  PieceRequest request{.content = static_cast<Content>(content)};
-  code_request(reader, request);
-  if (!reader.done() || content > static_cast<std::uint8_t>(Content::kTest)) return std::nullopt;
-  return request;
+void code(Codec& codec, PieceRequest& request) {
+  codec.bounded(request.content, Content::kTest);
+  codec.fixed(request.run, request.id, request.offset);
 }
 
 // ── Giving ──

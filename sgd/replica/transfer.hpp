@@ -10,8 +10,8 @@
 #include <span>
 
 #include "sgd/data/data_part.hpp"
+#include "sgd/replica/codec.hpp"
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 
@@ -46,8 +46,7 @@ struct PieceRequest {
   std::uint64_t offset = 0;
 };
 
-[[nodiscard]] Bytes encode_piece_request(const PieceRequest& request);
-[[nodiscard]] std::optional<PieceRequest> decode_piece_request(std::span<const std::byte> bytes);
+void code(Codec& codec, PieceRequest& request);
 
 /// What a donor gives: bytes that need not be in memory.
 struct OfferedData {
@@ -141,7 +140,7 @@ class Fetch {
   };
 
   [[nodiscard]] Bytes next_request() const {
-    return encode_piece_request({content_, run_, id_, have_});
+    return encode(PieceRequest{content_, run_, id_, have_});
   }
   [[nodiscard]] std::expected<Piece, Failure> on_reply(
       std::optional<std::span<const std::byte>> reply);

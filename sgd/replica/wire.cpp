@@ -12,8 +12,6 @@ void ByteWriter::u16(std::uint16_t value) { raw(std::span<const std::uint16_t>(&
 
 void ByteWriter::u64(std::uint64_t value) { raw(std::span<const std::uint64_t>(&value, 1)); }
 
-void ByteWriter::f64(double value) { u64(std::bit_cast<std::uint64_t>(value)); }
-
 void ByteWriter::long_varint(std::uint64_t value) {
   while (value >= 0x80U) {
     u8(static_cast<std::uint8_t>(value | 0x80U));
@@ -21,23 +19,6 @@ void ByteWriter::long_varint(std::uint64_t value) {
   }
   u8(static_cast<std::uint8_t>(value));
 }
-
-void ByteWriter::text(std::string_view value) {
-  varint(value.size());
-  raw(std::span<const char>(value));
-}
-
-std::uint8_t ByteReader::u8() {
-  if (in_.empty()) {
-    fail();
-    return 0;
-  }
-  const auto value = std::to_integer<std::uint8_t>(in_.front());
-  in_ = in_.subspan(1);
-  return value;
-}
-
-double ByteReader::f64() { return std::bit_cast<double>(u64()); }
 
 std::uint64_t ByteReader::long_varint() {
   std::uint64_t value = 0;
@@ -73,16 +54,6 @@ bool ByteReader::small_varints(unsigned count, std::array<std::uint8_t, 16>& out
 
 bool ByteReader::rest_is_zero() const {
   return std::all_of(in_.begin(), in_.end(), [](std::byte byte) { return byte == std::byte{0}; });
-}
-
-std::string ByteReader::text(std::size_t most) {
-  const std::uint64_t size = varint();
-  if (size > most) {
-    fail();
-    return {};
-  }
-  const auto bytes = raw<char>(size);
-  return {bytes.begin(), bytes.end()};
 }
 
 }  // namespace hogwild::sgd

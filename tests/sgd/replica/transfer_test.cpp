@@ -36,7 +36,7 @@ Donor donor_of(std::uint64_t id, double rate = 0) {
 std::expected<Fetch::Piece, Fetch::Failure> exchange(Fetch& fetch, Donor& donor, Bytes& reply,
                                                      const Donor::Make& make = {},
                                                      Instant now = {}) {
-  reply = donor.on_request(kReader, *decode_piece_request(fetch.next_request()), make, now);
+  reply = donor.on_request(kReader, *decode<PieceRequest>(fetch.next_request()), make, now);
   return fetch.on_reply(reply);
 }
 
@@ -166,9 +166,9 @@ BOOST_AUTO_TEST_CASE(who_begins_within_a_second_gets_the_same_state) {
 }
 
 BOOST_AUTO_TEST_CASE(any_bytes_are_taken_without_harm) {
-  const Bytes request = encode_piece_request({Content::kTrain, 5, 1, 12});
+  const Bytes request = encode(PieceRequest{Content::kTrain, 5, 1, 12});
   BOOST_TEST(count_accepted_truncations(request, [](auto bytes) {
-               return decode_piece_request(bytes).has_value();
+               return decode<PieceRequest>(bytes).has_value();
              }) == 0U);
   std::mt19937_64 random(3);
   Donor donor = donor_of(9);
@@ -176,7 +176,7 @@ BOOST_AUTO_TEST_CASE(any_bytes_are_taken_without_harm) {
   for (int round = 0; round < 300; ++round) {
     const std::uint64_t before = fetch.have_bytes();
     Bytes reply =
-        donor.on_request(kReader, *decode_piece_request(fetch.next_request()), {}, Instant{});
+        donor.on_request(kReader, *decode<PieceRequest>(fetch.next_request()), {}, Instant{});
     reply.resize(random() % std::min<std::size_t>(reply.size() + 1, 200));
     for (int i = 0; i < 3 && !reply.empty(); ++i) {
       reply[random() % reply.size()] = static_cast<std::byte>(random());
@@ -206,7 +206,7 @@ struct Asking {
     fetcher.step(content, ids, now, out);
     if (out.requests.empty()) return 0;
     token = out.requests[0].token;
-    request = *decode_piece_request(out.requests[0].bytes);
+    request = *decode<PieceRequest>(out.requests[0].bytes);
     return out.requests[0].to;
   }
   std::optional<Arrival> answer(std::optional<Bytes> reply) {

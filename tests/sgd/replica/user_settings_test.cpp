@@ -66,7 +66,7 @@ BOOST_AUTO_TEST_CASE(a_long_text_is_told_short_and_still_compared) {
   const auto parts = encode_status(status);
   BOOST_TEST_REQUIRE(parts.size() == 1U);
   BOOST_TEST(parts[0].size() < 300U);
-  const auto got = decode_status(parts[0]);
+  const auto got = decode<Status>(parts[0]);
   BOOST_TEST_REQUIRE(got.has_value());
   UserSettings same(kSelf, {}, given);
   BOOST_TEST(same.hear(kFirst, got->given).empty());
