@@ -34,8 +34,7 @@ struct SwimCounters {
   std::uint64_t accusations_total = 0;       // suspicions that this node began or confirmed
   std::uint64_t accusations_held_total = 0;  // not made: this node looked like the faulty one
   std::uint64_t accusations_doubted_total =
-      0;                                // of others, not believed: suspect or dead themselves
-  std::uint64_t refutations_total = 0;  // own incarnation raised against a claim
+      0;  // of others, not believed: suspect or dead themselves
   std::uint64_t joined_total = 0;
   std::uint64_t suspected_total = 0;
   std::uint64_t refuted_total = 0;  // others that cleared themselves
@@ -49,12 +48,9 @@ struct SwimCounters {
   std::uint64_t bytes_received_total = 0;
   std::uint64_t rumors_sent_total = 0;
   std::uint64_t syncs_total = 0;  // push-pulls begun here, joining included
-  std::uint64_t syncs_failed_total = 0;
-  std::uint64_t port_unreachable_total = 0;
 
   std::array<std::uint64_t, kDecodeErrorCount> decode_errors_total{};  // by DecodeError
   std::uint64_t members_over_limit_total = 0;                          // newcomers that did not fit
-  std::uint64_t names_in_use_total = 0;  // newcomers with a name that is taken
 
   std::uint32_t health_score = 0;  // 0 is healthy
   RttHistogram rtt;

@@ -85,7 +85,6 @@ void View::refute(std::uint32_t incarnation, Instant now) {
   table_.set(self, MemberState::kAlive, std::min(incarnation, kMaxIncarnation - 1) + 1, now);
   rumors_.put(introduction(self));
   last_change_ = now;
-  ++counters_.refutations_total;
   health_.worsen();
 }
 

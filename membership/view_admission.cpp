@@ -96,7 +96,6 @@ bool View::settle_name(const Profile& newcomer, const Context& context, Outbox& 
       continue;
     }
     if (member.state == MemberState::kAlive) {
-      ++counters_.names_in_use_total;
       return false;
     }
     declare_dead(member.short_id(), "suspect, and a newer process has its name", context.now, out);

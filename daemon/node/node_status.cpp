@@ -442,7 +442,7 @@ http::Deltas NodeBackend::deltas() const {
     peer.rejected_total = labelled(run.peers().rejections_of(id), /*with_zeros=*/false);
     if (const sgd::Status* said = run.peers().status_of(id)) origins_[id] = said->origin;
     if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
-      const sgd::OriginCounters counters = run.replica()->counters_of(origin->second);
+      const sgd::ReplicaCounters counters = run.replica()->counters_of(origin->second);
       peer.lost_total = counters.lost_total;
       peer.repaired_total = counters.repaired_total;
       peer.duplicate_total = counters.duplicate_total;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "sgd/replica/ids.hpp"
+
 namespace hogwild::sgd {
 
 /// A limit per second, and at once, for the work that one member causes here.
@@ -12,8 +14,8 @@ class Budget {
   constexpr Budget(double per_second, double at_once) : per_second_(per_second), most_(at_once) {}
 
   /// Whether one more is within it; then it is taken.
-  [[nodiscard]] bool take(std::chrono::steady_clock::time_point now) {
-    const double seconds = std::chrono::duration<double>(now - at_).count();
+  [[nodiscard]] bool take(Instant now) {
+    const double seconds = seconds_between(at_, now);
     left_ = std::min(left_ + per_second_ * seconds, most_);
     at_ = now;
     if (left_ < 1) return false;
@@ -25,7 +27,7 @@ class Budget {
   double per_second_;
   double most_;
   double left_ = most_;
-  std::chrono::steady_clock::time_point at_{};
+  Instant at_{};
 };
 
 }  // namespace hogwild::sgd

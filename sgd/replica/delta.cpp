@@ -7,17 +7,17 @@
 namespace hogwild::sgd {
 namespace {
 
-DeltaHeader read_header(ByteReader& reader) {
+std::expected<DeltaHeader, Rejection> read_header(ByteReader& reader) {
   static_cast<void>(reader.u8());
   DeltaHeader header;
   header.run = reader.u64();
   header.origin = reader.u64();
   header.seq = reader.counted();
+  if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
+  if (header.run == 0 || header.origin == 0 || header.seq == 0 || header.seq >= (1ULL << 48U)) {
+    return std::unexpected(Rejection::kBadHeader);
+  }
   return header;
-}
-
-bool is_valid(const DeltaHeader& header) {
-  return header.run != 0 && header.origin != 0 && header.seq != 0 && header.seq < (1ULL << 48U);
 }
 
 /// Cells and blocks together.
@@ -116,44 +116,40 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
   return count;
 }
 
-std::expected<DeltaHeader, DeltaError> decode_delta_header(std::span<const std::byte> datagram) {
+std::expected<DeltaHeader, Rejection> decode_delta_header(std::span<const std::byte> datagram) {
   ByteReader reader(datagram);
-  const DeltaHeader header = read_header(reader);
-  if (!reader.ok()) return std::unexpected(DeltaError::kTruncated);
-  if (!is_valid(header)) return std::unexpected(DeltaError::kBadHeader);
-  return header;
+  return read_header(reader);
 }
 
-std::expected<DeltaHeader, DeltaError> decode_delta(std::span<const std::byte> datagram,
-                                                    const SumsLayout& layout,
-                                                    std::vector<CellDelta>& entries) {
+std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> datagram,
+                                                   const SumsLayout& layout,
+                                                   std::vector<CellDelta>& entries) {
   entries.clear();
   ByteReader reader(datagram);
-  const DeltaHeader header = read_header(reader);
-  if (!reader.ok()) return std::unexpected(DeltaError::kTruncated);
-  if (!is_valid(header)) return std::unexpected(DeltaError::kBadHeader);
-  if (reader.left() == 0) return std::unexpected(DeltaError::kEmpty);
+  const auto header = read_header(reader);
+  if (!header) return header;
+  if (reader.left() == 0) return std::unexpected(Rejection::kEmpty);
   std::uint64_t next = 0;  // the smallest cell that may come
   while (reader.left() > 0) {
     const std::uint64_t head = reader.varint();
     if (head == 0 && reader.ok() && !entries.empty()) {
-      if (!reader.rest_is_zero()) return std::unexpected(DeltaError::kCellOutOfRange);
+      if (!reader.rest_is_zero()) return std::unexpected(Rejection::kCellOutOfRange);
       break;
     }
     const std::uint64_t gap = head / 2;
     const bool is_group = head % 2 == 1;
     std::uint32_t present =
         is_group ? reader.u16() : 1;  // which cells from `first` on have a value
-    if (!reader.ok()) return std::unexpected(DeltaError::kTruncated);
+    if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
     if (gap == 0 || gap > kCellSpace || present == 0) {
-      return std::unexpected(DeltaError::kCellOutOfRange);
+      return std::unexpected(Rejection::kCellOutOfRange);
     }
     const std::uint64_t first =
         is_group ? (next / kGroupCells + gap - 1) * kGroupCells : next + gap - 1;
     const auto lowest = static_cast<unsigned>(std::countr_zero(present));
     const auto width = static_cast<unsigned>(std::bit_width(present));
     if (first + lowest < next || first + width > kCellSpace) {
-      return std::unexpected(DeltaError::kCellOutOfRange);
+      return std::unexpected(Rejection::kCellOutOfRange);
     }
     const bool is_of_sums = first >= layout.scalar_count() && first + width <= layout.cell_count();
     if (is_group && is_of_sums && append_small(reader, first, present, entries)) {
@@ -165,7 +161,7 @@ std::expected<DeltaHeader, DeltaError> decode_delta(std::span<const std::byte> d
           static_cast<std::uint32_t>(first) + static_cast<std::uint32_t>(std::countr_zero(present)),
           reader.zigzag()};
       if (!value_in_range(layout, entry)) {
-        return std::unexpected(reader.ok() ? DeltaError::kValueOutOfRange : DeltaError::kTruncated);
+        return std::unexpected(reader.ok() ? Rejection::kValueOutOfRange : Rejection::kTruncated);
       }
       entries.push_back(entry);
     }

@@ -7,6 +7,7 @@
 
 #include "sgd/learn/published_sums.hpp"
 #include "sgd/replica/ids.hpp"
+#include "sgd/replica/rejection.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
@@ -39,15 +40,6 @@ struct DeltaHeader {
   std::uint64_t seq = 0;
 };
 
-/// Why a datagram of deltas was refused; the state is unchanged then.
-enum class DeltaError : std::uint8_t {
-  kTruncated,
-  kBadHeader,
-  kCellOutOfRange,
-  kValueOutOfRange,
-  kEmpty
-};
-
 /// Largest magnitude of an entry for a feature (2²⁴ units), for an intercept or a sum of losses
 /// (2⁵⁰), and for the examples (2²⁴): a run has 2⁴⁷ at most.
 inline constexpr std::int64_t kLargestSumDelta = std::int64_t{1} << 24;
@@ -67,11 +59,11 @@ inline constexpr std::int64_t kMostBlockTimes = 255;
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries, Bytes& out);
 
 /// Reads run, origin and seq only. The type byte was checked by the caller.
-[[nodiscard]] std::expected<DeltaHeader, DeltaError> decode_delta_header(
+[[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta_header(
     std::span<const std::byte> datagram);
 
 /// Reads and checks a whole datagram; `entries` is overwritten, and of no use after an error.
-[[nodiscard]] std::expected<DeltaHeader, DeltaError> decode_delta(
+[[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta(
     std::span<const std::byte> datagram, const SumsLayout& layout, std::vector<CellDelta>& entries);
 
 }  // namespace hogwild::sgd

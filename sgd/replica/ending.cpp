@@ -53,11 +53,11 @@ bool Ending::may_measure(bool lacks_best_state, Instant now) const {
   // A run that goes on from a checkpoint may be over before the rows to measure it with are read.
   if (run_.info.constants.test_fingerprint != 0 && !run_.may_measure()) return false;
   if (lacks_best_state) return false;
-  return sees_all_stopped() || std::ranges::any_of(run_.own.peers.in_run(), [&](const auto& entry) {
-           const Status& status = entry.second.status;
-           return status.phase == Phase::kStopped && status.sees_all &&
-                  status.applied_hash == run_.replica.applied_hash();
-         });
+  return sees_all_stopped() || run_.own.peers.any_in_run([&](const Peer& peer) {
+    const Status& status = peer.status;
+    return status.phase == Phase::kStopped && status.sees_all &&
+           status.applied_hash == run_.replica.applied_hash();
+  });
 }
 
 bool Ending::takes(const FinalRecord& record) {
@@ -78,12 +78,10 @@ bool Ending::wants_record_of(const Status& status) const {
 }
 
 bool Ending::gives_up_record(bool is_fetching, Instant now) {
-  const auto has_state = [this](const auto& entry) {
-    return entry.second.status.phase >= Phase::kConfirmed &&
-           entry.second.status.final_id == run_.final_record->id();
+  const auto has_state = [&](const Peer& peer) {
+    return peer.status.confirms(run_.final_record->id());
   };
-  if (run_.phase != Phase::kStopped || is_fetching ||
-      std::ranges::any_of(run_.own.peers.in_run(), has_state)) {
+  if (run_.phase != Phase::kStopped || is_fetching || run_.own.peers.any_in_run(has_state)) {
     stateless_since_.reset();
     return false;
   }
@@ -108,8 +106,7 @@ bool Ending::is_done(Instant now) {
       continue;
     }
     ++in_run;
-    if (!peer.has_status || peer.status.phase < Phase::kConfirmed ||
-        peer.status.final_id != final_id) {
+    if (!peer.status.confirms(final_id)) {
       late.push_back(id);
     } else if (peer.status.phase == Phase::kDone) {
       others_are_done = true;

@@ -13,8 +13,6 @@
 
 namespace hogwild::sgd {
 
-using Instant = std::chrono::steady_clock::time_point;
-
 /// The state behind a row of the history, kept because none was better so far.
 struct KeptState {
   std::uint64_t row = 0;

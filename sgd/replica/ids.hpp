@@ -1,11 +1,18 @@
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 namespace hogwild::sgd {
+
+using Instant = std::chrono::steady_clock::time_point;
+
+[[nodiscard]] inline double seconds_between(Instant from, Instant to) {
+  return std::chrono::duration<double>(to - from).count();
+}
 
 /// A member of the cluster, as membership names it in packets: 64 bits of its id.
 using PeerId = std::uint64_t;

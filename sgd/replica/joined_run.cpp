@@ -56,9 +56,7 @@ std::optional<std::uint64_t> JoinedRun::rows_missing() const {
   return info.constants.rows - std::min(info.constants.rows, present);
 }
 
-double JoinedRun::elapsed_s(Instant now) const {
-  return std::chrono::duration<double>(now - start).count();
-}
+double JoinedRun::elapsed_s(Instant now) const { return seconds_between(start, now); }
 
 bool JoinedRun::is_gathering(Instant now) const {
   return phase == Phase::kTraining && now - start < kGathering;
@@ -92,8 +90,7 @@ std::string_view JoinedRun::met_stop_rule(Instant now) const {
 std::uint64_t JoinedRun::divergence() const {
   std::uint64_t sum = 0;
   for (const Gap& gap : replica.gaps()) {
-    const bool may_come = std::ranges::any_of(own.peers.in_run(), [&](const auto& entry) {
-      const Peer& peer = entry.second;
+    const bool may_come = own.peers.any_in_run([&](const Peer& peer) {
       return peer.status.origin == gap.origin || peer.has_any(gap.origin, gap.missing);
     });
     if (may_come) sum += gap.count;

@@ -1,7 +1,7 @@
 #include "sgd/replica/nomination.hpp"
 
 #include <algorithm>
-#include <compare>
+#include <tuple>
 
 namespace hogwild::sgd {
 namespace {
@@ -24,60 +24,30 @@ constexpr std::uint32_t kMostRowsSkipped = 2;
 /// The member with the smallest claim leads. In synchronous runs the coordinator comes first among
 /// equals, because it has the latest state. A member that lacks much of the work cannot tell the
 /// final state.
-struct Nomination::Claim {
-  bool lacks_work;
-  bool lacks_test;
-  bool lacks_train;
-  bool lets_others_lead;
-  std::uint64_t start_time;
-  PeerId id;
-  auto operator<=>(const Claim&) const = default;
-};
-
-std::uint64_t Nomination::most_examples() const {
-  std::uint64_t most = run_.replica.sums().examples();
-  for (const auto& [id, peer] : run_.own.peers.in_run())
-    most = std::max(most, peer.status.examples);
-  return most;
-}
-
-Nomination::Claim Nomination::claim_of(PeerId id, std::uint64_t start_time, const Status& status,
-                                       std::uint64_t most_examples) const {
-  return {run_.phase >= Phase::kStopped && is_clearly_more(most_examples, status.examples),
-          !status.has_test,
-          !status.has_train,
-          run_.rounds && run_.rounds->coordinator() != id,
-          start_time,
-          id};
-}
-
-Nomination::Claim Nomination::own_claim(std::uint64_t most_examples) const {
-  Status own;
-  own.examples = run_.replica.sums().examples();
-  own.has_test = run_.may_measure();
-  own.has_train = run_.may_train();
-  return claim_of(run_.own.id, run_.own.start_time, own, most_examples);
-}
-
-PeerId Nomination::nominee() const {
-  const std::uint64_t most = most_examples();
-  Claim best = own_claim(most);
-  for (const auto& [id, peer] : run_.own.peers.in_run()) {
-    if (passed_over_.contains(id) || peer.status.phase < Phase::kTraining) continue;
-    best = std::min(best, claim_of(id, peer.start_time, peer.status, most));
-  }
-  return best.id;
-}
-
-std::size_t Nomination::rank() const {
-  const std::uint64_t most = most_examples();
-  const Claim own = own_claim(most);
-  const auto leads_before = [&](const auto& entry) {
-    const auto& [id, peer] = entry;
-    return !passed_over_.contains(id) && peer.status.phase >= Phase::kTraining &&
-           claim_of(id, peer.start_time, peer.status, most) < own;
+Nomination::Standing Nomination::standing() const {
+  const LocalMember& own = run_.own;
+  const std::uint64_t own_examples = run_.replica.sums().examples();
+  std::uint64_t most = own_examples;
+  for (const auto& [id, peer] : own.peers.in_run()) most = std::max(most, peer.status.examples);
+  const auto claim_of = [&](PeerId id, std::uint64_t start_time, std::uint64_t examples,
+                            bool has_test, bool has_train) {
+    const bool lacks_work = run_.phase >= Phase::kStopped && is_clearly_more(most, examples);
+    const bool is_led = run_.rounds && run_.rounds->coordinator() != id;
+    return std::pair(std::tuple(lacks_work, !has_test, !has_train, is_led, start_time), id);
   };
-  return static_cast<std::size_t>(std::ranges::count_if(run_.own.peers.in_run(), leads_before));
+  const auto own_claim =
+      claim_of(own.id, own.start_time, own_examples, run_.may_measure(), run_.may_train());
+  auto best = own_claim;
+  std::size_t rank = 0;
+  for (const auto& [id, peer] : own.peers.in_run()) {
+    const Status& status = peer.status;
+    if (passed_over_.contains(id) || status.phase < Phase::kTraining) continue;
+    const auto claim =
+        claim_of(id, peer.start_time, status.examples, status.has_test, status.has_train);
+    best = std::min(best, claim);
+    rank += claim < own_claim ? 1 : 0;
+  }
+  return {best.second, rank};
 }
 
 bool Nomination::has_row_to_make_up() const {

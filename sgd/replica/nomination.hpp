@@ -19,9 +19,9 @@ class Nomination {
   /// `run` must outlive this object.
   explicit Nomination(const JoinedRun& run) : run_(run) {}
 
-  [[nodiscard]] PeerId nominee() const;
+  [[nodiscard]] PeerId nominee() const { return standing().nominee; }
   /// How many members would lead before this one.
-  [[nodiscard]] std::size_t rank() const;
+  [[nodiscard]] std::size_t rank() const { return standing().rank; }
 
   /// The history should have another row by now.
   void row_is_due() { ++rows_due_; }
@@ -36,11 +36,11 @@ class Nomination {
   void pardon(PeerId nominee);
 
  private:
-  struct Claim;
-  [[nodiscard]] std::uint64_t most_examples() const;
-  [[nodiscard]] Claim own_claim(std::uint64_t most_examples) const;
-  [[nodiscard]] Claim claim_of(PeerId id, std::uint64_t start_time, const Status& status,
-                               std::uint64_t most_examples) const;
+  struct Standing {
+    PeerId nominee;
+    std::size_t rank;
+  };
+  [[nodiscard]] Standing standing() const;
 
   /// A task, and the member that should do it.
   struct Expected {

@@ -124,9 +124,8 @@ void Peers::note_answer(PeerId from, bool is_good, Instant now) {
 }
 
 bool Peers::speaks_for_itself(OriginId origin, Instant now) const {
-  return std::ranges::any_of(in_run(), [&](const auto& entry) {
-    return entry.second.status.origin == origin && entry.second.is_fresh(now);
-  });
+  return any_in_run(
+      [&](const Peer& peer) { return peer.status.origin == origin && peer.is_fresh(now); });
 }
 
 void Peers::reject(PeerId from, Rejection reason) {

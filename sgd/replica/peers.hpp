@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -100,6 +101,10 @@ class Peers {
       if (wanted(peer)) found.push_back(id);
     }
     return found;
+  }
+  /// Whether `holds(peer)` for a member of in_run().
+  [[nodiscard]] bool any_in_run(auto&& holds) const {
+    return std::ranges::any_of(in_run() | std::views::values, holds);
   }
   /// Members of the run of which nothing is heard any more, see MemberView::is_lost.
   [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }

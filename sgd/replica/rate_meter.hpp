@@ -5,7 +5,7 @@
 #include <deque>
 #include <utility>
 
-#include "sgd/replica/replica.hpp"
+#include "sgd/replica/ids.hpp"
 
 namespace hogwild::sgd {
 
@@ -24,7 +24,7 @@ class RateMeter {
     if (samples_.size() < 2) return 0.0;
     const auto [begin, first] = samples_.front();
     const auto [end, last] = samples_.back();
-    const double seconds = std::chrono::duration<double>(end - begin).count();
+    const double seconds = seconds_between(begin, end);
     return seconds < 0.2 || last < first ? 0.0 : static_cast<double>(last - first) / seconds;
   }
 

@@ -18,19 +18,8 @@
 
 namespace hogwild::sgd {
 
-/// Figures of a run's final model, measured once, by its finisher. Unknown ones are NaN.
-struct RunResult {
-  double test_loss = kUnknown;
-  double test_accuracy = kUnknown;
-  double objective = kUnknown;
-  double micro_f1 = kUnknown;  ///< on the test data, of a multi-label set (sgd/learn/evaluate.hpp)
-  double macro_f1 = kUnknown;
-  double elapsed_s = 0.0;       ///< of the run when it stopped
-  Measures measures{};          ///< on the test data; without rows if there is none
-  Sigmoids sigmoids{};          ///< of the model, where rows were held back to fit them
-  std::uint32_t candidate = 0;  ///< that is the model: all figures are its
-  std::vector<CandidateFigures> candidates{};  ///< what it was chosen by, where there are several
-};
+/// The evaluation of a run's final model. Other members get its RMSE and R² only in `measures`.
+using RunResult = EvaluationReport;
 
 /// The end of a run: the final state and its measures. One member makes it, and all have it before
 /// they export.

@@ -46,8 +46,7 @@ std::vector<PeerId> Recovery::donors() const {
   const Peers& peers = run_.own.peers;
   if (run_.final_record) {
     return peers.where([&](const Peer& peer) {
-      return peers.is_in_run(peer) && peer.status.phase >= Phase::kConfirmed &&
-             peer.status.final_id == run_.final_record->id();
+      return peers.is_in_run(peer) && peer.status.confirms(run_.final_record->id());
     });
   }
   const auto is_in_it = [&](const Peer& peer) {

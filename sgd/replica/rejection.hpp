@@ -5,8 +5,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "sgd/replica/delta.hpp"
-
 namespace hogwild::sgd {
 
 /// Why a message was rejected. It counts against the sender, even if another member made the
@@ -32,22 +30,6 @@ using RejectionCounts = std::array<std::uint64_t, kRejections>;
       "truncated", "bad_header",       "cell_out_of_range", "value_out_of_range",
       "empty",     "too_many_origins", "message",           "state"};
   return kNames[static_cast<std::size_t>(reason)];
-}
-
-[[nodiscard]] constexpr Rejection rejection_of(DeltaError error) {
-  switch (error) {
-    case DeltaError::kTruncated:
-      return Rejection::kTruncated;
-    case DeltaError::kBadHeader:
-      return Rejection::kBadHeader;
-    case DeltaError::kCellOutOfRange:
-      return Rejection::kCellOutOfRange;
-    case DeltaError::kValueOutOfRange:
-      return Rejection::kValueOutOfRange;
-    case DeltaError::kEmpty:
-      break;
-  }
-  return Rejection::kEmpty;
 }
 
 }  // namespace hogwild::sgd

@@ -32,7 +32,6 @@ void Retained::evict() {
       continue;
     }
     drop(oldest);
-    ++evicted_total_;
   }
   evict_beyond_ =
       bytes_ > most_bytes_ ? std::min(bytes_ + most_bytes_ / 16, kMostHeld * most_bytes_) : 0;

@@ -49,8 +49,6 @@ class Retained {
 
   /// Memory in use, overhead included.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  /// Datagrams that were dropped before all members had them.
-  [[nodiscard]] std::uint64_t evicted_total() const { return evicted_total_; }
 
  private:
   using Key = std::pair<OriginId, std::uint64_t>;
@@ -64,7 +62,6 @@ class Retained {
   IsHeld is_held_;
   std::size_t evict_beyond_ = 0;  ///< bytes; held datagrams were already checked below it
   std::size_t bytes_ = 0;
-  std::uint64_t evicted_total_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;
   Kept kept_{&pool_};
   std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may name datagrams that were released

@@ -12,10 +12,6 @@ constexpr double kShareKept = 0.8;
 /// Rows per second that a node is given until it has shown what it does.
 constexpr double kFirstSpeed = 1e6;
 
-double seconds_between(Instant from, Instant to) {
-  return std::chrono::duration<double>(to - from).count();
-}
-
 }  // namespace
 
 std::size_t RoundWork::trainers() const {

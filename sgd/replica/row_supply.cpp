@@ -27,10 +27,6 @@ constexpr std::chrono::seconds kLongestUnheardAtEnd{5};
 constexpr double kLeastUnderWay = 1'000;
 constexpr double kMostUnderWay = 0.125;  ///< of all updates so far; two epochs at most
 
-double seconds_between(Instant from, Instant to) {
-  return std::chrono::duration<double>(to - from).count();
-}
-
 }  // namespace
 
 RowSupply::RowSupply(const JoinedRun& run)

@@ -141,11 +141,7 @@ void Run::take_report(RunReport report, Instant now, RunOutbox& out) {
       append_point(report.history[i], run_->replica.sums().image_scalars(), out);
     }
   }
-  if (report.links && !run_->links && run_->phase == Phase::kDone) {
-    run_->links = std::move(report.links);
-    telling_.is_due = true;
-    out.events.push_back({RunEventType::kLinks, 0, {}, {}});
-  }
+  if (report.links && run_->phase == Phase::kDone) set_links(std::move(*report.links), now, out);
 }
 
 // ── Giving ──

@@ -53,7 +53,7 @@ Donor::Offer Donor::image_of(RunId run, Bytes content, Instant now) {
 // Saved up for a tenth of a second at most; a piece may overdraw.
 bool Donor::has_allowance(Instant now) {
   if (bytes_per_second_ <= 0) return true;
-  const double passed = std::chrono::duration<double>(now - allowance_at_).count();
+  const double passed = seconds_between(allowance_at_, now);
   allowance_ = std::min(allowance_ + passed * bytes_per_second_, bytes_per_second_ / 10);
   allowance_at_ = now;
   return allowance_ >= 0;

@@ -15,8 +15,6 @@
 
 namespace hogwild::sgd {
 
-using Instant = std::chrono::steady_clock::time_point;
-
 /// What members get from each other over streams.
 enum class Content : std::uint8_t {
   kState,      ///< the run's state, for members that join or fell behind

@@ -22,7 +22,6 @@ BOOST_AUTO_TEST_CASE(what_is_kept_is_found_until_it_is_released) {
   BOOST_TEST(std::ranges::equal(ring.find(1, 4), datagram));
   BOOST_TEST(!ring.find(2, 1).empty());
   BOOST_TEST(ring.bytes() == 3 * (100 + kMore));
-  BOOST_TEST(ring.evicted_total() == 0U);
 }
 
 BOOST_AUTO_TEST_CASE(the_oldest_go_first_when_the_bound_is_reached) {
@@ -32,7 +31,6 @@ BOOST_AUTO_TEST_CASE(the_oldest_go_first_when_the_bound_is_reached) {
   BOOST_TEST(ring.bytes() == 3 * (300 + kMore));
   BOOST_TEST(ring.find(0, 2).empty());
   BOOST_TEST(!ring.find(1, 3).empty());
-  BOOST_TEST(ring.evicted_total() == 2U);
   ring.keep(1, 5, datagram);  // again: no second copy
   BOOST_TEST(ring.bytes() == 3 * (300 + kMore));
   ring.keep(1, 6, Bytes(2'000));
