@@ -20,6 +20,20 @@ constexpr seconds kLongestSilence{10};
 /// How long a member may claim a run, and not give it.
 constexpr seconds kLongestClaim{60};
 
+/// Of two runs in one cluster, a finished one wins, then clearly more work, then the lower id.
+struct RunClaim {
+  RunId run;
+  Phase phase;
+  std::uint64_t examples;
+
+  [[nodiscard]] bool beats(const Status& other) const {
+    const bool is_over = phase >= Phase::kConfirmed;
+    if (is_over != (other.phase >= Phase::kConfirmed)) return is_over;
+    if (is_clearly_more(examples, other.examples)) return true;
+    return !is_clearly_more(other.examples, examples) && run < other.run;
+  }
+};
+
 }  // namespace
 
 Admission::Admission(const LocalMember& own)
@@ -31,12 +45,32 @@ std::string Admission::hear(PeerId from, const SettingTexts& given) {
 }
 
 void Admission::entered() {
+  want_no_run();
   due_since_.reset();
   parts_.clear();
   unfit_.clear();
   wanted_part_ = 0;
   wanted_share_ = {};
   checkpoint_.reset();
+}
+
+bool Admission::consider(const Peer& peer, const JoinedRun* own, Instant now) {
+  const Status& offer = peer.status;
+  if (offer.phase < Phase::kTraining || offer.run == wanted_run_) return false;
+  if (!own_.data || now < peer.ask_again || keeps_checkpoint_beside(peer)) return false;
+  if (own != nullptr &&
+      RunClaim{own->info.id, own->phase, own->replica.sums().examples()}.beats(offer)) {
+    return false;
+  }
+  // Else the statuses of two runs would take turns, and neither would ever be asked for its state.
+  for (const auto& [id, other] : own_.peers) {
+    const RunClaim claim{other.status.run, other.status.phase, other.status.examples};
+    if (claim.run == wanted_run_ && claim.phase >= Phase::kTraining && claim.beats(offer)) {
+      return false;
+    }
+  }
+  wanted_run_ = offer.run;
+  return true;
 }
 
 // ── Settings ──

@@ -18,9 +18,8 @@ namespace hogwild::sgd {
 /// How long others wait for a member that loads its data.
 inline constexpr std::chrono::minutes kLongestLoading{10};
 
-/// How a member without a run gets one of its own: who creates it, and with which settings, data
-/// and founders; or whether it goes on from a checkpoint.
-/// Threads: network thread only.
+/// Decides which run this member enters: one that it creates, that of another member, or that of
+/// its checkpoint. Threads: network thread only.
 class Admission {
  public:
   /// `own` must outlive this object.
@@ -34,8 +33,29 @@ class Admission {
   /// The run that this member should create now, or nothing yet. Error: why it cannot.
   [[nodiscard]] std::expected<std::optional<RunInfo>, std::string> create(Instant now,
                                                                           std::mt19937_64& random);
-  /// Whether this member will soon create a run, if nothing changes.
-  [[nodiscard]] bool is_due() const { return due_since_.has_value(); }
+  /// This member has met another one, or there is none to meet.
+  void need_no_peer() { needs_peer_ = false; }
+  /// Whether this member may create or resume a run.
+  [[nodiscard]] bool may_begin() const {
+    return own_.data && wanted_run_ == 0 && !is_refused_ && !needs_peer_;
+  }
+  /// Whether only a message can change anything.
+  [[nodiscard]] bool is_idle() const {
+    return wanted_run_ == 0 && wanted_part_ == 0 && !checkpoint_ && !due_since_;
+  }
+
+  // ── The run of another member ──
+  /// Returns true if the run of `peer` is wanted from now on, in place of `own`, which may be null.
+  [[nodiscard]] bool consider(const Peer& peer, const JoinedRun* own, Instant now);
+  /// The run whose state this member should fetch, or 0.
+  [[nodiscard]] RunId wanted_run() const { return wanted_run_; }
+  void want_no_run() { wanted_run_ = 0; }
+  /// This member contradicts the others, and enters no run any more.
+  void refuse() {
+    is_refused_ = true;
+    want_no_run();
+  }
+  [[nodiscard]] bool is_refused() const { return is_refused_; }
 
   // ── Private parts, and shares of split text ──
   /// The share that this member should survey, so that a run can be created.
@@ -79,6 +99,9 @@ class Admission {
 
   const LocalMember& own_;
   UserSettings user_settings_;
+  bool needs_peer_ = own_.options.must_meet_peer;
+  bool is_refused_ = false;
+  RunId wanted_run_ = 0;
   Instant loaded_at_{};
   std::optional<Instant> due_since_;  ///< others, of a better claim, could create a run since then
   std::map<PeerId, PartSummary> parts_;  ///< of others

@@ -13,7 +13,8 @@ constexpr std::uint32_t kMostFailures = 3;
 /// The largest size that a member may announce for a state.
 constexpr std::uint64_t kMostInMemory = std::uint64_t{1} << 36U;
 
-bool is_data(Content content) { return content == Content::kTrain || content == Content::kTest; }
+/// Between the beginnings of two fetches.
+constexpr std::chrono::milliseconds kFetchAgain{100};
 
 }  // namespace
 
@@ -45,6 +46,23 @@ void Fetcher::step(Content content, const std::vector<PeerId>& donors, Instant n
   }
   transfer.token = ++last_token_;
   out.requests.push_back({transfer.donor, transfer.token, transfer.fetch.next_request()});
+}
+
+bool Fetcher::pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out) {
+  std::erase_if(transfers_, [&](const auto& entry) {
+    const auto& [content, transfer] = entry;
+    return !is_data(content) &&
+           !(lack && lack->content == content && lack->run == transfer.fetch.run());
+  });
+  if (!lack) return true;
+  if (!transfers_.contains(lack->content)) {
+    if (now < next_begin_) return true;
+    if (lack->donors.empty()) return false;
+    begin(Fetch(lack->content, lack->run));
+    next_begin_ = now + kFetchAgain;
+  }
+  step(lack->content, lack->donors, now, out);
+  return true;
 }
 
 Instant Fetcher::next_deadline() const {

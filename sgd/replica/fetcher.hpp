@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -14,6 +15,12 @@
 
 namespace hogwild::sgd {
 
+/// What this member gets from others next, and who has it.
+struct Lack {
+  Content content = Content::kState;
+  RunId run = 0;
+  std::vector<PeerId> donors;
+};
 /// Fetches contents from members, each from one donor as long as it gives. States and the like are
 /// put together in memory, the run's data goes out piece by piece.
 /// Threads: network thread only.
@@ -24,12 +31,16 @@ class Fetcher {
 
   /// Fetches this from now on, and nothing else of its content.
   void begin(Fetch fetch);
-  void stop(Content content) { transfers_.erase(content); }
   void clear() { transfers_.clear(); }
   /// Null if it is not fetched.
   [[nodiscard]] const Fetch* find(Content content) const;
   /// Asks one of `donors` for the next piece, if it is time for that.
   void step(Content content, const std::vector<PeerId>& donors, Instant now, RunOutbox& out);
+  /// Fetches `lack`, and stops all other fetches except those of data. Returns false if it is time
+  /// to begin and there is no donor.
+  [[nodiscard]] bool pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out);
+  /// pursue() begins no fetch before `time`.
+  void wait_until(Instant time) { next_begin_ = std::max(next_begin_, time); }
   /// When step() may have something to do.
   [[nodiscard]] Instant next_deadline() const;
 
@@ -56,6 +67,7 @@ class Fetcher {
   Peers& peers_;
   std::mt19937_64& random_;
   std::map<Content, Transfer> transfers_;
+  Instant next_begin_{};
   std::uint64_t last_token_ = 0;
 };
 

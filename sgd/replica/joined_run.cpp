@@ -31,7 +31,7 @@ JoinedRun::JoinedRun(const LocalMember& own_member, RunInfo run, OriginId origin
                       std::chrono::duration<double>(elapsed_s))) {
   if (!info.settings.is_by_rounds()) return;
   rounds = std::make_unique<Rounds>(
-      info.id, own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
+      own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
 }
 
 bool JoinedRun::may_train() const { return will_train() && has_rows_in_order(); }

@@ -62,6 +62,17 @@ struct RoundMessage {
   RoundReport report{};
 };
 
+/// Puts a border together from its datagrams.
+class BorderParts {
+ public:
+  /// Returns the border if `message` completes it. REQUIRES: message.parts > 0.
+  [[nodiscard]] std::optional<Border> add(PeerId from, const RoundMessage& message);
+
+ private:
+  std::vector<std::optional<Border>> parts_;
+  std::pair<PeerId, std::uint64_t> parts_of_;  ///< sender and number of the border in parts_
+};
+
 /// Members that a roster can list.
 inline constexpr std::size_t kMostInRoster = 1024;
 

@@ -8,8 +8,6 @@ namespace {
 
 /// Members besides the nominee that keep the best state, for the time when it dies.
 constexpr std::size_t kStandIns = 2;
-/// Between the beginnings of two fetches.
-constexpr std::chrono::milliseconds kFetchAgain{100};
 
 }  // namespace
 
@@ -35,12 +33,12 @@ PeerId Run::best_state_source() const {
 }
 
 // One at a time: what this member needs most.
-std::optional<Run::Lack> Run::find_lack() const {
+std::optional<Lack> Run::find_lack() const {
   const Peers& peers = own_.peers;
-  if (is_refused_ || switch_to_) return std::nullopt;
-  if (wanted_run_ != 0) {
-    return Lack{Content::kState, wanted_run_, peers.where([&](const Peer& peer) {
-                  return peer.has_status && peer.status.run == wanted_run_ &&
+  if (admission_.is_refused() || switch_to_) return std::nullopt;
+  if (admission_.wanted_run() != 0) {
+    return Lack{Content::kState, admission_.wanted_run(), peers.where([&](const Peer& peer) {
+                  return peer.has_status && peer.status.run == admission_.wanted_run() &&
                          peer.status.phase >= Phase::kTraining;
                 })};
   }
@@ -54,7 +52,7 @@ std::optional<Run::Lack> Run::find_lack() const {
       return Lack{Content::kState, run, std::move(donors)};
     }
   }
-  if (wants_report_) {
+  if (run_->wants_report) {
     const std::size_t rows = run_->evaluator.history().size();
     return Lack{Content::kReport, run, peers.where([&](const Peer& peer) {
                   if (!peers.is_in_run(peer)) return false;
@@ -71,25 +69,7 @@ void Run::fetch_what_lacks(Instant now, RunOutbox& out) {
     const Content content = content_of(part);
     if (fetcher_.find(content)) fetcher_.step(content, members_with(part), now, out);
   }
-  const std::optional<Lack> lack = find_lack();
-  for (const Content content :
-       {Content::kState, Content::kReport, Content::kBestState, Content::kPart}) {
-    const Fetch* fetch = fetcher_.find(content);
-    const bool is_wanted =
-        fetch != nullptr && lack && lack->content == content && lack->run == fetch->run();
-    if (fetch != nullptr && !is_wanted) fetcher_.stop(content);
-  }
-  if (!lack) return;
-  if (!fetcher_.find(lack->content)) {
-    if (now < next_fetch_) return;
-    if (lack->donors.empty()) {
-      wanted_run_ = 0;  // no member has it any more
-      return;
-    }
-    fetcher_.begin(Fetch(lack->content, lack->run));
-    next_fetch_ = now + kFetchAgain;
-  }
-  fetcher_.step(lack->content, lack->donors, now, out);
+  if (!fetcher_.pursue(find_lack(), now, out)) admission_.want_no_run();  // no member has it
 }
 
 void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>> reply,
@@ -106,7 +86,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
       if (snapshot) return take_state(std::move(*snapshot), *arrived, now, out);
       ++snapshots_.failed_total;
       // Two that want each other's run refuse each other: both think again at the next status.
-      wanted_run_ = 0;
+      admission_.want_no_run();
       break;
     }
     case Content::kPart: {
@@ -132,7 +112,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
 }
 
 void Run::take_report(RunReport report, Instant now, RunOutbox& out) {
-  wants_report_ = false;
+  run_->wants_report = false;
   const std::size_t known = run_->evaluator.history().size();
   if (report.final_record) {
     adopt_final(*report.final_record, std::move(report.kept), now, out);
@@ -153,9 +133,9 @@ void Run::offer_data(DataPart part, OfferedData data) {
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
   const auto asked = decode<PieceRequest>(request);
   if (!asked) return Donor::refusal();
-  const bool is_data = asked->content == Content::kTrain || asked->content == Content::kTest;
   const auto make = [&] { return make_content(*asked, now); };
-  return donor_.on_request(from, *asked, is_data ? Donor::Make() : Donor::Make(make), now);
+  return donor_.on_request(from, *asked,
+                           is_data(asked->content) ? Donor::Make() : Donor::Make(make), now);
 }
 
 std::optional<Bytes> Run::make_content(const PieceRequest& asked, Instant now) {
@@ -176,7 +156,8 @@ std::optional<Bytes> Run::make_content(const PieceRequest& asked, Instant now) {
     return kept ? std::optional(encode(*kept, run_->info)) : std::nullopt;
   }
   // A member that is about to leave this run, or lacks the final state, cannot be a donor.
-  if (wanted_run_ != 0 || (record && run_->phase < Phase::kConfirmed)) return std::nullopt;
+  if (admission_.wanted_run() != 0 || (record && run_->phase < Phase::kConfirmed))
+    return std::nullopt;
   RunState state = this->state(now, /*with_kept=*/is_model);
   state.final_record = record;
   Bytes snapshot = encode_snapshot(run_->info, state);

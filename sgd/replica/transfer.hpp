@@ -25,6 +25,7 @@ enum class Content : std::uint8_t {
   kTest,       ///< its test rows, as a cache
 };
 
+[[nodiscard]] constexpr bool is_data(Content content) { return content >= Content::kTrain; }
 [[nodiscard]] constexpr Content content_of(DataPart part) {
   return part == DataPart::kTrain ? Content::kTrain : Content::kTest;
 }
