@@ -20,14 +20,13 @@ void Checkpoints::begin() {
   save();
   const std::chrono::duration<double> slow(counters_.seconds / kMostShare);
   node_.after(
-      timer_,
       std::max(node_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(slow)),
       [this] { begin(); });
 }
 
 // Returns false if there is nothing new to save.
 bool Checkpoints::save() {
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   const bool is_wanted = !node_.options.state.empty() && run.replica() != nullptr &&
                          run.phase() < sgd::Phase::kDone && !node_.has_failed;
   if (!is_wanted || is_saving_) return false;

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -14,7 +13,7 @@ namespace hogwild::daemon {
 /// background.
 class Checkpoints {
  public:
-  explicit Checkpoints(NodeBase& node) : node_(node), timer_(node.context) {}
+  explicit Checkpoints(NodeBase& node) : node_(node) {}
 
   /// Starts to save at each interval.
   void begin();
@@ -38,7 +37,6 @@ class Checkpoints {
   void failed(const std::string& reason);
 
   NodeBase& node_;
-  boost::asio::steady_timer timer_;
   Counters counters_;
   std::shared_ptr<const sgd::RunInfo> info_;       ///< of the run that is saved
   std::pair<sgd::RunId, std::uint64_t> newest_{};  ///< run and digest that were saved last

@@ -20,7 +20,7 @@ void KeyWatch::begin() {
   const auto time = std::filesystem::last_write_time(file, unreadable);
   if (read_at_ == std::filesystem::file_time_type()) read_at_ = time;
   if (!unreadable && time != read_at_) reload();
-  node_.after(timer_, kPause, [this] { begin(); });
+  node_.after(kPause, [this] { begin(); });
 }
 
 void KeyWatch::reload() {

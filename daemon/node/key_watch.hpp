@@ -1,6 +1,5 @@
 #pragma once
 
-#include <boost/asio/steady_timer.hpp>
 #include <filesystem>
 #include <functional>
 
@@ -14,7 +13,7 @@ class KeyWatch {
  public:
   /// `on_keys`: there are others from now on.
   KeyWatch(NodeBase& node, std::function<void(KeyRing)> on_keys)
-      : node_(node), on_keys_(std::move(on_keys)), timer_(node.context) {}
+      : node_(node), on_keys_(std::move(on_keys)) {}
 
   void begin();
   /// A file that cannot be used leaves the keys as they are: a typing error must not cut a node
@@ -24,7 +23,6 @@ class KeyWatch {
  private:
   NodeBase& node_;
   std::function<void(KeyRing)> on_keys_;
-  boost::asio::steady_timer timer_;
   std::filesystem::file_time_type read_at_;  ///< the file's time then
 };
 

@@ -1,34 +1,24 @@
 #include "daemon/node/node.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <random>
 
 #include "daemon/host/exit_code.hpp"
-#include "daemon/host/http_token.hpp"
 #include "daemon/host/version.hpp"
-#include "daemon/net/socket_address.hpp"
 #include "daemon/node/node_backend.hpp"
 #include "daemon/node/run_options.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-namespace asio = boost::asio;
-namespace ip = asio::ip;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// Holds 2,900 datagrams: what 32 nodes send while this one is busy for a turn.
-constexpr int kReceiveBufferBytes = 8 << 20;
-constexpr int kMostPortsTried = 1000;
 /// A host that was suspended for longer has missed what was said to it.
 constexpr seconds kSleep{1};
 
@@ -60,68 +50,32 @@ std::chrono::nanoseconds time_asleep() {
   return boot - read(CLOCK_MONOTONIC);
 }
 
-/// The terminal that this node was started from. -1 if the node should survive it (nohup).
-int find_terminal() {
-  struct sigaction hang_up {};
-  ::sigaction(SIGHUP, nullptr, &hang_up);
-  if (hang_up.sa_handler == SIG_IGN) return -1;
-  const int terminal = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
-  return terminal >= 0 ? terminal : STDERR_FILENO;
-}
-
-/// Another process has a port that this node should listen at.
-struct PortInUse : std::runtime_error {
-  PortInUse(std::string_view named_by, const std::string& text)
-      : std::runtime_error(text), option(named_by) {}
-  std::string_view option;
-};
-
-bool has_hung_up(int terminal) { return ::isatty(terminal) == 0 && errno == EIO; }
-
 }  // namespace
 
 // ── Start ──
 
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
            ServiceManager service, Logging& log, std::shared_ptr<const InitialModel> initial)
-    : base_(std::move(options), log),
-      service_(std::move(service)),
-      id_(membership::NodeId::from_words(random_word(), random_word())),
-      start_time_unix_ms_(unix_ms()),
-      started_at_(Clock::now()),
-      asleep_(time_asleep()),
-      traffic_log_(log),
-      wake_(base_.context),
-      timer_(base_.context),
-      watchdog_timer_(base_.context),
-      terminal_(find_terminal()),
-      signals_(base_.context, SIGTERM, SIGINT, SIGHUP),
+    : base_(std::move(options), log, std::move(service),
+            membership::NodeId::from_words(random_word(), random_word())),
+      backend_(std::make_unique<NodeBackend>(*this)),
       keys_(base_,
             [this](KeyRing loaded) {
               const auto told = meta(loaded);
               base_.core->set_keys(std::move(loaded), told, Clock::now(), base_.outbox);
             }),
-      peers_(base_),
       data_(base_, initial),
-      waiting_(base_, data_),
-      training_(base_,
-                [this] { return !data_port_->is_waiting() && base_.core->may_send(Clock::now()); }),
-      checkpoints_(base_),
-      results_(base_, checkpoints_, [this] { backend_->tell_finished(); }) {
-  base_.leave = [this](int exit_code, std::string_view why) { begin_leave(exit_code, why); };
-  base_.fail = [this](const std::string& reason) { fail(reason); };
-  backend_ = std::make_unique<NodeBackend>(*this);
+      results_(base_, checkpoints_, [this] { backend_->tell_finished(); }),
+      asleep_(time_asleep()) {
   open_ports();
   claim_places();
-  address_.emplace(base_.context, base_.options, gossip_port_->is_v6());
   const std::string init = initial ? initial->start : "";
   NodeCoreOptions core = core_options(std::move(keys));
   core.run = run_options(base_.options, init, random_word());
   // Giving data and states leaves the other half of the link to training.
   core.run.donor_bytes_per_second = core.most_bytes_per_second / 2;
-  settings_ = core.run.settings;
-  base_.core = std::make_unique<NodeCore>(std::move(core), started_at_);
-  if (checkpoint) base_.core->run().offer_checkpoint(std::move(*checkpoint));
+  base_.core = std::make_unique<NodeCore>(std::move(core), base_.started_at);
+  if (checkpoint) base_.run().offer_checkpoint(std::move(*checkpoint));
 }
 
 // The two ports follow each other. Where another process has one that the user did not name, such
@@ -131,8 +85,8 @@ void Node::open_ports() {
   const auto first = options.http.port;
   for (int left = kMostPortsTried;; --left) {
     try {
-      open_gossip();
-      open_http();
+      ports_.open();
+      backend_->listen();
       break;
     } catch (const PortInUse& failure) {
       if (left == 1 || options.given.contains(failure.option)) throw;
@@ -149,52 +103,6 @@ void Node::open_ports() {
   }
 }
 
-// TCP and UDP at one port. A port that the system chose for the one may be taken for the other:
-// then another is tried.
-void Node::open_gossip() {
-  HostPort& address = base_.options.gossip;
-  const ip::address bind = resolve(address, "gossip");
-  for (int left = address.port == 0 ? kMostPortsTried : 1; left > 0; --left) {
-    streams_.reset();  // its port may be the one that is asked for again
-    gossip_port_.reset();
-    try {
-      streams_ = std::make_unique<StreamPort>(base_.context, ip::tcp::endpoint(bind, address.port));
-      gossip_port_ = std::make_unique<UdpPort>(
-          base_.context, ip::udp::endpoint(bind, streams_->port()), kReceiveBufferBytes / 8, false);
-      data_port_ = std::make_unique<UdpPort>(base_.context, ip::udp::endpoint(bind, 0),
-                                             kReceiveBufferBytes, true);
-      break;
-    } catch (const boost::system::system_error& error) {
-      if (left > 1) continue;
-      const auto text = fmt::format("--gossip {}: cannot listen there: {}", address.text(),
-                                    error.code().message());
-      if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
-      throw std::runtime_error(text);
-    }
-  }
-  address.port = streams_->port();
-}
-
-void Node::open_http() {
-  NodeOptions& options = base_.options;
-  http::ServerOptions http;
-  http.address = options.http.host;
-  http.port = options.http.port;
-  http.clock = [] { return Clock::now(); };
-  http.wall_clock = [] { return std::chrono::floor<seconds>(std::chrono::system_clock::now()); };
-  http.instance = membership::to_string(id_);
-  http.certificate = options.http_cert;
-  http.key = options.http_key;
-  auto server = http::Server::listen(base_.context, std::move(http), *backend_);
-  if (!server) {
-    const auto text = "--http " + options.http.text() + ": " + server.error().text;
-    if (server.error().is_port_in_use) throw PortInUse("http", text);
-    throw std::runtime_error(text);
-  }
-  server_ = std::move(*server);
-  options.http.port = server_->local_endpoint().port;
-}
-
 // Its name and its directories, which may follow from its ports.
 void Node::claim_places() {
   NodeOptions& options = base_.options;
@@ -204,23 +112,17 @@ void Node::claim_places() {
     const auto claimed = claim_directory(options.state);
     if (!claimed) throw std::runtime_error("--state " + claimed.error());
   }
-  if (options.http_token_file.empty()) {
-    if (auto made = make_token_file(options.state, options.http.port)) {
-      options.http_token_file = *made;
-      own_token_file_ = std::move(*made);
-    }
-  }
-  server_->set_access(backend_->access());
+  backend_->set_access();
 }
 
 Node::~Node() = default;
 
 NodeCoreOptions Node::core_options(KeyRing keys) {
   NodeCoreOptions core;
-  core.self.id = id_;
+  core.self.id = base_.id;
   core.self.name = base_.options.name;
-  core.self.gossip = address_->get();
-  core.self.start_time_unix_ms = start_time_unix_ms_;
+  core.self.gossip = ports_.address();
+  core.self.start_time_unix_ms = unix_ms();
   core.self.meta = meta(keys);
   core.cluster = base_.options.cluster;
   core.keys = std::move(keys);
@@ -234,7 +136,7 @@ std::vector<std::byte> Node::meta(const KeyRing& keys) const {
   // come to the gossip socket then, and membership has to share it.
   const bool is_mapped = base_.options.advertise && base_.options.advertise->port != 0 &&
                          base_.options.advertise->port != base_.options.gossip.port;
-  const std::uint16_t data_port = is_mapped ? base_.options.advertise->port : data_port_->port();
+  const std::uint16_t data_port = is_mapped ? base_.options.advertise->port : ports_.data().port();
   MemberMeta meta{data_port, base_.options.http.text(), std::string(version()), {}};
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   return encode_meta(meta);
@@ -242,12 +144,13 @@ std::vector<std::byte> Node::meta(const KeyRing& keys) const {
 
 int Node::run() {
   tell_start();
-  start_ports();
-  find_seeds();
-  waiting_.begin(*seeds_);
-  wait_for_signal();
-  data_.load(settings_);
-  service_.tell("READY=1\nSTATUS=" + base_.options.http_url());
+  ports_.start();
+  ports_.find_seeds(host_name());
+  peers_.recall(ports_.seeds());
+  waiting_.begin(ports_.seeds());
+  signals_.wait();
+  data_.load(base_.run().options().settings);
+  base_.service.tell("READY=1\nSTATUS=" + base_.options.http_url());
   feed_watchdog();
   keys_.begin();
   checkpoints_.begin();
@@ -255,8 +158,7 @@ int Node::run() {
   do {
     take_turn();
   } while (base_.context.run_one() > 0);
-  if (data_
-          .is_loading()) {  // nobody waits for data that nobody wants, and it cannot be interrupted
+  if (data_.is_loading()) {  // loading cannot be interrupted
     base_.log.drain();
     std::fflush(nullptr);
     ::_exit(base_.exit_code);
@@ -266,10 +168,10 @@ int Node::run() {
 
 void Node::tell_start() {
   if (base_.options.on_start) base_.options.on_start(base_.options);
-  const auto& self = base_.core->swim().members().self().profile;
+  const auto& self = base_.members().self().profile;
   base_.log.event(LogLevel::kMinimal, "started",
                   {{"name", base_.options.name},
-                   {"id", membership::to_string(id_)},
+                   {"id", membership::to_string(base_.id)},
                    {"gossip", membership::to_string(self.gossip)},
                    {"http", base_.options.http_url()},
                    {"cluster", base_.options.cluster},
@@ -277,8 +179,9 @@ void Node::tell_start() {
                    {"sealed_with", base_.core->channel().is_sealed()
                                        ? key_id_text(base_.core->channel().keys().front().id)
                                        : "nothing"}});
-  if (!own_token_file_.empty()) {
-    base_.log.event(LogLevel::kEvaluations, "token_made", {{"file", own_token_file_.string()}});
+  if (!backend_->own_token_file().empty()) {
+    base_.log.event(LogLevel::kEvaluations, "token_made",
+                    {{"file", backend_->own_token_file().string()}});
   } else if (base_.options.http_token_file.empty()) {
     base_.log.warning("changes_refused",
                       {{"reason", "no private directory for a token"},
@@ -286,49 +189,6 @@ void Node::tell_start() {
   }
   for (const std::string& notice : base_.options.notices)
     base_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
-}
-
-void Node::start_ports() {
-  const auto receive = [this](const membership::Endpoint& from, std::span<const std::byte> bytes) {
-    traffic_log_.received(from, bytes.size());
-    base_.core->on_datagram(from, bytes, Clock::now(), base_.outbox);
-  };
-  const auto unreachable = [this](const membership::Endpoint& to) {
-    base_.core->on_port_unreachable(to, Clock::now(), base_.outbox);
-  };
-  gossip_port_->start(base_.options.fault, receive, unreachable);
-  FaultSpec data_fault = base_.options.fault;
-  data_fault.seed ^= 0x9e3779b9U;  // another sequence of draws
-  data_port_->start(data_fault, receive, unreachable);
-  streams_->start([this](const membership::Endpoint& from, std::span<const std::byte> request) {
-    return base_.core->on_stream_request(from, request, Clock::now(), base_.outbox);
-  });
-  wake_.start([this] { training_.woke(); });
-}
-
-void Node::find_seeds() {
-  SeedFinder::Node finder;
-  finder.join = [this](const membership::Endpoint& seed) {
-    if (is_leaving_) return;
-    if (address_->settle(seed)) {
-      base_.core->set_address(address_->get(), Clock::now(), base_.outbox);
-    }
-    base_.core->join(seed, Clock::now(), base_.outbox);
-  };
-  finder.is_met = [this](const membership::Endpoint& seed) {
-    return base_.core->swim().has_met(seed);
-  };
-  finder.is_alone = [this] { return base_.core->swim().members().counts().live() < 2; };
-  finder.is_self = [this](const membership::Endpoint& seed) {
-    return seed == base_.core->swim().members().self().profile.gossip;
-  };
-  finder.is_own_name = [this](const http::HostPort& seed) {
-    return seed.host == host_name() &&
-           seed.port == base_.core->swim().members().self().profile.gossip.port;
-  };
-  seeds_ = std::make_unique<SeedFinder>(base_.context, base_.options.join, std::move(finder));
-  seeds_->start();
-  peers_.recall(*seeds_);
 }
 
 // ── Turns ──
@@ -348,14 +208,14 @@ void Node::take_turn() {
   carry_out();
   check_end(now);
   backend_->tell_leaders();
-  traffic_log_.tell(now);
+  ports_.log_traffic(now);
   arm_timer();
 }
 
 void Node::arm_timer() {
   if (base_.is_over) return;
   Instant next = std::min(base_.core->next_deadline(), training_.next_deadline());
-  if (is_leaving_) next = std::min(next, Clock::now() + milliseconds(10));
+  if (base_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
   if (armed_for_ && *armed_for_ <= next) return;  // it is set anew when it rings
   armed_for_ = next;
   timer_.expires_at(next);
@@ -369,17 +229,7 @@ void Node::carry_out() {
   while (!base_.outbox.empty()) {
     std::swap(base_.outbox, spare_box_);
     NodeOutbox& wanted = spare_box_;
-    for (const OutDatagrams& datagrams : wanted.datagrams) {
-      const auto bytes = wanted.bytes_of(datagrams);
-      traffic_log_.sent(datagrams.to, bytes.size(), datagrams.segment);
-      (datagrams.is_data ? data_port_ : gossip_port_)->send(datagrams.to, bytes, datagrams.segment);
-    }
-    for (OutStream& stream : wanted.streams) {
-      streams_->request(stream.to, std::move(stream.bytes), stream.timeout, stream.reply_bytes_max,
-                        [this, token = stream.token](auto reply) {
-                          base_.core->on_stream_reply(token, reply, Clock::now(), base_.outbox);
-                        });
-    }
+    ports_.send(wanted);
     for (const membership::MemberEvent& event : wanted.member_events) on_member_event(event);
     for (sgd::RunEvent& event : wanted.run_events) on_run_event(event);
     for (const RefusalEvent& refusal : wanted.refusals) on_refusal(refusal);
@@ -390,33 +240,23 @@ void Node::carry_out() {
 
 // ── End ──
 
-void Node::wait_for_signal() {
-  signals_.async_wait([this](const boost::system::error_code& error, int signal) {
-    if (error) return;
-    on_signal(signal);
-    wait_for_signal();
-  });
+void Node::reload() {
+  if (const auto opened = base_.log.reopen(); !opened) {
+    base_.log.warning("log_file_kept", {{"reason", opened.error()}});
+  }
+  if (const auto loaded = backend_->server().load_certificate(); !loaded) {
+    base_.log.warning("certificate_kept", {{"reason", loaded.error()}});
+  }
+  keys_.reload();
 }
 
 void Node::on_signal(int signal) {
-  if (signal == SIGHUP && !has_hung_up(terminal_)) {
-    if (const auto opened = base_.log.reopen(); !opened) {
-      base_.log.warning("log_file_kept", {{"reason", opened.error()}});
-    }
-    if (const auto loaded = server_->load_certificate(); !loaded) {
-      base_.log.warning("certificate_kept", {{"reason", loaded.error()}});
-    }
-    return keys_.reload();
-  }
   if (signal == SIGINT) {
-    if (is_interrupted_) ::_exit(kInterrupted);
-    is_interrupted_ = true;
     // The others go on without this node, or it goes on itself with --state. Else the model so far
     // is the result.
-    const sgd::Replica* const replica = base_.core->run().replica();
+    const sgd::Replica* const replica = base_.run().replica();
     if (base_.options.state.empty() && replica != nullptr && replica->sums().examples() > 0 &&
-        base_.core->swim().members().counts().live() == 1 &&
-        backend_->request_stop("interrupted")) {
+        base_.members().counts().live() == 1 && backend_->request_stop("interrupted")) {
       base_.exit_code = kInterrupted;
       base_.options.on_finish = OnFinish::kExit;
       return;
@@ -427,29 +267,19 @@ void Node::on_signal(int signal) {
                                                    : "SIGTERM";
   base_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
   // Exit code 143 tells a job that its work is not done.
-  const bool is_done = is_leaving_ || base_.options.mode == NodeMode::kIdle ||
-                       base_.core->run().phase() == sgd::Phase::kDone;
-  begin_leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
-}
-
-void Node::begin_leave(int exit_code, std::string_view why) {
-  // An earlier failure says more than a later signal.
-  if (base_.exit_code == kDone || exit_code == kInterrupted) base_.exit_code = exit_code;
-  if (is_leaving_) return;
-  is_leaving_ = true;
-  base_.log.event(LogLevel::kMembership, "leave_begins", {{"why", why}});
-  service_.tell("STOPPING=1");
-  base_.core->leave(Clock::now(), base_.outbox);
+  const bool is_done = base_.is_leaving || base_.options.mode == NodeMode::kIdle ||
+                       base_.run().phase() == sgd::Phase::kDone;
+  base_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
 }
 
 void Node::check_end(Instant now) {
-  const sgd::Run& run = base_.core->run();
-  if (run.phase() == sgd::Phase::kDone && !is_leaving_) {
+  const sgd::Run& run = base_.run();
+  if (run.phase() == sgd::Phase::kDone && !base_.is_leaving) {
     results_.step(now);
     const bool is_served = base_.options.on_finish == OnFinish::kServe;
-    if (results_.is_reported() && run.may_exit(now) && !is_served) begin_leave(kDone, "finished");
+    if (results_.is_reported() && run.may_exit(now) && !is_served) base_.leave(kDone, "finished");
   }
-  if (is_leaving_ && base_.core->has_left(now) && !results_.is_exporting() &&
+  if (base_.is_leaving && base_.core->has_left(now) && !results_.is_exporting() &&
       !checkpoints_.saves_last()) {
     close_all();
   }
@@ -458,8 +288,6 @@ void Node::check_end(Instant now) {
 void Node::close_all() {
   if (base_.is_over) return;
   base_.is_over = true;
-  std::error_code ignored;
-  if (!own_token_file_.empty()) std::filesystem::remove(own_token_file_, ignored);
   training_.drop();
   results_.close();
   base_.log.event(LogLevel::kMinimal, "left", {{"exit_code", base_.exit_code}});
@@ -469,20 +297,16 @@ void Node::close_all() {
     }
   }
   signals_.cancel();
-  seeds_->close();
-  wake_.close();
-  gossip_port_->close();
-  data_port_->close();
-  streams_->close();
-  server_->drain(seconds(1), [this] { base_.context.stop(); });
+  ports_.close();
+  backend_->close();
 }
 
 // Only while this thread takes its turns: a node that hangs is started again by its manager.
 void Node::feed_watchdog() {
-  const auto interval = service_.watchdog_interval();
+  const auto interval = base_.service.watchdog_interval();
   if (!interval) return;
-  service_.tell("WATCHDOG=1");
-  base_.after(watchdog_timer_, *interval, [this] { feed_watchdog(); });
+  base_.service.tell("WATCHDOG=1");
+  base_.after(*interval, [this] { feed_watchdog(); });
 }
 
 }  // namespace hogwild::daemon

@@ -1,31 +1,22 @@
 #pragma once
 
-#include <boost/asio/ip/address.hpp>
-#include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <cstdint>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "daemon/host/service_manager.hpp"
-#include "daemon/host/wake_signal.hpp"
-#include "daemon/net/own_address.hpp"
-#include "daemon/net/seed_finder.hpp"
-#include "daemon/net/stream_port.hpp"
-#include "daemon/net/udp_port.hpp"
 #include "daemon/node/checkpoints.hpp"
 #include "daemon/node/key_watch.hpp"
 #include "daemon/node/node_base.hpp"
+#include "daemon/node/node_ports.hpp"
 #include "daemon/node/node_training.hpp"
 #include "daemon/node/remembered_peers.hpp"
 #include "daemon/node/run_data.hpp"
 #include "daemon/node/run_results.hpp"
-#include "daemon/node/traffic_log.hpp"
+#include "daemon/node/signals.hpp"
 #include "daemon/node/waiting.hpp"
-#include "http/server.hpp"
 
 namespace hogwild::daemon {
 
@@ -56,20 +47,15 @@ class Node {
 
   // node.cpp: start, turns, end
   void open_ports();
-  void open_gossip();
-  void open_http();
   void claim_places();
   [[nodiscard]] NodeCoreOptions core_options(KeyRing keys);
   [[nodiscard]] std::vector<std::byte> meta(const KeyRing& keys) const;
   void tell_start();
-  void start_ports();
-  void find_seeds();
   void take_turn();
   void arm_timer();
   void carry_out();
-  void wait_for_signal();
+  void reload();
   void on_signal(int signal);
-  void begin_leave(int exit_code, std::string_view why);
   void check_end(Instant now);
   void close_all();
   void feed_watchdog();
@@ -81,49 +67,25 @@ class Node {
   void run_joined();
   void evaluate(sgd::EvaluationRequest request);
   void log_point();
-  void fail(const std::string& reason);
 
   NodeBase base_;
-  ServiceManager service_;
-  membership::NodeId id_;
-  std::uint64_t start_time_unix_ms_;
-  Instant started_at_;
-  std::chrono::nanoseconds asleep_;  ///< how long the host had slept by the last turn
-  // Sockets
-  std::unique_ptr<StreamPort> streams_;
-  std::unique_ptr<UdpPort> gossip_port_;
-  std::unique_ptr<UdpPort> data_port_;
-  std::unique_ptr<NodeBackend> backend_;
-  std::optional<http::Server> server_;
-  std::filesystem::path own_token_file_;  ///< made by this node; empty: none
-  std::optional<OwnAddress> address_;
-  std::unique_ptr<SeedFinder> seeds_;
-  TrafficLog traffic_log_;
-  // Timers and signals
-  WakeSignal wake_;
-  boost::asio::steady_timer timer_;
-  std::optional<Instant> armed_for_;  ///< when timer_ ends, while it runs
-  boost::asio::steady_timer watchdog_timer_;
-  int terminal_;  ///< see on_signal()
-  boost::asio::signal_set signals_;
   // Parts
+  NodePorts ports_{base_};
+  std::unique_ptr<NodeBackend> backend_;
+  Signals signals_{base_.context, [this] { reload(); }, [this](int signal) { on_signal(signal); }};
   KeyWatch keys_;
-  RememberedPeers peers_;
+  RememberedPeers peers_{base_};
   RunData data_;
-  Waiting waiting_;
-  NodeTraining training_;
-  Checkpoints checkpoints_;
+  Waiting waiting_{base_, data_};
+  NodeTraining training_{base_, ports_};
+  Checkpoints checkpoints_{base_};
   RunResults results_;
-  // The run
-  sgd::RunSettings settings_;  ///< of one that this node creates
-  std::shared_ptr<const sgd::Rule> rule_;
-  std::uint64_t logged_updates_ = 0;
-  http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
-  http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
-
+  // Turns
+  boost::asio::steady_timer timer_{base_.context};
+  std::optional<Instant> armed_for_;  ///< when timer_ ends, while it runs
+  std::chrono::nanoseconds asleep_;   ///< how long the host had slept by the last turn
   NodeOutbox spare_box_;  ///< empty, with its memory, unless what was in it is being carried out
-  bool is_leaving_ = false;
-  bool is_interrupted_ = false;
+  std::uint64_t logged_updates_ = 0;
 };
 
 }  // namespace hogwild::daemon

@@ -36,13 +36,16 @@ const http::Refusal kTooMany{http::RefusalKind::kUnavailable,
 const http::Refusal kNoModel{http::RefusalKind::kUnavailable,
                              "there is no model yet: the run has not begun"};
 
+std::unexpected<http::Refusal> refused(http::RefusalKind kind, std::string reason) {
+  return std::unexpected(http::Refusal{kind, std::move(reason)});
+}
+
 /// `recipe` is for raw rows; null: they are svmlight text.
 http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return std::unexpected(
-        http::Refusal{http::RefusalKind::kInvalid,
-                      "the body is a form, as curl -F sends it; use curl --data-binary @FILE"});
+    return refused(http::RefusalKind::kInvalid,
+                   "the body is a form, as curl -F sends it; use curl --data-binary @FILE");
   }
   const sgd::Text body = sgd::Text::copy_of(rows);
   const auto dataset = recipe != nullptr ? sgd::transform(*recipe, body, "body", /*threads=*/1)
@@ -52,14 +55,13 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
     if (!rows.contains('\n')) {
       reason += "; the body is one line, as curl -d makes of a file: use curl --data-binary";
     }
-    return std::unexpected(http::Refusal{http::RefusalKind::kInvalid, std::move(reason)});
+    return refused(http::RefusalKind::kInvalid, std::move(reason));
   }
   const std::size_t scores_per_row = predictor.model().column_count();
   if (dataset->row_count() * scores_per_row > kMostScores) {
-    return std::unexpected(http::Refusal{
-        http::RefusalKind::kInvalid,
-        fmt::format("expected {} rows at most, since each has {} scores; got {}",
-                    kMostScores / scores_per_row, scores_per_row, dataset->row_count())});
+    return refused(http::RefusalKind::kInvalid,
+                   fmt::format("expected {} rows at most, since each has {} scores; got {}",
+                               kMostScores / scores_per_row, scores_per_row, dataset->row_count()));
   }
   std::string lines;
   const auto tally =
@@ -68,7 +70,7 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
         return std::expected<void, std::string>();
       });
   if (!tally) {
-    return std::unexpected(http::Refusal{http::RefusalKind::kInvalid, tally.error().message});
+    return refused(http::RefusalKind::kInvalid, tally.error().message);
   }
   return lines;
 }
@@ -84,30 +86,65 @@ constexpr std::size_t kFewestIdDigits = 8;
 
 }  // namespace
 
-http::Access NodeBackend::access() const {
+NodeBackend::NodeBackend(Node& node) : node_(node), base_(node.base_) {}
+
+void NodeBackend::listen() {
+  NodeOptions& options = base_.options;
+  http::ServerOptions http;
+  http.address = options.http.host;
+  http.port = options.http.port;
+  http.clock = [] { return NodeBase::Clock::now(); };
+  http.wall_clock = [] {
+    return std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  };
+  http.instance = membership::to_string(base_.id);
+  http.certificate = options.http_cert;
+  http.key = options.http_key;
+  auto server = http::Server::listen(base_.context, std::move(http), *this);
+  if (!server) {
+    const auto text = "--http " + options.http.text() + ": " + server.error().text;
+    if (server.error().is_port_in_use) throw PortInUse("http", text);
+    throw std::runtime_error(text);
+  }
+  server_ = std::move(*server);
+  options.http.port = server_->local_endpoint().port;
+}
+
+void NodeBackend::close() {
+  std::error_code ignored;
+  if (!own_token_file_.empty()) std::filesystem::remove(own_token_file_, ignored);
+  server_->drain(std::chrono::seconds(1), [this] { base_.context.stop(); });
+}
+
+void NodeBackend::set_access() {
+  NodeOptions& options = base_.options;
+  if (options.http_token_file.empty()) {
+    if (auto made = make_token_file(options.state, options.http.port)) {
+      options.http_token_file = *made;
+      own_token_file_ = std::move(*made);
+    }
+  }
+
   http::Access access;
-  access.hosts = node_.base_.options.http_hosts;
-  access.hosts.push_back(node_.base_.options.name);
-  access.hosts.push_back(node_.base_.options.http.host);
-  if (node_.base_.options.advertise) access.hosts.push_back(node_.base_.options.advertise->host);
-  const auto& file = node_.base_.options.http_token_file;
-  if (file.empty()) return access;
-  access.token = read_token(file);
-  if (!access.token) {
+  access.hosts = base_.options.http_hosts;
+  access.hosts.push_back(base_.options.name);
+  access.hosts.push_back(base_.options.http.host);
+  if (base_.options.advertise) access.hosts.push_back(base_.options.advertise->host);
+  const auto& file = base_.options.http_token_file;
+  if (!file.empty()) access.token = read_token(file);
+  if (!file.empty() && !access.token) {
     throw std::runtime_error("--http-token-file " + file.string() +
                              ": cannot read a token from its first line");
   }
-  return access;
+  server_->set_access(std::move(access));
 }
 
 // ── What is shown (status, members, metrics: node_status.cpp) ──
 
-http::Logs NodeBackend::logs(const http::LogQuery& query) const {
-  return {node_.base_.log.lines(query)};
-}
+http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {base_.log.lines(query)}; }
 
 http::Settings NodeBackend::config() const {
-  const NodeOptions& options = node_.base_.options;
+  const NodeOptions& options = base_.options;
   http::Settings settings;
   const auto source = [&](const std::string& name) -> std::string {
     const auto given = options.given.find(name);
@@ -151,12 +188,12 @@ http::Settings NodeBackend::config() const {
   add("http-key", path(options.http_key));
   add("metrics-per-peer", options.metrics_per_peer);
   add("on-finish", options.on_finish == OnFinish::kServe ? "serve" : "exit");
-  add("log-level", std::int64_t{static_cast<int>(node_.base_.log.level())});
+  add("log-level", std::int64_t{static_cast<int>(base_.log.level())});
   add("log-format", options.log.format == LogFormat::kJson ? "json" : "text");
   add("log-file", path(options.log.file));
-  const sgd::RunInfo* info = node_.base_.core->run().info();
+  const sgd::RunInfo* info = base_.run().info();
   // Before there is a run: what this node would bring to one that it begins.
-  auto of_run = run_settings(info == nullptr ? node_.settings_ : info->settings);
+  auto of_run = run_settings(info == nullptr ? base_.run().options().settings : info->settings);
   for (http::Setting& setting : of_run) {
     if (info == nullptr) setting.source = source(setting.name);
     settings.push_back(std::move(setting));
@@ -177,7 +214,7 @@ http::ReportStatus NodeBackend::report() const {
     const auto bytes = std::filesystem::file_size(*node_.results_.directory() / name, error);
     if (error) continue;
     http::ReportFile file{name, bytes, {}, {}};
-    if (const auto& links = node_.base_.core->run().links()) {
+    if (const auto& links = base_.run().links()) {
       for (const auto& [link_name, link] : *links) {
         if (link_name == name) file.link = link;
       }
@@ -197,10 +234,10 @@ std::optional<std::filesystem::path> NodeBackend::report_file(std::string_view n
 }
 
 std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
-  const sgd::Run& run = node_.base_.core->run();
-  if (run.info() != nullptr && node_.rule_) {
+  const sgd::Run& run = base_.run();
+  if (run.info() != nullptr && base_.rule) {
     return [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
-            rule = node_.rule_, sigmoids = sigmoids_of(run)] {
+            rule = base_.rule, sigmoids = sigmoids_of(run)] {
       return linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
     };
   }
@@ -213,40 +250,39 @@ void NodeBackend::export_model(http::ModelFormat format,
   auto make = model_maker();
   if (!make) return completion(std::unexpected(kNoModel));
   if (exports_.use_count() > kMostExports) return completion(std::unexpected(kTooMany));
-  const sgd::RunInfo* run = node_.base_.core->run().info();
-  boost::asio::post(node_.base_.background, [make = std::move(make),
-                                             info = run != nullptr ? *run : sgd::RunInfo(), format,
-                                             place = exports_,
-                                             completion = std::move(completion)]() mutable {
-    const sgd::LinearModel model = make();
-    std::string bytes;
-    switch (format) {
-      case http::ModelFormat::kLiblinear:
-        if (auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
-            !complaint.empty()) {
-          return completion(std::unexpected(
-              http::Refusal{http::RefusalKind::kUnavailable, std::move(complaint)}));
+  const sgd::RunInfo* run = base_.run().info();
+  boost::asio::post(
+      base_.background, [make = std::move(make), info = run != nullptr ? *run : sgd::RunInfo(),
+                         format, place = exports_, completion = std::move(completion)]() mutable {
+        const sgd::LinearModel model = make();
+        std::string bytes;
+        switch (format) {
+          case http::ModelFormat::kLiblinear:
+            if (auto complaint =
+                    sgd::liblinear_complaint(model.feature_count, model.column_count());
+                !complaint.empty()) {
+              return completion(refused(http::RefusalKind::kUnavailable, std::move(complaint)));
+            }
+            bytes = sgd::to_liblinear(model);
+            break;
+          case http::ModelFormat::kCsv:
+            bytes = sgd::to_weights_csv(model, feature_notes(model, info));
+            break;
+          case http::ModelFormat::kBinary:
+            bytes = sgd::to_binary(model);
+            break;
         }
-        bytes = sgd::to_liblinear(model);
-        break;
-      case http::ModelFormat::kCsv:
-        bytes = sgd::to_weights_csv(model, feature_notes(model, info));
-        break;
-      case http::ModelFormat::kBinary:
-        bytes = sgd::to_binary(model);
-        break;
-    }
-    // The place is given back with the bytes: clients that are slow to take them cannot pile up
-    // models.
-    const auto held =
-        std::make_shared<std::pair<std::string, Ticket>>(std::move(bytes), std::move(place));
-    completion(http::SharedBytes(held, &held->first));
-  });
+        // The place is given back with the bytes: clients that are slow to take them cannot pile up
+        // models.
+        const auto held =
+            std::make_shared<std::pair<std::string, Ticket>>(std::move(bytes), std::move(place));
+        completion(http::SharedBytes(held, &held->first));
+      });
 }
 
 std::string NodeBackend::model_tag() const {
-  const sgd::Run& run = node_.base_.core->run();
-  if (run.info() == nullptr || !node_.rule_) {
+  const sgd::Run& run = base_.run();
+  if (run.info() == nullptr || !base_.rule) {
     return node_.data_.initial() == nullptr ? "" : node_.data_.initial()->start;
   }
   const bool is_kept = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->kept_row;
@@ -268,7 +304,7 @@ struct NodeBackend::ReadyModel {
 
   http::Predictions predict(const std::string& rows, const http::PredictionQuery& query) {
     const auto refuse = [](std::string reason) {
-      return std::unexpected(http::Refusal{http::RefusalKind::kInvalid, std::move(reason)});
+      return refused(http::RefusalKind::kInvalid, std::move(reason));
     };
     if (!model) {
       model = make();
@@ -320,7 +356,7 @@ void NodeBackend::predict(std::string rows, const http::PredictionQuery& query,
     ready_model_ = std::make_shared<ReadyModel>(ReadyModel{tag, now, model_maker()});
   }
   boost::asio::post(
-      node_.base_.background,
+      base_.background,
       [ready = ready_model_, rows = std::move(rows), query, place = predictions_,
        completion = std::move(completion)]() mutable { completion(ready->predict(rows, query)); });
 }
@@ -338,88 +374,83 @@ void NodeBackend::tell_member(const membership::MemberEvent& event, std::string_
   }
   http::MemberStatus row = row_of(event.member);
   row.change = name;
-  node_.server_->publish({"member", json_of(row)});
+  server_->publish({"member", json_of(row)});
 }
 
 void NodeBackend::tell_evaluations() {
-  const auto& history = node_.base_.core->run().history();
+  const auto& history = base_.run().history();
   if (history.size() < told_points_) told_points_ = 0;  // that of another run
   for (; told_points_ < history.size(); ++told_points_) {
-    node_.server_->publish({"evaluation", json_of(row_of(history[told_points_]))});
+    server_->publish({"evaluation", json_of(row_of(history[told_points_]))});
   }
 }
 
 void NodeBackend::tell_finished() {
   tell_evaluations();
-  node_.server_->publish({"finished", json_of(http::Finished{status(), report()})});
+  server_->publish({"finished", json_of(http::Finished{status(), report()})});
 }
 
 void NodeBackend::tell_leaders() {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   const std::pair leaders(run.nominee(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
   if (leaders == std::exchange(told_leaders_, leaders)) return;
   const http::ClusterInfo now = cluster();
-  node_.server_->publish({"coordinator", json_of(http::Leaders{now.coordinator, now.evaluator})});
+  server_->publish({"coordinator", json_of(http::Leaders{now.coordinator, now.evaluator})});
 }
 
 // ── What is done ──
 
 http::Done NodeBackend::request_stop(std::string_view reason) {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   if (run.info() == nullptr) {
-    return std::unexpected(http::Refusal{http::RefusalKind::kConflict, "no run is under way"});
+    return refused(http::RefusalKind::kConflict, "no run is under way");
   }
   if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
-    return std::unexpected(http::Refusal{
-        http::RefusalKind::kConflict,
-        "the run is over; hogwild leave HOST:PORT ends a node that serves its result"});
+    return refused(http::RefusalKind::kConflict,
+                   "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
   const Instant now = Node::Clock::now();
-  node_.base_.core->with_run(now, node_.base_.outbox, [&](sgd::Run& at, sgd::RunOutbox& wanted) {
+  base_.core->with_run(now, base_.outbox, [&](sgd::Run& at, sgd::RunOutbox& wanted) {
     at.request_stop(std::string(reason), now, wanted);
   });
   return {};
 }
 
 http::Done NodeBackend::request_leave() {
-  node_.begin_leave(kDone, "asked to");
+  base_.leave(kDone, "asked to");
   return {};
 }
 
 http::Done NodeBackend::request_join(std::string_view host, std::uint16_t port) {
-  if (node_.seeds_->add({std::string(host), port})) return {};
-  return std::unexpected(http::Refusal{http::RefusalKind::kConflict,
-                                       "too many addresses to join are waiting already"});
+  if (node_.ports_.seeds().add({std::string(host), port})) return {};
+  return refused(http::RefusalKind::kConflict, "too many addresses to join are waiting already");
 }
 
 http::Done NodeBackend::set_log_level(int level) {
-  node_.base_.log.set_level(static_cast<LogLevel>(level));
+  base_.log.set_level(static_cast<LogLevel>(level));
   return {};
 }
 
 http::Done NodeBackend::remove_member(std::string_view id) {
-  const auto& members = node_.base_.core->swim().members().all();
+  const auto& members = base_.members().all();
   const auto is_meant = [&](const membership::Member& candidate) {
     return id.size() >= kFewestIdDigits &&
            membership::to_string(candidate.profile.id).starts_with(id);
   };
   const auto member = std::ranges::find_if(members, is_meant);
   if (member == members.end()) {
-    return std::unexpected(
-        http::Refusal{http::RefusalKind::kNotFound,
-                      fmt::format("no member has an id that begins with {}; see /v1/members", id)});
+    return refused(http::RefusalKind::kNotFound,
+                   fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
   if (std::ranges::count_if(members, is_meant) > 1) {
-    return std::unexpected(http::Refusal{http::RefusalKind::kConflict,
-                                         "several ids begin like this; give more digits"});
+    return refused(http::RefusalKind::kConflict, "several ids begin like this; give more digits");
   }
-  if (!node_.base_.core->remove(member->short_id(), Node::Clock::now(), node_.base_.outbox)) {
+  if (!base_.core->remove(member->short_id(), Node::Clock::now(), base_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;
-    return std::unexpected(
-        http::Refusal{http::RefusalKind::kConflict,
-                      fmt::format("{} {}", member->profile.name,
-                                  has_left ? "has left already, and is listed for 10 minutes"
-                                           : "is alive; send POST /v1/leave to that member")});
+    return refused(http::RefusalKind::kConflict,
+                   fmt::format("{} {}", member->profile.name,
+                               has_left ? "has left already, and is listed for 10 minutes"
+                                        : "is alive; send POST /v1/leave to that member"));
   }
   return {};
 }

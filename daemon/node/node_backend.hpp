@@ -9,6 +9,7 @@
 
 #include "http/access.hpp"
 #include "http/backend.hpp"
+#include "http/server.hpp"
 #include "membership/swim.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/history.hpp"
@@ -22,12 +23,24 @@ namespace hogwild::daemon {
 [[nodiscard]] http::Labelled labelled(const sgd::RejectionCounts& counts, bool with_zeros);
 
 class Node;
+struct NodeBase;
 
 /// What the status endpoint shows of a node and may do to it: translates the cores' values into
 /// those of http/. Threads: network thread only. The node outlives it.
 class NodeBackend final : public http::Backend {
  public:
-  explicit NodeBackend(Node& node) : node_(node) {}
+  explicit NodeBackend(Node& node);
+
+  /// Binds to --http. Throws as NodePorts::open().
+  void listen();
+  /// Applies the options for hosts and token, and makes a token if there is none. Throws if the
+  /// token file cannot be used.
+  void set_access();
+  /// Finishes open requests, then stops the node's event loop.
+  void close();
+  [[nodiscard]] http::Server& server() { return *server_; }
+  /// Empty unless this node made the token.
+  [[nodiscard]] const std::filesystem::path& own_token_file() const { return own_token_file_; }
 
   // What happens, for /v1/events
   /// `name` is the event's name in the log.
@@ -37,8 +50,8 @@ class NodeBackend final : public http::Backend {
   /// Publishes an event if another member coordinates or evaluates now. Cheap if not.
   void tell_leaders();
 
-  /// Who may ask what, from the node's options. Throws where the token file cannot be used.
-  [[nodiscard]] http::Access access() const;
+  void time_round(double seconds) { round_duration_.observe(seconds); }
+  void time_evaluation(double seconds) { evaluation_duration_.observe(seconds); }
 
   [[nodiscard]] http::NodeStatus status() const override;
   [[nodiscard]] http::MemberList members() const override;
@@ -89,6 +102,7 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::MemberStatus row_of(const membership::Member& member) const;
 
   Node& node_;
+  NodeBase& base_;
   struct Change {
     std::string name;
     std::string evidence;
@@ -105,6 +119,10 @@ class NodeBackend final : public http::Backend {
   using Ticket = std::shared_ptr<std::monostate>;
   Ticket exports_ = std::make_shared<std::monostate>();
   Ticket predictions_ = std::make_shared<std::monostate>();
+  http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
+  http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
+  std::filesystem::path own_token_file_;
+  std::optional<http::Server> server_;
 };
 
 }  // namespace hogwild::daemon

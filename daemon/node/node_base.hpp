@@ -12,7 +12,9 @@
 #include <string_view>
 #include <utility>
 
+#include "daemon/host/exit_code.hpp"
 #include "daemon/host/logging.hpp"
+#include "daemon/host/service_manager.hpp"
 #include "daemon/node/node_core.hpp"
 #include "daemon/options/options.hpp"
 
@@ -25,8 +27,9 @@ namespace hogwild::daemon {
 struct NodeBase {
   using Clock = std::chrono::steady_clock;
 
-  NodeBase(NodeOptions node_options, Logging& node_log)
-      : options(std::move(node_options)), log(node_log) {}
+  NodeBase(NodeOptions node_options, Logging& node_log, ServiceManager manager,
+           membership::NodeId node_id)
+      : options(std::move(node_options)), log(node_log), service(std::move(manager)), id(node_id) {}
   ~NodeBase() {
     background.stop();
     background.join();
@@ -36,16 +39,37 @@ struct NodeBase {
 
   NodeOptions options;
   Logging& log;
+  ServiceManager service;
+  const membership::NodeId id;
+  const Instant started_at = Clock::now();
   boost::asio::io_context context{1};
-  std::unique_ptr<NodeCore> core;  ///< there once the sockets are open
-  NodeOutbox outbox;               ///< what the core wants done
-  int exit_code = 0;               ///< of the process, as far as is known
-  bool has_failed = false;         ///< this node found that it cannot go on
-  bool is_over = false;            ///< nothing more is begun
-  /// Ends this node: with an exit code and why, or since it cannot go on.
-  std::function<void(int exit_code, std::string_view why)> leave;
-  std::function<void(std::string reason)> fail;
+  std::unique_ptr<NodeCore> core;         ///< there once the sockets are open
+  NodeOutbox outbox;                      ///< what the core wants done
+  std::shared_ptr<const sgd::Rule> rule;  ///< of the run; null before the first one
+  int exit_code = 0;                      ///< of the process, as far as is known
+  bool has_failed = false;                ///< this node found that it cannot go on
+  bool is_leaving = false;
+  bool is_over = false;  ///< nothing more is begun
   boost::asio::thread_pool background{1};
+
+  [[nodiscard]] sgd::Run& run() const { return core->run(); }
+  [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
+
+  /// Begins to leave the cluster. The process then exits with `code`.
+  void leave(int code, std::string_view why) {
+    // An earlier failure says more than a later signal.
+    if (exit_code == kDone || code == kInterrupted) exit_code = code;
+    if (std::exchange(is_leaving, true)) return;
+    log.event(LogLevel::kMembership, "leave_begins", {{"why", why}});
+    service.tell("STOPPING=1");
+    core->leave(Clock::now(), outbox);
+  }
+  /// Leaves, because this node cannot continue.
+  void fail(const std::string& reason) {
+    if (std::exchange(has_failed, true)) return;
+    log.warning("failed", {{"reason", reason}});
+    leave(kFailed, "failed");
+  }
 
   /// A step of the run: `step(run, run_outbox)`.
   template <typename Step>
@@ -53,11 +77,12 @@ struct NodeBase {
     core->with_run(Clock::now(), outbox, std::move(step));
   }
   /// Calls `action` after `pause`, unless this node has ended by then.
-  void after(boost::asio::steady_timer& timer, Duration pause, std::function<void()> action) {
-    timer.expires_after(pause);
-    timer.async_wait([this, action = std::move(action)](const boost::system::error_code& error) {
-      if (!error && !is_over) action();
-    });
+  void after(Duration pause, std::function<void()> action) {
+    const auto timer = std::make_shared<boost::asio::steady_timer>(context, pause);
+    timer->async_wait(
+        [this, timer, action = std::move(action)](const boost::system::error_code& error) {
+          if (!error && !is_over) action();
+        });
   }
   /// Runs `job` on the background thread and `then(result)` back here.
   template <typename Job, typename Then>

@@ -41,9 +41,9 @@ void Node::on_member_event(const membership::MemberEvent& event) {
         {{"name", base_.options.name},
          {"holder", membership::to_string(event.member.profile.gossip)},
          {"hint", "give this node another --name, or end that one with hogwild leave"}});
-    begin_leave(kRefused, "name in use");
+    base_.leave(kRefused, "name in use");
   } else if (event.type == Type::kExpelled) {
-    fail("the other members consider this process gone; start it again");
+    base_.fail("the other members consider this process gone; start it again");
   }
 }
 
@@ -71,9 +71,9 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kResumed:
       base_.log.event(LogLevel::kMinimal, "run_resumed",
                       {{"from", event.detail},
-                       {"run", fmt::format("{:016x}", base_.core->run().info()->id)},
-                       {"updates", base_.core->run().replica()->sums().examples()},
-                       {"digest", fmt::format("{:016x}", base_.core->run().replica()->digest())}});
+                       {"run", sgd::hex(base_.run().info()->id)},
+                       {"updates", base_.run().replica()->sums().examples()},
+                       {"digest", sgd::hex(base_.run().replica()->digest())}});
       break;
     case Type::kJoined:
       run_joined();
@@ -94,7 +94,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       data_.survey();
       break;
     case Type::kStartTraining:
-      training_.start(data_.of_run()->train->rows, rule_, [this] { wake_.raise(); });
+      training_.start(data_.of_run()->train->rows);
       break;
     case Type::kStopTraining:
       training_.stop();
@@ -112,11 +112,11 @@ void Node::on_run_event(sgd::RunEvent& event) {
       break;
     case Type::kConfirmed:
       base_.log.event(LogLevel::kMembership, "final_state_confirmed",
-                      {{"digest", fmt::format("{:016x}", base_.core->run().replica()->digest())},
+                      {{"digest", sgd::hex(base_.run().replica()->digest())},
                        {"finisher", base_.core->name_of(event.peer)}});
       break;
     case Type::kDone:
-      results_.export_model(rule_);
+      results_.export_model();
       break;
     case Type::kLinks:
       base_.log.event(LogLevel::kMembership, "links_known");
@@ -126,7 +126,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       base_.log.show_data_text(
           LogLevel::kMinimal, "refused_by_run", "reason",
           event.detail + "; start it with what the run has, or with another --cluster or --state");
-      begin_leave(kRefused, "refused");
+      base_.leave(kRefused, "refused");
       break;
     case Type::kAdopted:
       base_.log.warning("run_given_up",
@@ -156,8 +156,8 @@ void Node::on_run_event(sgd::RunEvent& event) {
            {"hint", "equal datagrams gave different sums: a bug or a broken machine"}});
       break;
     case Type::kRound: {
-      const sgd::RoundSummary& round = base_.core->run().round_work().last();
-      round_duration_.observe(round.seconds);
+      const sgd::RoundSummary& round = base_.run().round_work().last();
+      backend_->time_round(round.seconds);
       base_.log.event(LogLevel::kTraffic, "round",
                       {{"number", round.round},
                        {"contributors", round.contributors},
@@ -168,7 +168,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kCoordinator:
       base_.log.event(LogLevel::kMembership, "coordinator",
                       {{"name", base_.core->name_of(event.peer)},
-                       {"term", base_.core->run().rounds()->border().term},
+                       {"term", base_.run().rounds()->border().term},
                        {"why", event.detail}});
       break;
     case Type::kLeaderless:
@@ -182,19 +182,19 @@ void Node::on_run_event(sgd::RunEvent& event) {
 }
 
 void Node::run_joined() {
-  const sgd::RunInfo& info = *base_.core->run().info();
-  rule_ = std::make_shared<const sgd::Rule>(info.rule());
+  const sgd::RunInfo& info = *base_.run().info();
+  base_.rule = std::make_shared<const sgd::Rule>(info.rule());
   base_.log.event(LogLevel::kMembership, "run_joined",
-                  {{"run", fmt::format("{:016x}", info.id)},
+                  {{"run", sgd::hex(info.id)},
                    {"rows", info.constants.rows},
                    {"features", info.constants.metric.size()},
-                   {"updates", base_.core->run().replica()->sums().examples()},
+                   {"updates", base_.run().replica()->sums().examples()},
                    {"seed", info.settings.seed}});
   if (base_.options.mode == NodeMode::kIdle) return;
   if (const auto opened = results_.open(); !opened) {
     base_.log.warning("out_unusable",
                       {{"reason", opened.error()}, {"hint", "give this node another --out"}});
-    return begin_leave(kFailed, "out");
+    return base_.leave(kFailed, "out");
   }
   data_.enter_run();
 }
@@ -204,9 +204,9 @@ void Node::evaluate(sgd::EvaluationRequest request) {
     sgd::EvaluationReport report;
     double seconds;
   };
-  const auto& run = *base_.core->run().joined();
+  const auto& run = *base_.run().joined();
   base_.in_background(
-      [request = std::move(request), info = run.info, rule = rule_,
+      [request = std::move(request), info = run.info, rule = base_.rule,
        data = run.has_rows_in_order() ? data_.of_run() : nullptr,
        all_threads = base_.options.learn.threads] {
         lower_priority_of_this_thread();
@@ -217,7 +217,7 @@ void Node::evaluate(sgd::EvaluationRequest request) {
                         std::chrono::duration<double>(Clock::now() - start).count()};
       },
       [this](const Measured& measured) {
-        evaluation_duration_.observe(measured.seconds);
+        backend_->time_evaluation(measured.seconds);
         base_.with_run([&](sgd::Run& at, sgd::RunOutbox& wanted) {
           at.evaluated(measured.report, Clock::now(), wanted);
         });
@@ -236,15 +236,15 @@ double rate_between(const sgd::HistoryPoint& before, const sgd::HistoryPoint& po
 }  // namespace
 
 void Node::log_point() {
-  const auto& history = base_.core->run().history();
+  const auto& history = base_.run().history();
   if (history.empty() || history.back().updates == logged_updates_) return;
   const sgd::HistoryPoint& point = history.back();
   logged_updates_ = point.updates;
-  const auto rows = static_cast<double>(base_.core->run().info()->trained_rows());
-  const auto& resumed = base_.core->run().joined()->resumed;
+  const auto rows = static_cast<double>(base_.run().info()->trained_rows());
+  const auto& resumed = base_.run().joined()->resumed;
   const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
   const sgd::HistoryPoint& before = history.size() > 1 ? history.end()[-2] : first;
-  const bool is_numeric = sgd::is_numeric(base_.core->run().info()->settings.loss);
+  const bool is_numeric = sgd::is_numeric(base_.run().info()->settings.loss);
   base_.log.event(LogLevel::kEvaluations, "evaluation",
                   {{"t_seconds", point.t_seconds},
                    {"epoch", static_cast<double>(point.updates) / rows},
@@ -253,15 +253,8 @@ void Node::log_point() {
                    {"test_loss", point.test_loss},
                    {is_numeric ? "test_rmse" : "test_accuracy",
                     is_numeric ? point.test_rmse : point.test_accuracy},
-                   {"lambda", base_.core->run().info()->settings.lambda[point.candidate]},
+                   {"lambda", base_.run().info()->settings.lambda[point.candidate]},
                    {"updates_per_second", rate_between(before, point)}});
-}
-
-// A node that cannot continue leaves at once.
-void Node::fail(const std::string& reason) {
-  if (std::exchange(base_.has_failed, true)) return;
-  base_.log.warning("failed", {{"reason", reason}});
-  begin_leave(kFailed, "failed");
 }
 
 }  // namespace hogwild::daemon

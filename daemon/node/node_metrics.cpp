@@ -16,7 +16,7 @@ http::Labelled labelled(const sgd::RejectionCounts& counts, bool with_zeros) {
 }
 
 void NodeBackend::add_membership(http::Exposition& out) const {
-  const membership::SwimCounters& swim = node_.base_.core->swim().counters();
+  const membership::SwimCounters& swim = base_.core->swim().counters();
   const http::MemberCounts members = cluster().members;
   out.gauge("hogwild_members", "Members by state, as this node sees them, including itself.")
       .samples("state", {{"alive", members.alive},
@@ -48,7 +48,7 @@ void NodeBackend::add_membership(http::Exposition& out) const {
       .sample(swim.bytes_sent_total);
   out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
       .sample(swim.bytes_received_total);
-  const NodeTraffic& traffic = node_.base_.core->traffic();
+  const NodeTraffic& traffic = base_.core->traffic();
   const auto by_reason = [](const auto& counts) {
     http::Labelled labelled;
     for (std::size_t reason = 0; reason < kRefusalCount; ++reason) {
@@ -68,7 +68,7 @@ void NodeBackend::add_membership(http::Exposition& out) const {
 }
 
 void NodeBackend::add_rounds(http::Exposition& out) const {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   const sgd::Rounds* rounds = run.rounds();
   if (rounds == nullptr) return;
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
@@ -81,13 +81,13 @@ void NodeBackend::add_rounds(http::Exposition& out) const {
       .samples("outcome", {{"complete", run.round_work().complete_total()},
                            {"partial", run.round_work().partial_total()}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
-                node_.round_duration_);
+                round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
       .sample(rounds->counters().stragglers_total);
 }
 
 void NodeBackend::add_training(http::Exposition& out) const {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   const sgd::Replica* replica = run.replica();
   const http::TrainingInfo info = training();
   out.gauge("hogwild_training_state", "1 for the current state.");
@@ -123,20 +123,20 @@ void NodeBackend::add_training(http::Exposition& out) const {
   out.gauge("hogwild_mae", "Mean absolute error of the final model, with numbers to predict.")
       .sample(status().result.value_or(http::ResultInfo{}).mae, {{"set", "test"}});
   out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
-                node_.evaluation_duration_);
+                evaluation_duration_);
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(replica_info().pending_updates);
   out.gauge("hogwild_lookahead_ratio", "Look-ahead of the workers, relative to its limit.")
-      .sample(node_.base_.core->lookahead(Node::Clock::now()));
+      .sample(base_.core->lookahead(Node::Clock::now()));
   out.gauge("hogwild_replica_divergence",
             "Datagrams that a live member has and this node has not applied.")
       .sample(std::uint64_t{run.joined()->divergence()});
 }
 
 void NodeBackend::add_deltas(http::Exposition& out) const {
-  const sgd::Run& run = node_.base_.core->run();
-  const NodeTraffic& traffic = node_.base_.core->traffic();
+  const sgd::Run& run = base_.run();
+  const NodeTraffic& traffic = base_.core->traffic();
   out.counter("hogwild_delta_datagrams_total", "Delta datagrams, by direction.")
       .samples("direction", {{"sent", traffic.delta_datagrams_sent_total},
                              {"received", traffic.delta_datagrams_received_total}});
@@ -162,14 +162,14 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   }
   out.counter("hogwild_udp_receive_drops_total",
               "Datagrams that the kernel dropped, because this process was slow.")
-      .sample(std::uint64_t{node_.gossip_port_->counters().receive_drops_total +
-                            node_.data_port_->counters().receive_drops_total});
+      .sample(std::uint64_t{node_.ports_.gossip().counters().receive_drops_total +
+                            node_.ports_.data().counters().receive_drops_total});
   out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
-      .sample(std::uint64_t{node_.gossip_port_->counters().send_failures_total +
-                            node_.data_port_->counters().send_failures_total});
+      .sample(std::uint64_t{node_.ports_.gossip().counters().send_failures_total +
+                            node_.ports_.data().counters().send_failures_total});
   out.gauge("hogwild_send_rate_limit_bytes",
             "Bytes per second that this node sends at most, as measured.")
-      .sample(double{node_.base_.core->send_rate().bytes_per_second()});
+      .sample(double{base_.core->send_rate().bytes_per_second()});
   const sgd::SnapshotCounters& snapshots = run.snapshots();
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
       .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
@@ -217,14 +217,14 @@ void NodeBackend::metrics(http::Exposition& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
       .sample(std::uint64_t{1}, {{"version", version()}});
   out.gauge("hogwild_start_time_seconds", "Start of the node, Unix time.")
-      .sample(static_cast<double>(node_.start_time_unix_ms_) / 1000.0);
+      .sample(static_cast<double>(base_.members().self().profile.start_time_unix_ms) / 1000.0);
   http::add_process_metrics(out);
   add_membership(out);
   add_rounds(out);
   add_training(out);
   add_deltas(out);
-  if (node_.base_.options.metrics_per_peer) add_peers(out);
-  if (node_.server_) node_.server_->metrics().add_to(out);
+  if (base_.options.metrics_per_peer) add_peers(out);
+  if (server_) server_->metrics().add_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result", node_.results_.uploads_total());
 }

@@ -99,7 +99,7 @@ http::WallTime wall_time(membership::Instant then) {
 }  // namespace
 
 http::HistoryPoint NodeBackend::row_of(const sgd::HistoryPoint& point) const {
-  const auto rows = static_cast<double>(node_.base_.core->run().info()->trained_rows());
+  const auto rows = static_cast<double>(base_.run().info()->trained_rows());
   const double epoch = static_cast<double>(point.updates) / rows;
   return {point.t_seconds,
           point.updates,
@@ -113,15 +113,14 @@ http::HistoryPoint NodeBackend::row_of(const sgd::HistoryPoint& point) const {
 }
 
 http::NodeState NodeBackend::state() const {
-  if (node_.base_.has_failed) return http::NodeState::kFailed;
-  switch (node_.base_.core->run().phase()) {
+  if (base_.has_failed) return http::NodeState::kFailed;
+  switch (base_.run().phase()) {
     case sgd::Phase::kTraining:
-      if (const sgd::Rounds* rounds = node_.base_.core->run().rounds();
+      if (const sgd::Rounds* rounds = base_.run().rounds();
           rounds != nullptr && rounds->is_waiting(Node::Clock::now())) {
         return http::NodeState::kWaiting;
       }
-      return node_.base_.core->run().stop_order() ? http::NodeState::kFinishing
-                                                  : http::NodeState::kTraining;
+      return base_.run().stop_order() ? http::NodeState::kFinishing : http::NodeState::kTraining;
     case sgd::Phase::kStopped:
     case sgd::Phase::kConfirmed:
       return http::NodeState::kFinishing;
@@ -129,9 +128,8 @@ http::NodeState NodeBackend::state() const {
       return node_.results_.is_reported() ? http::NodeState::kFinished
                                           : http::NodeState::kFinishing;
     default:
-      return node_.data_.loaded() || node_.base_.options.learn.train.empty()
-                 ? http::NodeState::kWaiting
-                 : http::NodeState::kStarting;
+      return node_.data_.loaded() || base_.options.learn.train.empty() ? http::NodeState::kWaiting
+                                                                       : http::NodeState::kStarting;
   }
 }
 
@@ -147,11 +145,8 @@ double seconds_left(const sgd::Run& run, Instant now) {
   if (settings.max_time_s > 0) {
     limit(settings.max_time_s - run.joined()->elapsed_s(now));
   }
-  if (rate > 0 && settings.updates > 0) {
-    limit((static_cast<double>(settings.updates) - done) / rate);
-  }
-  if (rate > 0 && settings.epochs > 0) {
-    limit((settings.epochs * static_cast<double>(run.info()->trained_rows()) - done) / rate);
+  if (const double most = run.info()->most_updates(); rate > 0 && most > 0) {
+    limit((most - done) / rate);
   }
   return left;
 }
@@ -162,7 +157,7 @@ double seconds_left(const sgd::Run& run, Instant now) {
 std::optional<double> NodeBackend::majority_accuracy() const {
   const auto data = node_.data_.of_run();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
-  if (sgd::is_numeric(node_.base_.core->run().info()->settings.loss)) return std::nullopt;
+  if (sgd::is_numeric(base_.run().info()->settings.loss)) return std::nullopt;
   if (majority_accuracy_.first != data->test_fingerprint) {
     majority_accuracy_ = {data->test_fingerprint, data->test->labels().largest_share()};
   }
@@ -170,7 +165,7 @@ std::optional<double> NodeBackend::majority_accuracy() const {
 }
 
 http::TrainingInfo NodeBackend::training() const {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   http::TrainingInfo training;
   training.node_updates_total = node_.training_.updates();
   if (run.info() == nullptr) return training;
@@ -214,14 +209,14 @@ http::TrainingInfo NodeBackend::training() const {
 }
 
 http::ClusterInfo NodeBackend::cluster() const {
-  const NodeCore& core = *node_.base_.core;
+  const NodeCore& core = *base_.core;
   const sgd::Run& run = core.run();
   http::ClusterInfo cluster;
-  cluster.name = node_.base_.options.cluster;
-  cluster.mode = run.info() != nullptr                         ? run.info()->settings.mode
-                 : node_.base_.options.mode == NodeMode::kIdle ? "idle"
-                 : node_.base_.options.mode == NodeMode::kSync ? "sync"
-                                                               : "async";
+  cluster.name = base_.options.cluster;
+  cluster.mode = run.info() != nullptr                   ? run.info()->settings.mode
+                 : base_.options.mode == NodeMode::kIdle ? "idle"
+                 : base_.options.mode == NodeMode::kSync ? "sync"
+                                                         : "async";
   cluster.members = counts_of(core.swim().members().counts());
   // A member that came back under its name, as a new process, is not missed.
   std::set<std::string_view> live;
@@ -250,7 +245,7 @@ http::ClusterInfo NodeBackend::cluster() const {
 
 // How the rounds of a synchronous run go.
 std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
-  const NodeCore& core = *node_.base_.core;
+  const NodeCore& core = *base_.core;
   const sgd::Rounds* rounds = core.run().rounds();
   if (rounds == nullptr) return std::nullopt;
   http::RoundsInfo info;
@@ -269,7 +264,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
 }
 
 std::optional<http::CheckpointInfo> NodeBackend::checkpoint() const {
-  if (node_.base_.options.state.empty()) return std::nullopt;
+  if (base_.options.state.empty()) return std::nullopt;
   const Checkpoints::Counters& saved = node_.checkpoints_.counters();
   http::CheckpointInfo info;
   if (saved.written_total > 0) {
@@ -285,7 +280,7 @@ std::optional<http::CheckpointInfo> NodeBackend::checkpoint() const {
 
 // REQUIRES: this node has a run.
 http::RunInfo NodeBackend::run_info() const {
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   const sgd::RunInfo& info = *run.info();
   http::RunInfo shown;
   shown.id = hex(info.id);
@@ -308,17 +303,17 @@ http::RunInfo NodeBackend::run_info() const {
 
 // REQUIRES: this node has a run.
 http::ReplicaInfo NodeBackend::replica_info() const {
-  const sgd::Replica& replica = *node_.base_.core->run().replica();
+  const sgd::Replica& replica = *base_.run().replica();
   http::ReplicaInfo shown;
   shown.state_digest = hex(replica.digest());
-  shown.divergence = node_.base_.core->run().joined()->divergence();
+  shown.divergence = base_.run().joined()->divergence();
   shown.published_seq = replica.last_seq();
   shown.pending_updates = node_.training_.pending_updates();
   return shown;
 }
 
 http::NodeStatus NodeBackend::status() const {
-  const NodeCore& core = *node_.base_.core;
+  const NodeCore& core = *base_.core;
   const sgd::Run& run = core.run();
   const membership::Member& self = core.swim().members().self();
   http::NodeStatus status;
@@ -327,9 +322,9 @@ http::NodeStatus NodeBackend::status() const {
                  std::string(version()),
                  state(),
                  node_.waiting_.text(),
-                 duration<double>(Node::Clock::now() - node_.started_at_).count(),
+                 duration<double>(Node::Clock::now() - base_.started_at).count(),
                  membership::to_string(self.profile.gossip),
-                 node_.base_.options.http.text()};
+                 base_.options.http.text()};
   status.cluster = cluster();
   status.rounds = rounds_info();
   status.training = training();
@@ -376,7 +371,7 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
     for (const std::uint16_t key : meta->keys) row.keys.push_back(key_id_text(key));
   }
   for (const membership::Accusation& accusation : member.suspected_by) {
-    row.suspected_by.push_back(node_.base_.core->name_of(accusation.accuser));
+    row.suspected_by.push_back(base_.core->name_of(accusation.accuser));
   }
   row.incarnation = member.incarnation;
   if (const auto rtt = member.rtt.smoothed()) row.rtt_seconds = duration<double>(*rtt).count();
@@ -386,7 +381,7 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
     row.change = found->second.name;
     row.evidence = found->second.evidence;
   }
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   if (run.rounds() != nullptr && run.rounds()->coordinator() == member.short_id()) {
     row.roles.emplace_back("coordinator");
   }
@@ -401,7 +396,7 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
 }
 
 http::MemberList NodeBackend::members() const {
-  const membership::MemberTable& table = node_.base_.core->swim().members();
+  const membership::MemberTable& table = base_.members();
   http::MemberList list;
   for (const membership::Member& member : table.all()) list.members.push_back(row_of(member));
   list.now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
@@ -410,7 +405,7 @@ http::MemberList NodeBackend::members() const {
     return order == 0 ? a.id < b.id : order < 0;
   });
   list.digest = hex(table.view_digest());
-  for (const RefusedBy& refused : node_.base_.core->refused_by()) {
+  for (const RefusedBy& refused : base_.core->refused_by()) {
     list.refused_by.push_back(
         {membership::to_string(refused.at), std::string(to_string(refused.reason)),
          refusal_text(refused.reason, refused.version), wall_time(refused.last)});
@@ -420,7 +415,7 @@ http::MemberList NodeBackend::members() const {
 
 http::History NodeBackend::history() const {
   http::History history;
-  for (const sgd::HistoryPoint& point : node_.base_.core->run().history()) {
+  for (const sgd::HistoryPoint& point : base_.run().history()) {
     history.points.push_back(row_of(point));
   }
   return history;
@@ -428,17 +423,17 @@ http::History NodeBackend::history() const {
 
 http::Deltas NodeBackend::deltas() const {
   http::Deltas deltas;
-  for (const auto& [id, traffic] : node_.base_.core->peer_traffic()) {
-    const membership::Member* member = node_.base_.core->swim().members().find(id);
+  for (const auto& [id, traffic] : base_.core->peer_traffic()) {
+    const membership::Member* member = base_.members().find(id);
     http::DeltaPeer peer;
     peer.id = member == nullptr ? membership::short_id_to_string(id)
                                 : membership::to_string(member->profile.id);
-    peer.name = node_.base_.core->name_of(id);
+    peer.name = base_.core->name_of(id);
     peer.datagrams_sent_total = traffic.datagrams_sent_total;
     peer.datagrams_received_total = traffic.datagrams_received_total;
     peer.bytes_sent_total = traffic.bytes_sent_total;
     peer.bytes_received_total = traffic.bytes_received_total;
-    const sgd::Run& run = node_.base_.core->run();
+    const sgd::Run& run = base_.run();
     peer.rejected_total = labelled(run.peers().rejections_of(id), /*with_zeros=*/false);
     if (const sgd::Status* said = run.peers().status_of(id)) origins_[id] = said->origin;
     if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
@@ -457,8 +452,8 @@ http::Deltas NodeBackend::deltas() const {
 
 double NodeBackend::staleness() const {
   double longest = 0;
-  for (const auto& [id, traffic] : node_.base_.core->peer_traffic()) {
-    const membership::Member* member = node_.base_.core->swim().members().find(id);
+  for (const auto& [id, traffic] : base_.core->peer_traffic()) {
+    const membership::Member* member = base_.members().find(id);
     if (member == nullptr || !member->is_live() || traffic.datagrams_received_total == 0) continue;
     longest =
         std::max(longest, duration<double>(Node::Clock::now() - traffic.last_received).count());
@@ -468,14 +463,14 @@ double NodeBackend::staleness() const {
 
 http::ModelSummary NodeBackend::model_summary() const {
   http::ModelSummary summary;
-  const sgd::Run& run = node_.base_.core->run();
-  if (run.info() == nullptr || !node_.rule_) return summary;
+  const sgd::Run& run = base_.run();
+  if (run.info() == nullptr || !base_.rule) return summary;
   const sgd::Replica& replica = *run.replica();
   summary.state_digest = hex(replica.digest());
   summary.updates = replica.sums().examples();
   summary.features = run.info()->constants.metric.size();
   if (run.info()->layout().sum_count() > kMostSummed) return summary;
-  const sgd::Weights weights = sgd::weights_of(run.model_image(), *node_.rule_, run.candidate());
+  const sgd::Weights weights = sgd::weights_of(run.model_image(), *base_.rule, run.candidate());
   const sgd::RunConstants& constants = run.info()->constants;
   double square = 0;
   std::uint64_t nonzero = 0;
@@ -491,27 +486,27 @@ http::ModelSummary NodeBackend::model_summary() const {
 
 http::Health NodeBackend::health() const {
   http::Health health;
-  const bool is_loaded = node_.data_.loaded() || node_.base_.options.learn.train.empty() ||
-                         node_.base_.options.mode == NodeMode::kIdle;
-  health.live.push_back({"not_failed", !node_.base_.has_failed,
-                         node_.base_.has_failed ? "this node found itself faulty" : ""});
+  const bool is_loaded = node_.data_.loaded() || base_.options.learn.train.empty() ||
+                         base_.options.mode == NodeMode::kIdle;
+  health.live.push_back(
+      {"not_failed", !base_.has_failed, base_.has_failed ? "this node found itself faulty" : ""});
   health.startup.push_back({"data_loaded", is_loaded, is_loaded ? "" : "data is being loaded"});
   // A rolling update takes the next node when this one is ready.
-  const sgd::Run& run = node_.base_.core->run();
+  const sgd::Run& run = base_.run();
   const bool gets_data = node_.data_.is_loading() || node_.data_.is_fetching();
   const bool has_data = is_loaded && (!gets_data || run.phase() == sgd::Phase::kDone);
   health.ready.push_back({"data_loaded", has_data, has_data ? "" : "data is being loaded"});
   const bool lacks_run = !run.info() && std::ranges::any_of(run.peers(), [](const auto& peer) {
     return peer.second.status.run != 0;
   });
-  const bool is_alone = !run.info() && !node_.base_.options.join.empty() &&
-                        node_.base_.core->swim().members().counts().live() < 2;
+  const bool is_alone =
+      !run.info() && !base_.options.join.empty() && base_.members().counts().live() < 2;
   health.ready.push_back({"joined", !lacks_run && !is_alone,
                           is_alone    ? "no other member was found"
                           : lacks_run ? "the state of the run has not come yet"
                                       : ""});
-  health.ready.push_back({"not_leaving", !node_.is_leaving_,
-                          node_.is_leaving_ ? "this node is leaving the cluster" : ""});
+  health.ready.push_back({"not_leaving", !base_.is_leaving,
+                          base_.is_leaving ? "this node is leaving the cluster" : ""});
   return health;
 }
 

@@ -20,18 +20,24 @@ constexpr double kMostWaiting = 0.2;
 
 }  // namespace
 
-void NodeTraining::start(const sgd::TrainingRows& rows, std::shared_ptr<const sgd::Rule> rule,
-                         std::function<void()> wake) {
+NodeTraining::NodeTraining(NodeBase& node, const NodePorts& ports)
+    : node_(node), ports_(ports), wake_(node.context) {
+  wake_.start([this] {
+    if (session_ && !session_->pool.has_running()) workers_left();
+  });
+}
+
+void NodeTraining::start(const sgd::TrainingRows& rows) {
   const LearnOptions& learn = node_.options.learn;
-  sgd::Run& run = node_.core->run();
+  sgd::Run& run = node_.run();
   const unsigned workers = workers_for(rows, learn.threads);
-  rule_ = std::move(rule);
-  session_ = std::make_unique<TrainingSession>(rows, *rule_, run.replica()->sums(),
-                                               sgd::kernels_of(learn.instructions), workers,
-                                               learn.pin, run.rounds() != nullptr, std::move(wake));
+  rule_ = node_.rule;
+  session_ = std::make_unique<TrainingSession>(
+      rows, *rule_, run.replica()->sums(), sgd::kernels_of(learn.instructions), workers, learn.pin,
+      run.rounds() != nullptr, [this] { wake_.raise(); });
   const Instant now = NodeBase::Clock::now();
   set_pace(now);
-  if (!session_->rounds) feed(run, now);
+  if (!session_->rounds) feed(now);
   next_flush_ = now;
   stepped_at_ = now;
   waiting_ratio_ = 0;
@@ -52,8 +58,8 @@ void NodeTraining::stop() {
   session_->pool.stop();  // the last worker wakes this thread
 }
 
-void NodeTraining::woke() {
-  if (session_ && !session_->pool.has_running()) workers_left();
+bool NodeTraining::may_publish() const {
+  return !ports_.data().is_waiting() && node_.core->may_send(NodeBase::Clock::now());
 }
 
 void NodeTraining::step(Instant now) {
@@ -64,9 +70,9 @@ void NodeTraining::step(Instant now) {
   if (now >= next_flush_ || (is_held_back_ && wants_rows)) {
     flush(now);
   } else if (now >= next_feed_ || is_held_back_ || wants_rows) {
-    node_.with_run([&](sgd::Run& run, sgd::RunOutbox&) { feed(run, now); });
+    feed(now);
   }
-  is_waiting_ = is_held_back_ && !may_publish_();
+  is_waiting_ = is_held_back_ && !may_publish();
 }
 
 // Where links or members are full, workers that ran ahead get no rows from one turn to the next.
@@ -89,9 +95,9 @@ Instant NodeTraining::next_deadline() const {
 // A queue that is full will be asked to be filled again when half of it is taken: between two
 // flushes fast workers take several times what it holds. Where a rate limits it more comes soon,
 // however seldom news is sent.
-void NodeTraining::feed(sgd::Run& run, Instant now) {
+void NodeTraining::feed(Instant now) {
   session_->pace.wants_rows.store(false, std::memory_order_relaxed);
-  const sgd::Supply supply = run.feed(session_->queue, now);
+  const sgd::Supply supply = node_.run().feed(session_->queue, now);
   is_held_back_ = supply == sgd::Supply::kHeldBack;
   next_feed_ = supply == sgd::Supply::kShort ? now + kShortSupply : Instant::max();
   const std::uint64_t popped = session_->queue.popped();
@@ -105,30 +111,29 @@ void NodeTraining::feed(sgd::Run& run, Instant now) {
 void NodeTraining::set_pace(Instant now) {
   session_->pace.lookahead.store(static_cast<float>(node_.core->lookahead(now)),
                                  std::memory_order_relaxed);
-  session_->pace.row_weight.store(static_cast<float>(node_.core->run().row_weight(now)),
+  session_->pace.row_weight.store(static_cast<float>(node_.run().row_weight(now)),
                                   std::memory_order_relaxed);
 }
 
 // The look-ahead of a round is fixed before its workers begin.
 void NodeTraining::work_round(Instant now) {
-  const bool may_publish = may_publish_();
   sgd::RoundBoard& board = *session_->rounds;
   if (!board.is_running()) set_pace(now);
   node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.work_round(session_->own, board, may_publish, now, wanted);
+    run.work_round(session_->own, board, may_publish(), now, wanted);
   });
 }
 
 void NodeTraining::flush(Instant now) {
-  const sgd::RunInfo* info = node_.core->run().info();
+  const sgd::RunInfo* info = node_.run().info();
   if (info == nullptr) return;
   const sgd::Interval& interval = info->settings.broadcast_interval;
   next_flush_ = now + (interval.in_updates ? kSoon : milliseconds(interval.amount));
   const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_held_back_;
-  const bool publishes = is_due && may_publish_();
+  const bool publishes = is_due && may_publish();
   node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
     if (publishes) run.flush(session_->own, now, wanted);
-    feed(run, now);
+    feed(now);
   });
   set_pace(now);
 }

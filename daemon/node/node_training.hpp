@@ -1,32 +1,29 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 
+#include "daemon/host/wake_signal.hpp"
 #include "daemon/node/node_base.hpp"
+#include "daemon/node/node_ports.hpp"
 #include "daemon/training/training_session.hpp"
-#include "http/metrics.hpp"
 
 namespace hogwild::daemon {
 
 /// This node's workers: gives them rows, and their work to the run. Threads: network thread only.
 class NodeTraining {
  public:
-  /// `may_publish`: whether the sockets and the other members can take more now.
-  NodeTraining(NodeBase& node, std::function<bool()> may_publish)
-      : node_(node), may_publish_(std::move(may_publish)) {}
+  NodeTraining(NodeBase& node, const NodePorts& ports);
 
-  /// Starts the workers on these rows, which must outlive them. `wake`: calls woke() soon; from any
-  /// thread.
-  void start(const sgd::TrainingRows& rows, std::shared_ptr<const sgd::Rule> rule,
-             std::function<void()> wake);
+  /// Starts the workers on these rows, which must outlive them.
+  void start(const sgd::TrainingRows& rows);
   /// They end soon.
   void stop();
   /// Ends them at once; what they have not published is lost.
-  void drop() { session_.reset(); }
-  /// Workers want rows, or the last one has left.
-  void woke();
+  void drop() {
+    session_.reset();
+    wake_.close();
+  }
   /// Part of each turn.
   void step(Instant now);
   /// When step() has something to do.
@@ -40,7 +37,9 @@ class NodeTraining {
   [[nodiscard]] double waiting_ratio() const { return waiting_ratio_; }
 
  private:
-  void feed(sgd::Run& run, Instant now);
+  /// Whether the socket and the other members can take more now.
+  [[nodiscard]] bool may_publish() const;
+  void feed(Instant now);
   void flush(Instant now);
   void work_round(Instant now);
   void set_pace(Instant now);
@@ -48,7 +47,8 @@ class NodeTraining {
   void note_waiting(Instant now);
 
   NodeBase& node_;
-  std::function<bool()> may_publish_;
+  const NodePorts& ports_;
+  WakeSignal wake_;  ///< workers want rows, or the last one has left
   std::shared_ptr<const sgd::Rule> rule_;
   std::unique_ptr<TrainingSession> session_;
   Instant next_flush_{};

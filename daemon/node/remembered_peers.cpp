@@ -25,7 +25,7 @@ void RememberedPeers::save() {
     return;
   }
   std::vector<RememberedPeer> peers;
-  for (const membership::Member& member : node_.core->swim().members().all()) {
+  for (const membership::Member& member : node_.members().all()) {
     if (member.is_self || member.state == membership::MemberState::kLeft) continue;
     const auto gossip = parse_host_port(membership::to_string(member.profile.gossip));
     if (gossip) peers.push_back({*gossip, member.profile.name});

@@ -78,8 +78,8 @@ void RunData::load(const sgd::RunSettings& settings) {
 }
 
 void RunData::begin(LoadJob job) {
-  is_loading_ = true;
-  tell_progress(NodeBase::Clock::now());
+  loading_since_ = NodeBase::Clock::now();
+  tell_progress(*loading_since_);
   loader_ = std::jthread([this, job = std::move(job)] {
     const auto load = [this, &job] { return job(&progress_); };
     node_.give_result(load, [this](auto loaded) { arrived(std::move(loaded)); });
@@ -88,8 +88,8 @@ void RunData::begin(LoadJob job) {
 
 /// Says how far loading is, each few seconds until it has ended.
 void RunData::tell_progress(Instant start) {
-  node_.after(timer_, kLoadNews, [this, start] {
-    if (!is_loading_) return;
+  node_.after(kLoadNews, [this, start] {
+    if (loading_since_ != start) return;
     const double seconds = std::chrono::duration<double>(NodeBase::Clock::now() - start).count();
     const LoadCounts counts = load_counts(progress_, seconds);
     node_.log.event(LogLevel::kEvaluations, "data_loading",
@@ -108,8 +108,7 @@ void RunData::refuse(const DataText& reason, int exit_code) {
 }
 
 void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
-  is_loading_ = false;
-  timer_.cancel();
+  loading_since_.reset();
   if (!loaded) {
     if (!may_fetch_again()) refuse(loaded.error().message, loaded.error().exit_code);
     return;
@@ -127,7 +126,7 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
                     {{"rows", rows.row_count()},
                      {"nonzeros", rows.nonzero_count()},
                      {"features", rows.feature_count()},
-                     {"fingerprint", fmt::format("{:016x}", loaded->train->fingerprint)},
+                     {"fingerprint", sgd::hex(loaded->train->fingerprint)},
                      {"seconds", loaded->load_s}});
     const auto complaint = held_back_complaint(node_.options.learn, rows.row_count());
     if (!complaint.empty()) return refuse(complaint, kBadData);
@@ -147,14 +146,14 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
   });
   offer();
   // Two islands may have met while a part was laid out for the run of one.
-  const sgd::RunInfo* info = node_.core->run().info();
+  const sgd::RunInfo* info = node_.run().info();
   if (info != nullptr && info->is_of_parts()) get_part(*info);
   survey();  // the members may have changed meanwhile
 }
 
 void RunData::survey() {
-  const sgd::SurveyShare share = node_.core->run().wanted_share();
-  if (is_loading_ || share.count == 0 || (data_->part && data_->part->share == share)) return;
+  const sgd::SurveyShare share = node_.run().wanted_share();
+  if (is_loading() || share.count == 0 || (data_->part && data_->part->share == share)) return;
   node_.log.event(LogLevel::kMembership, "surveying_text",
                   {{"share", share.index + 1}, {"of", share.count}});
   begin([listed = data_, share, learn = node_.options.learn](sgd::LoadProgress* progress) {
@@ -192,9 +191,9 @@ void RunData::enter_run() {
 }
 
 void RunData::get_missing() {
-  const sgd::RunInfo& info = *node_.core->run().info();
+  const sgd::RunInfo& info = *node_.run().info();
   if (info.is_of_parts()) return get_part(info);
-  if (data_ || is_loading_ || !node_.options.learn.train.empty()) return;
+  if (data_ || is_loading() || !node_.options.learn.train.empty()) return;
   learn_of_run_ = learn_of(info);
   learn_of_run_.train = info.settings.train_source;
   fetched_ = {};
@@ -221,11 +220,11 @@ LearnOptions RunData::learn_of(const sgd::RunInfo& info) const {
 // Each has its own rows, and gives none away. Who has none holds the run's state, and may measure
 // it.
 void RunData::get_part(const sgd::RunInfo& info) {
-  if (is_loading_ || laid_out_for_ == info.id) return;
+  if (is_loading() || laid_out_for_ == info.id) return;
   if (data_ && !data_->text.empty()) {
     laid_out_for_ = info.id;
     const auto members =
-        std::max<std::size_t>(node_.core->run().peers().size() + 1, info.settings.expect);
+        std::max<std::size_t>(node_.run().peers().size() + 1, info.settings.expect);
     if (const auto reason = warning_about(info.constants.segments, members); !reason.empty()) {
       node_.log.warning("shares_unlike", {{"reason", reason},
                                           {"hint", "train on a cache, see hogwild data convert"}});
@@ -251,7 +250,7 @@ void RunData::get_part(const sgd::RunInfo& info) {
 }
 
 void RunData::begin_fetch(sgd::DataPart part) {
-  const sgd::RunConstants& constants = node_.core->run().info()->constants;
+  const sgd::RunConstants& constants = node_.run().info()->constants;
   const std::uint64_t fingerprint =
       part == sgd::DataPart::kTrain ? constants.train_fingerprint : constants.test_fingerprint;
   FetchedPart& fetched = fetched_[static_cast<std::size_t>(part)].emplace();
@@ -268,9 +267,9 @@ void RunData::begin_fetch(sgd::DataPart part) {
   if (!file) return node_.fail(file.error());
   node_.log.event(LogLevel::kMembership, "fetching_data",
                   {{"part", name_of(part)},
-                   {"fingerprint", fmt::format("{:016x}", fingerprint)},
+                   {"fingerprint", sgd::hex(fingerprint)},
                    {"have_bytes", (*file)->have_bytes()}});
-  node_.core->run().fetch_data(part, (*file)->id(), (*file)->have_bytes(), NodeBase::Clock::now());
+  node_.run().fetch_data(part, (*file)->id(), (*file)->have_bytes(), NodeBase::Clock::now());
   fetched.file = std::move(*file);
 }
 
@@ -307,8 +306,7 @@ void RunData::load_what_was_fetched() {
     if (have->path.empty()) return;  // more is to come
     (part == sgd::DataPart::kTrain ? fetched.train_cache : fetched.test_cache) = have->path;
   }
-  begin([fetched, learn = learn_of_run_,
-         info = *node_.core->run().info()](sgd::LoadProgress* progress) {
+  begin([fetched, learn = learn_of_run_, info = *node_.run().info()](sgd::LoadProgress* progress) {
     return load_fetched_data(fetched, learn, info, learn.threads, progress);
   });
 }
@@ -322,8 +320,7 @@ bool RunData::may_fetch_again() {
     if (++fetched_badly_ == kMostBadFetches) return false;
     node_.log.warning("fetched_data_unusable",
                       {{"hint", "it is fetched again, from others first"}});
-    for (const sgd::DataPart part : kParts)
-      node_.core->run().fetched_badly(part, NodeBase::Clock::now());
+    for (const sgd::DataPart part : kParts) node_.run().fetched_badly(part, NodeBase::Clock::now());
   } else if (std::ranges::any_of(fetched_, is_stored)) {
     node_.log.warning("stored_data_unusable", {{"directory", node_.options.state.string()}});
   } else {
@@ -339,13 +336,13 @@ bool RunData::may_fetch_again() {
 }
 
 std::shared_ptr<const TrainingData> RunData::of_run() const {
-  const bool is_changed = node_.core->run().info()->constants.has_changed_columns();
+  const bool is_changed = node_.run().info()->constants.has_changed_columns();
   return data_ && data_->changed && is_changed ? data_->changed : data_;
 }
 
 // What anybody can make needs no giving.
 void RunData::offer() {
-  const sgd::RunInfo* info = node_.core->run().info();
+  const sgd::RunInfo* info = node_.run().info();
   if (info == nullptr || !data_ || offered_run_ == info->id || info->is_of_parts()) return;
   offered_run_ = info->id;
   const bool is_train_needed = info->settings.train_source.empty();
@@ -363,10 +360,10 @@ void RunData::offer() {
         return offers;
       },
       [this, run = info->id](auto offers) {
-        if (node_.core->run().info() == nullptr || node_.core->run().info()->id != run) return;
+        if (node_.run().info() == nullptr || node_.run().info()->id != run) return;
         for (const sgd::DataPart part : kParts) {
           auto& offer = offers[static_cast<std::size_t>(part)];
-          if (offer) node_.core->run().offer_data(part, std::move(*offer));
+          if (offer) node_.run().offer_data(part, std::move(*offer));
         }
       });
 }

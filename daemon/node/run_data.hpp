@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <expected>
 #include <functional>
@@ -24,7 +23,7 @@ class RunData {
  public:
   /// `initial`: what --init names, or null.
   RunData(NodeBase& node, std::shared_ptr<const InitialModel> initial)
-      : node_(node), initial_(std::move(initial)), timer_(node.context) {}
+      : node_(node), initial_(std::move(initial)) {}
 
   /// Loads what the user named. `settings`: of a run that this node creates.
   void load(const sgd::RunSettings& settings);
@@ -41,7 +40,7 @@ class RunData {
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
   /// The same as they are trained on and measured. REQUIRES: a run.
   [[nodiscard]] std::shared_ptr<const TrainingData> of_run() const;
-  [[nodiscard]] bool is_loading() const { return is_loading_; }
+  [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }
   /// Members give what this node will load then.
   [[nodiscard]] bool is_fetching() const;
   [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
@@ -71,10 +70,9 @@ class RunData {
   NodeBase& node_;
   std::shared_ptr<const InitialModel> initial_;
   std::shared_ptr<const TrainingData> data_;
-  boost::asio::steady_timer timer_;
   sgd::LoadProgress progress_;  ///< any thread
   std::jthread loader_;
-  bool is_loading_ = false;
+  std::optional<Instant> loading_since_;
   std::array<std::optional<FetchedPart>, 2> fetched_;  ///< by sgd::DataPart
   std::uint32_t fetched_badly_ = 0;                    ///< times that it was no data of the run
   LearnOptions learn_of_run_;  ///< the user's, and what the run says where that is silent

@@ -38,7 +38,7 @@ std::expected<void, std::string> save_model(const std::filesystem::path& path,
 }  // namespace
 
 std::string RunResults::report_text(std::string_view state, std::optional<sgd::Links> links) const {
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   RunReportFacts facts;
   facts.node_name = node_.options.name;
   facts.node_state = state;
@@ -56,7 +56,7 @@ std::string RunResults::report_text(std::string_view state, std::optional<sgd::L
   facts.nonzero_weights = nonzero_weights_;
   for (const sgd::PeerId peer : run.unreached())
     facts.unreached.push_back(node_.core->name_of(peer));
-  for (const membership::Member& member : node_.core->swim().members().all()) {
+  for (const membership::Member& member : node_.members().all()) {
     facts.nodes.push_back({membership::to_string(member.profile.id), member.profile.name,
                            std::string(membership::to_string(member.state)),
                            membership::to_string(member.profile.gossip)});
@@ -70,7 +70,7 @@ std::string RunResults::report_text(std::string_view state, std::optional<sgd::L
 
 /// report.html beside a report.json of that content.
 std::string RunResults::page_text(std::string_view report) const {
-  const auto& history = node_.core->run().history();
+  const auto& history = node_.run().history();
   auto files = present_files(*out_);
   for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
     // They get their names when the node ends; in a directory that is used again they have them.
@@ -101,16 +101,16 @@ std::expected<void, std::string> RunResults::open() {
 }
 
 void RunResults::note_change(MemberChange change) {
-  if (const auto* run = node_.core->run().joined()) {
+  if (const auto* run = node_.run().joined()) {
     change.t_seconds = run->elapsed_s(NodeBase::Clock::now());
   }
   if (changes_.size() < kMostChanges) changes_.push_back(std::move(change));
 }
 
-void RunResults::export_model(std::shared_ptr<const sgd::Rule> rule) {
-  const sgd::Run& run = node_.core->run();
+void RunResults::export_model() {
+  const sgd::Run& run = node_.run();
   node_.log.event(LogLevel::kMembership, "run_finished",
-                  {{"digest", fmt::format("{:016x}", run.replica()->digest())},
+                  {{"digest", sgd::hex(run.replica()->digest())},
                    {"updates", run.replica()->sums().examples()}});
   if (!out_) {  // an idle member creates nothing
     is_exported_ = is_reported_ = true;
@@ -119,9 +119,9 @@ void RunResults::export_model(std::shared_ptr<const sgd::Rule> rule) {
   is_exporting_ = true;
   node_.in_background(
       [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
-       history = run.history(), rule = std::move(rule),
-       sigmoids = run.final_record()->result.sigmoids, directory = *out_,
-       model_path = node_.options.model, weights_path = node_.options.weights, &log = node_.log] {
+       history = run.history(), rule = node_.rule, sigmoids = run.final_record()->result.sigmoids,
+       directory = *out_, model_path = node_.options.model, weights_path = node_.options.weights,
+       &log = node_.log] {
         const sgd::LinearModel model =
             linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
         const sgd::FeatureNotes notes = feature_notes(model, info);
@@ -148,7 +148,7 @@ void RunResults::export_model(std::shared_ptr<const sgd::Rule> rule) {
 void RunResults::step(Instant now) {
   upload_where_due();
   // Links that never came are null in the report.
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   if (is_reported_ || !is_exported_ || !(run.links() || run.may_exit(now))) return;
   is_reported_ = true;
   write_report("finished");
@@ -176,9 +176,9 @@ void RunResults::close() {
 
 // The finisher sends the files; where it is gone before its links are known, the next member does.
 void RunResults::upload_where_due() {
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   if (!is_exported_ || is_uploading_ || run.links() ||
-      run.uploader() != node_.core->swim().members().self().short_id())
+      run.uploader() != node_.members().self().short_id())
     return;
   is_uploading_ = true;
   const bool is_hurried = node_.exit_code == kInterrupted;  // Ctrl-C
@@ -190,7 +190,7 @@ void RunResults::upload_where_due() {
 // temporary names and are sent as they are now.
 void RunResults::upload() {
   auto options = upload_options(node_.options.upload, node_.options.ca_file,
-                                node_.core->swim().members().self().short_id());
+                                node_.members().self().short_id());
   if (!options) {
     UploadOutcome failed;
     failed.first_failure = options.error();
@@ -243,7 +243,7 @@ void RunResults::uploads_done(UploadOutcome outcome) {
          {"again", fmt::format("hogwild report {} --upload {}{}", directory, node_.options.upload,
                                node_.options.upload_model ? " --upload-model" : "")}});
     node_.log.drain();
-    write_in_time(STDOUT_FILENO, val_stats_csv(node_.core->run().history()));
+    write_in_time(STDOUT_FILENO, val_stats_csv(node_.run().history()));
   }
   upload_errors_ = std::move(outcome.errors);
   node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
@@ -261,16 +261,16 @@ void RunResults::write_report(std::string_view state) {
     }
   };
   if (state != "finished") {  // the statistics so far, and no model
-    write("val_stats.csv", val_stats_csv(node_.core->run().history()));
-    write("train_stats.csv", train_stats_csv(node_.core->run().history()));
+    write("val_stats.csv", val_stats_csv(node_.run().history()));
+    write("train_stats.csv", train_stats_csv(node_.run().history()));
   }
-  const std::string report = report_text(state, node_.core->run().links());
+  const std::string report = report_text(state, node_.run().links());
   write("report.json", report);
   write("report.html", page_text(report));
 }
 
 void RunResults::print_result() {
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   const sgd::FinalRecord& record = *run.final_record();
   const auto rows = static_cast<double>(run.info()->trained_rows());
   const sgd::Measures& measures = record.result.measures;
@@ -284,7 +284,7 @@ void RunResults::print_result() {
                    {"epochs", static_cast<double>(record.examples) / rows},
                    {"seconds", record.result.elapsed_s},
                    {"stop_reason", record.stop.reason},
-                   {"digest", fmt::format("{:016x}", record.digest)},
+                   {"digest", sgd::hex(record.digest)},
                    {"partial", !run.unreached().empty()},
                    {"files", out_ ? out_->string() : std::string()}});
   if (run.info()->constants.test_fingerprint == 0) {

@@ -31,7 +31,7 @@ class RunResults {
   [[nodiscard]] std::expected<void, std::string> open();
   void note_change(MemberChange change);
   /// The run is over: writes the model. Every finished node writes the same.
-  void export_model(std::shared_ptr<const sgd::Rule> rule);
+  void export_model();
   /// Uploads and reports what is due. REQUIRES: the run is over.
   void step(Instant now);
   /// This node ends: the statistics so far, if the run has not.

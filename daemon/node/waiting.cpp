@@ -46,11 +46,11 @@ void Waiting::begin(const SeedFinder& seeds) {
 }
 
 void Waiting::look_again(Duration pause) {
-  node_.after(timer_, pause, [this] { look(); });
+  node_.after(pause, [this] { look(); });
 }
 
 bool Waiting::is_alone() const {
-  return !node_.options.join.empty() && node_.core->swim().members().counts().live() < 2;
+  return !node_.options.join.empty() && node_.members().counts().live() < 2;
 }
 
 bool Waiting::is_joining() const { return is_alone() && !is_first_; }
@@ -64,7 +64,7 @@ std::string Waiting::why_alone() const {
 }
 
 std::optional<std::string> Waiting::text() const {
-  const sgd::Run& run = node_.core->run();
+  const sgd::Run& run = node_.run();
   const NodeOptions& options = node_.options;
   if (run.info() != nullptr) {
     const sgd::Rounds* rounds = run.rounds();
@@ -78,7 +78,7 @@ std::optional<std::string> Waiting::text() const {
   if (is_joining()) {
     return fmt::format("a node to join; {}: {}", options.join.front().text(), why_alone());
   }
-  const std::size_t live = node_.core->swim().members().counts().live();
+  const std::size_t live = node_.members().counts().live();
   if (live < options.expect) {
     return fmt::format("{} ({} of {}, see --expect)", plural(options.expect - live, "more node"),
                        live, options.expect);
@@ -104,7 +104,7 @@ void Waiting::look() {
   const Instant now = NodeBase::Clock::now();
   if (is_joining() && seeds_->leads_to_self_only()) {
     is_first_ = true;
-    node_.core->run().need_no_peer(now);
+    node_.run().need_no_peer(now);
     return look_again(kPause);
   }
   const std::string waiting_for = text().value_or("");

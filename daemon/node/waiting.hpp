@@ -1,6 +1,5 @@
 #pragma once
 
-#include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <string>
 
@@ -14,7 +13,7 @@ namespace hogwild::daemon {
 class Waiting {
  public:
   /// All must outlive this object.
-  Waiting(NodeBase& node, const RunData& data) : node_(node), data_(data), timer_(node.context) {}
+  Waiting(NodeBase& node, const RunData& data) : node_(node), data_(data) {}
 
   /// Logs it from now on: when it changes, and each 30 s. Gives up joining after --join-timeout.
   void begin(const SeedFinder& seeds);
@@ -33,7 +32,6 @@ class Waiting {
   NodeBase& node_;
   const RunData& data_;
   const SeedFinder* seeds_ = nullptr;
-  boost::asio::steady_timer timer_;
   Instant begun_at_{};
   bool is_first_ = false;  ///< of its cluster: there is nobody to join
   std::string told_;
