@@ -54,11 +54,12 @@ std::optional<Lack> Run::find_lack() const {
   }
   if (run_->wants_report) {
     const std::size_t rows = run_->evaluator.history().size();
-    return Lack{Content::kReport, run, peers.where([&](const Peer& peer) {
-                  if (!peers.is_in_run(peer)) return false;
-                  if (run_->phase == Phase::kDone) return peer.status.knows_links;
-                  return peer.status.final_id != 0 || peer.status.history_size > rows;
-                })};
+    auto donors = peers.where([&](const Peer& peer) {
+      if (!peers.is_in_run(peer)) return false;
+      if (run_->phase == Phase::kDone) return peer.status.knows_links;
+      return peer.status.final_id != 0 || peer.status.history_size > rows;
+    });
+    if (!donors.empty()) return Lack{Content::kReport, run, std::move(donors)};
   }
   const PeerId source = best_state_source();
   return source == 0 ? std::nullopt : std::optional(Lack{Content::kBestState, run, {source}});
