@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds kAnswerLimit{1000};
 /// How likely a node is meant: by what it does, then by the start of its run.
 std::pair<int, std::string> rank_of(const json::value& status) {
   const std::string state = http::word(status, {"node", "state"});
-  if (state == "training" || state == "finishing") return {3, ""};
+  if (state == "training" || state == "following" || state == "finishing") return {3, ""};
   const bool is_idle = http::word(status, {"cluster", "mode"}) == "idle";
   const bool is_over = state == "finished" || state == "failed";
   return {is_idle ? 0 : is_over ? 1 : 2, http::word(status, {"run", "started_at"})};

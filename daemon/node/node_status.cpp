@@ -113,24 +113,16 @@ http::HistoryPoint NodeBackend::row_of(const sgd::HistoryPoint& point) const {
 }
 
 http::NodeState NodeBackend::state() const {
-  if (base_.has_failed) return http::NodeState::kFailed;
-  switch (base_.run().phase()) {
-    case sgd::Phase::kTraining:
-      if (const sgd::Rounds* rounds = base_.run().rounds();
-          rounds != nullptr && rounds->is_waiting(Node::Clock::now())) {
-        return http::NodeState::kWaiting;
-      }
-      return base_.run().stop_order() ? http::NodeState::kFinishing : http::NodeState::kTraining;
-    case sgd::Phase::kStopped:
-    case sgd::Phase::kConfirmed:
-      return http::NodeState::kFinishing;
-    case sgd::Phase::kDone:
-      return node_.results_.is_reported() ? http::NodeState::kFinished
-                                          : http::NodeState::kFinishing;
-    default:
-      return node_.data_.loaded() || base_.options.learn.train.empty() ? http::NodeState::kWaiting
-                                                                       : http::NodeState::kStarting;
-  }
+  using State = http::NodeState;
+  const sgd::Run& run = base_.run();
+  if (base_.has_failed) return State::kFailed;
+  if (node_.results_.is_reported()) return State::kFinished;
+  if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
+  if (run.rounds() != nullptr && lacks_quorum(run)) return State::kWaiting;
+  if (run.stop_order()) return State::kFinishing;
+  if (run.is_training()) return State::kTraining;
+  if (node_.data_.is_loading() || node_.data_.is_fetching()) return State::kLoading;
+  return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
 
 namespace {

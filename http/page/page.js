@@ -111,7 +111,8 @@ function headline({node, training}) {
                       : isKnown(training.test_accuracy) ? `: ${percent(training.test_accuracy)} accuracy` : ""}`;
   }
   if (node.state === "finishing") return "Finishing: the nodes agree on the final model";
-  if (node.state !== "training") return {starting: "Starting", waiting: "Waiting", failed: "This node has failed"}[node.state];
+  if (node.state === "following") return `Following: the other nodes are in epoch ${or(training.epoch, (x) => x.toFixed(1))}`;
+  if (node.state !== "training") return {starting: "Starting", loading: "Loading data", waiting: "Waiting", failed: "This node has failed"}[node.state];
   return `Training: epoch ${or(training.epoch, (x) => x.toFixed(1))}${isKnown(training.eta_seconds) ? `, ${span(training.eta_seconds)} left` : ""}`;
 }
 

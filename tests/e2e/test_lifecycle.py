@@ -15,6 +15,16 @@ from swarm import HOGWILD, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, c
 
 class Lifecycle(SwarmTest):
 
+    def test_the_state_shows_whether_a_node_loads_trains_or_follows(self):
+        pipe = self.directory / "rows.svm"
+        os.mkfifo(pipe)
+        node = self.start("node", "--train", pipe, "--rate", "1000", "--max-time", "60s")
+        idle = self.start("idle", "--mode", "idle", "--join", node.gossip)
+        self.assertEqual([each.status()["node"]["state"] for each in (node, idle)], ["loading", "waiting"])
+        pipe.write_text("+1 1:1\n-1 2:1\n" * 100)
+        node.await_status(lambda s: s["node"]["state"] == "training", "it trains")
+        idle.await_status(lambda s: s["node"]["state"] == "following", "it follows")
+
     def test_a_node_is_ready_soon_and_leaves_soon(self):
         start = time.monotonic()
         node = self.start("node", "--train", TRAIN, "--test", TEST, "--rate", "5000", "--early-stopping", "0", "--max-time", "60s")
