@@ -3,6 +3,7 @@
 import os
 import re
 import resource
+import shutil
 import unittest
 
 from swarm import SIGKILL, SIGTERM, TEST, SwarmTest, cache, run, wait_until
@@ -67,6 +68,34 @@ class Checkpoint(SwarmTest):
                 # A run that is over is not gone on with.
                 for node in (third, fourth):
                     self.assertFalse((self.directory / f"state-{node.name[:-1]}" / "checkpoint").exists())
+
+    def test_work_that_began_at_one_state_merges_into_a_good_model(self):
+        # Without test data, the model is the last state and not an earlier, better one.
+        options = [*TRAINING[:2], "--rate", "8000", "--updates", "1000000000", "--seed", "7", "--threads", "1"]
+        first = self.begin("first", *options, called="a")
+        first.await_status(lambda s: (s["training"]["updates_total"] or 0) > 2 * ROWS, "two epochs are done")
+        first.signal(SIGTERM)
+        first.end()
+        for name in ("b", "control"):
+            shutil.copytree(self.directory / "state-a", self.directory / f"state-{name}")
+        control = self.begin("control", *options, called="control")
+        control.await_training()
+        control.request("/v1/stop", method="POST")
+        self.assertEqual(control.end(), 0)
+        # Neither side knows the other one, as in a partition.
+        sides = [self.begin(name, *options, called=name) for name in "ab"]
+        for side in sides:
+            side.await_status(lambda s: s["training"]["node_updates_total"] > ROWS, "it trained alone")
+        both = sum(side.status()["training"]["updates_total"] for side in sides) - first.report()["result"]["updates"]
+        sides[0].request(f"/v1/join?address={sides[1].gossip}", method="POST")
+        for side in sides:
+            side.await_alive(2)
+        sides[0].await_status(lambda s: s["training"]["updates_total"] >= both, "it has the work of both")
+        sides[0].request("/v1/stop", method="POST")
+        self.assertEqual([side.end() for side in sides], [0, 0])
+        self.assertEqual(sides[0].digest(), sides[1].digest())
+        # About 0.180 after the merge and 0.187 before the sides parted. A sum that overshoots is worse than both.
+        self.assertLess(sides[0].report()["result"]["objective"], 1.03 * control.report()["result"]["objective"])
 
     def test_a_node_told_to_stop_goes_on_from_its_very_last_update(self):
         node = self.begin("node-a", *TRAINING, "--epochs", "400", "--checkpoint-interval", "1h", "--seed", "7", called="node")
