@@ -18,7 +18,7 @@
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"
-#include "sgd/data/svmlight_writer.hpp"
+#include "sgd/data/svmlight.hpp"
 #include "sgd/data/text_blocks.hpp"
 
 namespace hogwild::daemon {

@@ -27,7 +27,7 @@
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
 #include "sgd/data/cache.hpp"
-#include "sgd/data/svmlight_writer.hpp"
+#include "sgd/data/svmlight.hpp"
 #include "sgd/learn/learner_memory.hpp"
 
 namespace hogwild::daemon {

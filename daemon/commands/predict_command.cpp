@@ -85,11 +85,7 @@ Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw,
       !sgd::is_csr_file(file->path)) {
     sgd::PredictionTally sum;
     for (const std::string& path : sgd::files_of(file->path)) {
-      auto opened = sgd::OpenFile::open(path);
-      if (!opened) return unusable(opened.error());
-      auto blocks = sgd::TextBlocks::open(sgd::Input(std::move(*opened), path, nullptr));
-      if (!blocks) return unusable(blocks.error());
-      auto tally = sgd::predict_text(std::move(*blocks), predictor, threads, write);
+      auto tally = sgd::predict_text(sgd::TextBlocks(path), predictor, threads, write);
       if (!tally) return tally;
       sum += std::move(*tally);
     }

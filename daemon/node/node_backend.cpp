@@ -49,7 +49,7 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
   }
   const sgd::Text body = sgd::Text::copy_of(rows);
   const auto dataset = recipe != nullptr ? sgd::transform(*recipe, body, "body", /*threads=*/1)
-                                         : sgd::parse_svmlight(body, "body", /*threads=*/1);
+                                         : sgd::parse_svmlight(body, "body");
   if (!dataset) {
     std::string reason = dataset.error().message();
     if (!rows.contains('\n')) {

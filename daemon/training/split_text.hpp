@@ -8,7 +8,7 @@
 
 #include "daemon/options/options.hpp"
 #include "daemon/training/training_data.hpp"
-#include "sgd/data/text_segments.hpp"
+#include "sgd/data/text_files.hpp"
 #include "sgd/replica/part.hpp"
 
 // With --split, no node reads all of a text. It is used in three steps:

@@ -12,7 +12,7 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/load_progress.hpp"
 #include "sgd/data/standardization.hpp"
-#include "sgd/data/text_segments.hpp"
+#include "sgd/data/text_files.hpp"
 #include "sgd/data/training_rows.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/replica/part.hpp"

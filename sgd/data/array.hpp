@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cassert>
 #include <cstddef>
 #include <cstdlib>
@@ -65,6 +66,11 @@ class Array {
     Array array;
     array.data_ = {const_cast<T*>(values.data()), Free{std::move(owner)}};
     array.size_ = values.size();
+    return array;
+  }
+  [[nodiscard]] static Array copy_of(std::span<const T> values) {
+    Array array(values.size());
+    std::ranges::copy(values, array.data());
     return array;
   }
   Array(Array&& other) noexcept

@@ -10,9 +10,9 @@
 
 #include "sgd/data/cache_layout.hpp"
 #include "sgd/data/dataset.hpp"
+#include "sgd/data/input.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/load_progress.hpp"
-#include "sgd/data/text.hpp"
 #include "sgd/data/training_rows.hpp"
 
 namespace hogwild::sgd {
@@ -54,7 +54,7 @@ class Cache {
  private:
   friend class CacheChecker;
 
-  Cache(std::string path, std::shared_ptr<const Text> file, CacheHeader header, CacheLayout layout);
+  Cache(std::string path, MappedFile file, CacheHeader header, CacheLayout layout);
 
   /// A section as an array.
   template <class T>
@@ -66,7 +66,7 @@ class Cache {
                                    std::span<const std::size_t> source) const;
 
   std::string path_;
-  std::shared_ptr<const Text> file_;
+  MappedFile file_;
   CacheHeader header_;
   CacheLayout layout_;
   std::string source_;

@@ -7,8 +7,6 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <span>
 #include <utility>
 
@@ -64,8 +62,7 @@ struct CsrArrays {
   }
 
   /// Rows [first, last), which `file` keeps alive.
-  [[nodiscard]] Dataset part(std::size_t first, std::size_t last,
-                             const std::shared_ptr<const Text>& file) const {
+  [[nodiscard]] Dataset part(std::size_t first, std::size_t last, const MappedFile& file) const {
     const std::uint64_t begin = starts[first];
     const std::uint64_t size = starts[last] - begin;
     Array<std::uint64_t> part_starts(last - first + 1);
@@ -140,35 +137,26 @@ bool is_csr_file(const std::string& path) {
   return looks_like_csr(beginning) || (!beginning.empty() && path.ends_with(".csr"));
 }
 
-std::expected<void, DataError> feed_csr_file(const std::string& path, unsigned threads,
-                                             LoadProgress* progress, RowSink& sink) {
-  const auto file = map_file(path);
+Checked feed_csr_file(const std::string& path, unsigned threads, LoadProgress* progress,
+                      RowSink& sink) {
+  const auto file = Input(path, progress).map();
   if (!file) return std::unexpected(file.error());
-  const auto arrays = arrays_of((*file)->view());
-  if (!arrays) return std::unexpected(DataError{.file = path, .reason = arrays.error()});
-  if (progress != nullptr) progress->total_bytes += (*file)->view().size();
-
-  std::mutex mutex;  // of first_fault
-  std::optional<std::pair<std::size_t, std::string>> first_fault;
-  for_each_range(arrays->labels.size(), kRowStep, threads,
-                 [&](std::size_t first, std::size_t last) {
-                   for (std::size_t row = first; row < last; ++row) {
-                     std::string complaint = arrays->complaint(row);
-                     if (complaint.empty()) continue;
-                     const std::lock_guard lock(mutex);
-                     if (!first_fault || row < first_fault->first)
-                       first_fault = {row, std::move(complaint)};
-                     return;
-                   }
-                   sink.take(arrays->part(first, last, *file), first);
-                   if (progress == nullptr) return;
-                   progress->rows += last - first;
-                   progress->bytes += 8 * (arrays->starts[last] - arrays->starts[first]);
-                 });
-  if (!first_fault) return {};
-  return std::unexpected(DataError{.file = path,
-                                   .reason = "row " + std::to_string(first_fault->first) +
-                                             ", counted from 0: " + first_fault->second});
+  const auto arrays = arrays_of(**file);
+  if (!arrays) return bad_file(path, arrays.error());
+  const auto feed = [&](std::size_t first, std::size_t last, Turn& turn) -> Checked {
+    for (std::size_t row = first; row < last; ++row) {
+      if (const std::string complaint = arrays->complaint(row); !complaint.empty()) {
+        return bad_file(path, "row " + std::to_string(row) + ", counted from 0: " + complaint);
+      }
+    }
+    if (turn.await()) turn.pass();
+    sink.take(arrays->part(first, last, *file), first);
+    if (progress == nullptr) return {};
+    progress->rows += last - first;
+    progress->bytes += 8 * (arrays->starts[last] - arrays->starts[first]);
+    return {};
+  };
+  return for_each_range_in_turn(arrays->labels.size(), kRowStep, threads, feed);
 }
 
 }  // namespace hogwild::sgd

@@ -50,7 +50,7 @@ std::expected<bool, DataError> CsvReader::next(RawRecord& record) {
 }
 
 /// Leaves the reader at a delimiter, a line end or the end of the text.
-std::expected<void, DataError> CsvReader::read_field(std::string& field) {
+Checked CsvReader::read_field(std::string& field) {
   const std::size_t first = at_;
   skip_blanks();
   if (at_ < text_.size() && text_[at_] == '"') return read_quoted(field);
@@ -59,7 +59,7 @@ std::expected<void, DataError> CsvReader::read_field(std::string& field) {
   return {};
 }
 
-std::expected<void, DataError> CsvReader::read_quoted(std::string& field) {
+Checked CsvReader::read_quoted(std::string& field) {
   const TextPlace opening = place();
   ++at_;
   for (;;) {

@@ -42,8 +42,8 @@ class CsvReader {
  private:
   void read_delimiter();
   void leave_out_empty_end();
-  [[nodiscard]] std::expected<void, DataError> read_field(std::string& field);
-  [[nodiscard]] std::expected<void, DataError> read_quoted(std::string& field);
+  [[nodiscard]] Checked read_field(std::string& field);
+  [[nodiscard]] Checked read_quoted(std::string& field);
   [[nodiscard]] bool is_at_line_end() const { return text_[at_] == '\n' || text_[at_] == '\r'; }
   void skip_blanks();
   void skip_line_end();

@@ -1,7 +1,6 @@
 #include "sgd/data/data_source.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 #include <vector>
 
@@ -15,13 +14,6 @@ constexpr std::string_view kLyrl2004 = "lyrl2004:";
 constexpr std::string_view kSourceForms =
     "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
     "lyrl2004:DIR[?topic=T&part=train|test]";
-
-std::optional<std::uint64_t> parse_number(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
 
 std::string quote(std::string_view text) {
   std::string quoted = "\"";
@@ -40,13 +32,13 @@ std::expected<DataPart, std::string> parse_part(std::string_view value) {
 std::expected<void, std::string> take_setting(std::string_view key, std::string_view value,
                                               SyntheticSource& source) {
   if (key == "n") {
-    source.rows = parse_number(value);
+    source.rows = parse_number<std::uint64_t>(value);
     if (source.rows && *source.rows >= 1 && *source.rows <= kMaxSyntheticRows) return {};
     return std::unexpected("n must be a number of rows from 1 to " +
                            std::to_string(kMaxSyntheticRows));
   }
   if (key == "seed") {
-    const auto seed = parse_number(value);
+    const auto seed = parse_number<std::uint64_t>(value);
     if (!seed) return std::unexpected("seed must be a whole number from 0 to 2^64 - 1");
     source.seed = *seed;
     return {};

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -40,6 +42,11 @@ struct Dataset {
   std::string shared_source{};                ///< how anybody can make it, `synth:…`, or nothing
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
+  [[nodiscard]] std::uint64_t line_count() const { return row_count() + lines.skipped(); }
+  /// The labels of a row but its first one. Cost: a binary search.
+  [[nodiscard]] std::span<const FurtherLabel> further_labels_of(std::uint64_t row) const {
+    return std::ranges::equal_range(further_label, row, {}, &FurtherLabel::row);
+  }
 };
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,6 @@
 #include <expected>
 #include <limits>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,33 +16,6 @@
 #include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {
-
-/// An open file or standard input, closed at the end of its scope (standard input is left open).
-class OpenFile {
- public:
-  /// Opens `path` for reading; "-" is standard input. Error: what the system says.
-  [[nodiscard]] static std::expected<OpenFile, DataError> open(const std::string& path);
-
-  OpenFile(OpenFile&& other) noexcept;
-  OpenFile& operator=(OpenFile&&) = delete;
-  ~OpenFile();
-
-  [[nodiscard]] int descriptor() const { return descriptor_; }
-  /// Bytes of a regular file that can be mapped; none for all else: a pipe, standard input, which
-  /// may start in its middle, and files that report no size but may have contents (/proc).
-  [[nodiscard]] std::optional<std::size_t> mappable_size() const { return mappable_size_; }
-  /// Bytes of a regular file, standard input included; none where nobody knows.
-  [[nodiscard]] std::optional<std::size_t> size() const { return size_; }
-  /// Whether the file became shorter since it was opened, so that data is missing.
-  [[nodiscard]] bool has_shrunk() const;
-
- private:
-  explicit OpenFile(int descriptor) : descriptor_(descriptor) {}
-
-  int descriptor_;
-  std::optional<std::size_t> mappable_size_;
-  std::optional<std::size_t> size_;
-};
 
 /// What follows the name of a file of rows in that of their weights.
 inline constexpr std::string_view kWeightEnding = ".weight";
@@ -56,51 +28,64 @@ inline constexpr std::string_view kWeightEnding = ".weight";
 /// The bytes of a regular file; 0 of anything else.
 [[nodiscard]] std::uint64_t size_of(const std::string& file);
 
-/// Maps a whole file. Errors: what the system reports; a pipe or an empty file.
-[[nodiscard]] std::expected<std::shared_ptr<const Text>, DataError> map_file(
-    const std::string& path);
+/// The bytes of a file, mapped as long as a copy of the pointer lives. Reading a file that another
+/// process has cut short raises SIGBUS, see main().
+using MappedFile = std::shared_ptr<const std::string_view>;
 
 /// The first bytes of a file that can be mapped, `size` of them if it has so many; else nothing.
 /// A pipe is not opened: its writer would see the reader leave.
 [[nodiscard]] std::string mappable_beginning(const std::string& path, std::size_t size);
 
-/// The bytes of a file, a pipe or standard input, read in order with a look ahead. Threads: one.
+/// The bytes of a file, a pipe or standard input, read in order with a look ahead.
+///
+/// After an error the input seems to be at its end, so check status() there. Threads: one.
 class Input {
  public:
   /// The longest look ahead that peek() promises.
   static constexpr std::size_t kBufferBytes = std::size_t{1} << 18U;
 
-  /// `progress` counts the bytes that are read; it may be null.
-  Input(OpenFile file, std::string name, LoadProgress* progress);
+  /// Opens `path`; "-" is standard input. `progress` counts the bytes that are read.
+  explicit Input(std::string path, LoadProgress* progress = nullptr);
+  Input(const Input&) = delete;
+  Input& operator=(const Input&) = delete;
+  ~Input();
 
+  /// Maps the whole file. Errors: what the system reports; a pipe or an empty file.
+  [[nodiscard]] std::expected<MappedFile, DataError> map() const;
   /// Leaves out all but the lines that begin in the bytes [first, last).
   /// REQUIRES: a regular file, of which nothing was read.
   void keep_lines(std::uint64_t first, std::uint64_t last);
-
   /// Bytes that come next: at least `wanted` of them where the file has so many, none at its end.
   /// Valid until the next call. REQUIRES: wanted <= kBufferBytes.
-  [[nodiscard]] std::expected<std::string_view, DataError> peek(std::size_t wanted);
-  /// Takes the next bytes, as many as come at once; 0 at the end.
-  [[nodiscard]] std::expected<std::size_t, DataError> read(std::span<char> room);
+  [[nodiscard]] std::string_view peek(std::size_t wanted);
   /// Goes on behind the first `count` bytes of what peek() gave.
   void take(std::size_t count);
+  /// Takes the next bytes, as many as come at once; 0 at the end.
+  [[nodiscard]] std::size_t read(std::span<char> room);
+  /// Ends the input with an error, unless it has one.
+  void fail(std::string reason);
+
   /// Bytes taken so far.
-  [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  [[nodiscard]] std::uint64_t offset() const { return read_bytes_ - ahead_.size(); }
   [[nodiscard]] const std::string& name() const { return name_; }
+  [[nodiscard]] const Checked& status() const { return status_; }
 
  private:
   [[nodiscard]] std::uint64_t line_from(std::uint64_t offset);
-  std::expected<std::size_t, DataError> read_file(std::span<char> room);
+  [[nodiscard]] std::size_t read_file(std::span<char> room);
 
-  OpenFile file_;
+  // Fixed after construction.
   std::string name_;
   LoadProgress* progress_;
+  int descriptor_;
+  /// Of a regular file, else 0. Standard input may start in the middle of its file, so it has none.
+  std::size_t size_ = 0;
+
   std::vector<char> buffer_;
-  std::size_t first_ = 0;
-  std::size_t last_ = 0;
-  std::uint64_t offset_ = 0;
+  std::string_view ahead_;  ///< in buffer_
+  std::uint64_t read_bytes_ = 0;
   std::uint64_t left_ = std::numeric_limits<std::uint64_t>::max();  ///< bytes that may be read
-  int error_ = 0;                                                   ///< errno of a call that failed
+  Checked status_;
 };
 
 }  // namespace hogwild::sgd

@@ -19,7 +19,7 @@ DataError error_at(const Dataset& dataset, std::uint64_t row, std::string reason
 
 /// The first row that has no label or several, where there is one. `wanted` says what a row has to
 /// have.
-std::expected<void, DataError> check_one_each(const Dataset& dataset, const std::string& wanted) {
+Checked check_one_each(const Dataset& dataset, const std::string& wanted) {
   const auto without = std::find_if(dataset.label.begin(), dataset.label.end(),
                                     [](float label) { return std::isnan(label); });
   const auto row = static_cast<std::uint64_t>(without - dataset.label.begin());
@@ -203,7 +203,7 @@ RowLabels RowLabels::in_order(std::span<const std::size_t> source) const {
 
 std::expected<LabelEncoding, DataError> find_classes(const Dataset& dataset) {
   if (dataset.label.empty()) {
-    return std::unexpected(DataError{.file = dataset.name, .reason = "no rows; expected some"});
+    return bad_file(dataset.name, "no rows; expected some");
   }
   const bool is_multilabel = !dataset.further_label.empty();
   if (!is_multilabel) {
@@ -231,7 +231,7 @@ std::expected<LabelEncoding, DataError> find_classes(const Dataset& dataset) {
 std::expected<LabelEncoding, DataError> find_labels(const Dataset& dataset, LabelKind kind) {
   if (kind == LabelKind::kClasses) return find_classes(dataset);
   if (dataset.label.empty()) {
-    return std::unexpected(DataError{.file = dataset.name, .reason = "no rows; expected some"});
+    return bad_file(dataset.name, "no rows; expected some");
   }
   if (auto checked = check_one_each(dataset, "a number"); !checked) {
     return std::unexpected(std::move(checked.error()));
@@ -280,7 +280,7 @@ std::expected<EncodedLabels, DataError> encode_labels(const Dataset& dataset,
   return encoded;
 }
 
-std::expected<void, DataError> add_weights(const Dataset& dataset, RowLabels& rows) {
+Checked add_weights(const Dataset& dataset, RowLabels& rows) {
   const std::vector<float>& weights = dataset.weight;
   const auto is_weight = [](float weight) { return weight >= 0.0F && std::isfinite(weight); };
   const auto bad = std::ranges::find_if_not(weights, is_weight);
@@ -291,8 +291,7 @@ std::expected<void, DataError> add_weights(const Dataset& dataset, RowLabels& ro
   }
   const bool has_none = std::ranges::all_of(weights, [](float weight) { return weight == 0.0F; });
   if (!weights.empty() && has_none) {
-    return std::unexpected(DataError{
-        .file = dataset.name, .reason = "all rows have the weight 0; expected some above it"});
+    return bad_file(dataset.name, "all rows have the weight 0; expected some above it");
   }
   rows.weigh(weights);
   return {};

@@ -155,7 +155,7 @@ struct EncodedLabels {
 
 /// Gives `rows`, the labels of `dataset` in its order, the weights that it has.
 /// Errors: the first weight below 0 or not a number; no weight above 0.
-[[nodiscard]] std::expected<void, DataError> add_weights(const Dataset& dataset, RowLabels& rows);
+[[nodiscard]] Checked add_weights(const Dataset& dataset, RowLabels& rows);
 
 /// More labels than this may be numbers to predict.
 inline constexpr std::uint64_t kManyClasses = 20;

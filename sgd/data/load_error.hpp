@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -19,6 +21,14 @@ struct DataError {
 
   friend bool operator==(const DataError&, const DataError&) = default;
 };
+
+/// The outcome of work on data that returns nothing else.
+using Checked = std::expected<void, DataError>;
+
+/// The failure of a file as a whole.
+[[nodiscard]] inline std::unexpected<DataError> bad_file(std::string file, std::string reason) {
+  return std::unexpected(DataError{.file = std::move(file), .reason = std::move(reason)});
+}
 
 /// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must
 /// not return.

@@ -10,7 +10,6 @@ namespace hogwild::sgd {
 struct LoadProgress {
   std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed where it is
   std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 where nobody knows
-  std::atomic<std::uint64_t> text_bytes{0};   ///< turned into rows
   std::atomic<std::uint64_t> rows{0};
   std::atomic<std::uint64_t> laid_out_rows{0};  ///< once all have been read
 };

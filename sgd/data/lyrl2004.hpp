@@ -35,8 +35,7 @@ struct Lyrl2004Options {
 /// qrels do not name (with the nearest that they do); a document that they do not name: in RCV1-v2
 /// every document has a topic, so the files do not belong together.
 /// Throws std::bad_alloc where memory is short.
-[[nodiscard]] std::expected<void, DataError> feed_lyrl2004(const Lyrl2004Options& options,
-                                                           unsigned threads, LoadProgress* progress,
-                                                           RowSink& sink);
+[[nodiscard]] Checked feed_lyrl2004(const Lyrl2004Options& options, unsigned threads,
+                                    LoadProgress* progress, RowSink& sink);
 
 }  // namespace hogwild::sgd

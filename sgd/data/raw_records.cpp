@@ -64,20 +64,18 @@ RawRecords::RawRecords(RawForm form, char delimiter, const Text& text, std::stri
 
 std::expected<std::vector<std::string>, DataError> RawRecords::read_header() {
   if (auto form = foreign_form(text_); !form.empty()) {
-    return std::unexpected(DataError{.file = name_, .reason = std::move(form)});
+    return bad_file(name_, std::move(form));
   }
   RawRecord header;
   const auto read = next(header);
   if (!read) return std::unexpected(read.error());
   if (!*read) {
-    return std::unexpected(
-        DataError{.file = name_, .reason = "the file is empty; expected a header and rows"});
+    return bad_file(name_, "the file is empty; expected a header and rows");
   }
   if (is_of_one_byte_letters(text_)) {
-    return std::unexpected(DataError{
-        .file = name_,
-        .reason = "the text is not UTF-8 but probably Windows-1252; save it as \"CSV UTF-8\", or "
-                  "convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv"});
+    return bad_file(name_,
+                    "the text is not UTF-8 but probably Windows-1252; save it as \"CSV UTF-8\", or "
+                    "convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
   }
   for (std::size_t i = 0; i < header.fields.size(); ++i) {
     const auto before = header.fields.begin() + static_cast<std::ptrdiff_t>(i);
@@ -115,7 +113,7 @@ bool RawRecords::is_header(const RawRecord& record) const {
 }
 
 /// Spreadsheets leave out empty fields at the end of a record, or write more of them.
-std::expected<void, DataError> RawRecords::fit_to_header(RawRecord& record) const {
+Checked RawRecords::fit_to_header(RawRecord& record) const {
   std::vector<std::string>& fields = record.fields;
   while (fields.size() > header_.size() && fields.back().empty()) fields.pop_back();
   const std::size_t count = fields.size();

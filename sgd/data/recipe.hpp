@@ -123,10 +123,8 @@ struct UnlabelledRows {
 /// label that the recipe has no number for is the one behind the last. Rows without a label are
 /// left out if `left_out`, which counts them, is not null. Errors: text that is malformed; no rows;
 /// a column that is missing; what is no number in a numeric one.
-[[nodiscard]] std::expected<void, DataError> feed_raw(const Recipe& recipe, const Text& text,
-                                                      const std::string& name, unsigned threads,
-                                                      RowSink& sink,
-                                                      UnlabelledRows* left_out = nullptr);
+[[nodiscard]] Checked feed_raw(const Recipe& recipe, const Text& text, const std::string& name,
+                               unsigned threads, RowSink& sink, UnlabelledRows* left_out = nullptr);
 /// The same as a data set.
 [[nodiscard]] std::expected<Dataset, DataError> transform(const Recipe& recipe, const Text& text,
                                                           const std::string& name,

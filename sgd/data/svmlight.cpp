@@ -1,144 +1,304 @@
 #include "sgd/data/svmlight.hpp"
 
 #include <algorithm>
+#include <cassert>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <iterator>
 #include <optional>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "sgd/data/block_feeder.hpp"
-#include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/svmlight_line.hpp"
+#include "sgd/data/decimal.hpp"
+#include "sgd/data/fingerprint.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Bytes of a text in memory that are read in one go: they and their rows fit into a core's cache.
-constexpr std::size_t kBlockBytes = std::size_t{1} << 19U;
+constexpr std::uint32_t kMaxId = 0x7fffffffU;
+constexpr std::string_view kQid = "qid:";
 
-/// Cuts a text that is in memory into blocks of whole lines, in order.
-class TextCutter {
+const char* skip_blanks(const char* at) {
+  while (*at == ' ' || *at == '\t') ++at;
+  return at;
+}
+
+/// Reads the rows of a text; used once. It loads up to 24 bytes of the padding behind the text.
+///
+/// Each step takes a place in the text. It returns the place behind what it has read, or null after
+/// it has set error_.
+class SvmlightParser {
  public:
-  explicit TextCutter(const Text& text) : text_(text) {}
-
-  std::optional<Text> next() {
-    const std::string_view rest = text_.view().substr(at_);
-    if (rest.empty()) return std::nullopt;
-    const std::size_t newline = rest.find('\n', std::min(kBlockBytes, rest.size()) - 1);
-    const std::size_t length = newline == std::string_view::npos ? rest.size() : newline + 1;
-    return text_.slice(std::exchange(at_, at_ + length), length);
-  }
-
- private:
-  const Text& text_;
-  std::size_t at_ = 0;
-};
-
-/// Reads the rows of some lines; used once.
-class LinesParser {
- public:
-  LinesParser(std::string_view text, std::string name)
+  SvmlightParser(std::string_view text, const std::string& name)
       : text_(text),
-        reader_(text.data() + text.size()),
-        feature_(most_entries(text.size())),
-        value_(feature_.size()) {
-    dataset_.name = std::move(name);
-  }
+        end_(text.data() + text.size()),
+        feature_(text.size() / 4 + 1),  // an entry takes four bytes at least, `1:1` and a blank
+        value_(feature_.size()),
+        rows_{.name = name} {}
 
-  std::expected<Dataset, DataError> run() {
-    const char* const end = text_.data() + text_.size();
-    for (const char* line = text_.data(); line < end;) {
-      const auto read = reader_.read(
-          line, {.feature = feature_.data() + entries(), .value = value_.data() + entries()});
-      if (!read) return std::unexpected(locate(read.error()));
-      if (read->is_row) {
-        add_row(*read);
-      } else {
-        dataset_.lines.skip(dataset_.label.size(), 1);
-      }
-      line = read->next;
+  std::expected<Dataset, DataError> run() && {
+    for (const char* at = text_.data(); at < end_;) {
+      at = read_line(skip_blanks(at));
+      if (at == nullptr) return std::unexpected(std::move(error_));
     }
-    return finish();
+    feature_.truncate(starts_.back());
+    value_.truncate(starts_.back());
+    rows_.rows = {Array<std::uint64_t>::copy_of(starts_), std::move(feature_), std::move(value_)};
+    return std::move(rows_);
   }
 
  private:
-  /// An entry takes four bytes at least, `1:1` and a blank.
-  static std::size_t most_entries(std::size_t bytes) { return bytes / 4 + 1; }
-
-  [[nodiscard]] std::size_t entries() const { return starts_.back(); }
-
-  void add_row(const SvmlightLine& line) {
-    for (const float label : reader_.further_labels()) {
-      dataset_.further_label.push_back({.row = dataset_.label.size(), .label = label});
+  const char* read_line(const char* at) {
+    if (const char* const next = line_after(at)) {
+      rows_.lines.skip(rows_.label.size(), 1);
+      return next;
     }
-    dataset_.label.push_back(line.label);
-    starts_.push_back(entries() + line.entry_count);
-    if (line.entry_count == 0) return;
-    // Features ascend, so that the last one is the largest.
-    dataset_.feature_count = std::max(dataset_.feature_count, feature_[entries() - 1] + 1);
+    at = read_labels(at);
+    if (at != nullptr) at = skip_qid(at);
+    return at == nullptr ? nullptr : read_entries(at);
   }
 
-  Dataset finish() {
-    feature_.truncate(entries());
-    value_.truncate(entries());
-    Array<std::uint64_t> starts(starts_.size());
-    std::copy(starts_.begin(), starts_.end(), starts.data());
-    dataset_.rows = SparseRows(std::move(starts), std::move(feature_), std::move(value_));
-    return std::move(dataset_);
+  /// Where the next line begins, when `at` is at the end of what counts in this one; else null.
+  [[gnu::noinline]] const char* line_after(const char* at) const {
+    if (at == end_) return at;
+    if (*at == '\n') return at + 1;
+    if (*at == '\r') {
+      if (at + 1 == end_) return end_;
+      return at[1] == '\n' ? at + 2 : nullptr;
+    }
+    if (*at != '#') return nullptr;
+    const char* const found = std::find(at, end_, '\n');
+    return found == end_ ? end_ : found + 1;
   }
 
-  [[nodiscard]] DataError locate(const LineFault& fault) const {
-    const std::string_view before(text_.data(), fault.at);
-    const std::size_t line_start = before.rfind('\n') + 1;  // npos + 1 is 0
-    const auto lines = std::count(before.begin(), before.end(), '\n');
-    return {.file = dataset_.name,
-            .line = 1 + static_cast<std::uint64_t>(lines),
-            .column = before.size() - line_start + 1,
-            .reason = fault.reason};
+  /// Reads `1` or `3,17`, or nothing if the line begins with an entry.
+  const char* read_labels(const char* at) {
+    const std::size_t row = rows_.label.size();
+    float& first = rows_.label.emplace_back(kNoLabel);
+    if (*std::find_if_not(at, end_, is_digit) == ':' ||
+        std::string_view(at, end_).starts_with(kQid))
+      return at;
+    std::vector<FurtherLabel>& further = rows_.further_label;
+    for (const std::size_t begin = further.size();; ++at) {
+      const Decimal label = read_decimal(at, end_);
+      if (label.state == DecimalState::kNotANumber) {
+        return expect(at, "a label (a number such as +1, -1 or 0)");
+      }
+      if (label.state == DecimalState::kTooLarge) {
+        return fail(at, "label " + quote(at) + "; expected a number that a 32-bit float can hold");
+      }
+      const FurtherLabel next{row, label.value};
+      if (std::isnan(first)) {
+        first = label.value;
+      } else if (first == label.value ||
+                 std::ranges::count(std::span(further).subspan(begin), next) > 0) {
+        return fail(at, "label " + quote(at) + " appears twice; expected it once per row");
+      } else {
+        further.push_back(next);
+      }
+      at = label.end;
+      if (*at != ',') return ends_token(*at) ? at : expect(at, "a space after the label");
+    }
+  }
+
+  const char* skip_qid(const char* at) {
+    const char* const found = skip_blanks(at);
+    if (!std::string_view(found, end_).starts_with(kQid)) return at;
+    const char* const number = found + kQid.size();
+    const char* const digits = *number == '-' ? number + 1 : number;
+    at = std::find_if_not(digits, end_, is_digit);
+    return at != digits && ends_token(*at) ? at : expect(number, "a whole number after qid:");
+  }
+
+  /// Reads the rest of a line, and ends its row.
+  [[gnu::noinline]] const char* read_entries(const char* const first_entry) {
+    std::uint32_t* const features = feature_.data() + starts_.back();
+    float* const values = value_.data() + starts_.back();
+    const char* next_line = nullptr;
+    std::size_t count = 0;
+    std::uint32_t id_size = 1;  // digits of the last id: mostly of the next one, too
+    std::uint32_t last_id = 0;
+    std::uint32_t steps = 0;  // their top bit is set once an id is not above the one before it
+    for (const char* at = first_entry;; ++count) {
+      std::uint32_t id = read_digits(at + 1, id_size);
+      const char* colon = at + 1 + id_size;
+      if (*at != ' ' || *colon != ':' || id == 0) [[unlikely]] {
+        at = skip_blanks(at);
+        const DigitRun digits = read_digits(at);
+        id = digits.value;
+        colon = at + digits.count;
+        if (*colon != ':' || digits.count == 0 || id == 0) {
+          if ((next_line = line_after(at)) != nullptr) break;
+          std::uint32_t long_id = 0;
+          if ((colon = read_long_id(at, long_id)) == nullptr) return nullptr;
+          id = long_id;
+        }
+        id_size = static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(colon - at, 8));
+      }
+      const Decimal number = read_decimal(colon + 1, end_);
+      if (number.state != DecimalState::kOk || !ends_token(*number.end)) [[unlikely]] {
+        return refuse_value(colon + 1, id);
+      }
+      steps |= id - last_id - 1;
+      last_id = id;
+      features[count] = id - 1;
+      values[count] = number.value;
+      at = number.end;
+    }
+    if (steps >> 31U != 0 && sort_entries(first_entry, features, values, count) == nullptr)
+      return nullptr;
+    if (count > 0) rows_.feature_count = std::max(rows_.feature_count, features[count - 1] + 1);
+    starts_.push_back(starts_.back() + count);
+    return next_line;
+  }
+
+  /// An id that the fast way does not read: of more than eight digits, or not an id at all.
+  [[gnu::noinline]] const char* read_long_id(const char* at, std::uint32_t& id) {
+    const char* const colon = std::find_if_not(at, end_, is_digit);
+    if (colon == at) return expect(at, "a feature (id:value) or the end of the line");
+    if (*colon != ':') return expect(colon, "a colon after a feature id");
+    id = parse_number<std::uint32_t>({at, colon}).value_or(kMaxId + 1);
+    if (id >= 1 && id <= kMaxId) return colon;
+    return fail(at, "feature id " + quote(at) + "; expected an id from 1 to 2147483647" +
+                        (id == 0 ? " (ids start at 1)" : ""));
+  }
+
+  [[gnu::noinline]] const char* refuse_value(const char* at, std::uint32_t id) {
+    const std::string feature = "feature " + std::to_string(id);
+    const Decimal read = read_decimal(at, end_);
+    if (read.state == DecimalState::kTooLarge) {
+      return fail(at, "value " + quote(at) + " of " + feature +
+                          " is too large; expected one that is finite in a 32-bit float");
+    }
+    return read.state == DecimalState::kNotANumber
+               ? expect(at, "a finite number as the value of " + feature)
+               : expect(read.end, "a space after the value of " + feature);
+  }
+
+  /// Sorts the entries that were read at `at` by feature.
+  /// Errors: a feature that comes twice, at its second place in the line.
+  [[gnu::noinline]] const char* sort_entries(const char* at, std::uint32_t* features, float* values,
+                                             std::size_t count) {
+    if (count > 0xffffffffU) return fail(at, "more than 2^32 features");
+    keys_.resize(count);
+    for (std::size_t i = 0; i < count; ++i) keys_[i] = (std::uint64_t{features[i]} << 32U) | i;
+    std::sort(keys_.begin(), keys_.end());
+    std::size_t second = count;
+    for (std::size_t i = 1; i < count; ++i) {
+      if (keys_[i] >> 32U != keys_[i - 1] >> 32U) continue;
+      second = std::min<std::size_t>(second, static_cast<std::uint32_t>(keys_[i]));
+    }
+    if (second < count) {
+      for (std::size_t i = 0; i < second; ++i) at = std::find_if(skip_blanks(at), end_, ends_token);
+      return fail(skip_blanks(at), "feature " + std::to_string(features[second] + 1) +
+                                       " appears twice in this row; expected each id once");
+    }
+    unsorted_.assign(values, values + count);
+    for (std::size_t i = 0; i < count; ++i) {
+      features[i] = static_cast<std::uint32_t>(keys_[i] >> 32U);
+      values[i] = unsorted_[static_cast<std::uint32_t>(keys_[i])];
+    }
+    return at;
+  }
+
+  const char* fail(const char* at, std::string reason) {
+    error_ =
+        error_in(rows_.name, text_, static_cast<std::size_t>(at - text_.data()), std::move(reason));
+    return nullptr;
+  }
+
+  const char* expect(const char* at, const std::string& wanted) {
+    return fail(at, "found " + quote(at) + "; expected " + wanted);
+  }
+
+  /// What stands at `at`, as a message shows it: up to the next blank, shortened, unprintable bytes
+  /// as \xNN.
+  [[nodiscard]] std::string quote(const char* at) const {
+    constexpr std::size_t kLongest = 24;
+    if (at == end_) return "the end of the file";
+    if (*at != '#' && line_after(at) != nullptr) return "the end of the line";
+    if (*at == ' ' || *at == '\t') return "a blank";
+    const std::string_view token(at, std::find_if(at + 1, end_, ends_token));
+    std::string quoted = "\"";
+    for (const char c : token.substr(0, kLongest)) {
+      quoted += c >= ' ' && c <= '~' ? std::string(1, c) : "\\x" + hex_digits(c);
+    }
+    return quoted + (token.size() > kLongest ? "…\"" : "\"");
   }
 
   // Fixed after construction.
   std::string_view text_;
-
-  SvmlightLineReader reader_;
+  const char* end_;
+  // What was read.
   Array<std::uint32_t> feature_;
   Array<float> value_;
   std::vector<std::uint64_t> starts_{0};
-  Dataset dataset_;
+  Dataset rows_;
+  DataError error_;
+  // Scratch, kept for its memory.
+  std::vector<std::uint64_t> keys_;
+  std::vector<float> unsorted_;
 };
+
+void append_integer(std::uint32_t number, std::string& out) {
+  char digits[16];
+  out.append(std::begin(digits), std::to_chars(std::begin(digits), std::end(digits), number).ptr);
+}
+
+void append_float(float number, std::string& out) {
+  char digits[64];
+  const auto end =
+      std::to_chars(std::begin(digits), std::end(digits), number, std::chars_format::general).ptr;
+  out.append(std::begin(digits), end);
+}
 
 }  // namespace
 
-std::expected<Dataset, DataError> parse_svmlight_lines(const Text& text, std::string name) {
-  return LinesParser(text.view(), std::move(name)).run();
+std::expected<Dataset, DataError> parse_svmlight_lines(const Text& text, const std::string& name) {
+  return SvmlightParser(text.view(), name).run();
 }
 
-std::expected<void, DataError> feed_svmlight(const Text& text, const std::string& name,
-                                             unsigned threads, LoadProgress* progress,
-                                             RowSink& sink) {
-  TextCutter cutter(text);
-  const auto next = [&]() -> std::expected<std::optional<Text>, DataError> {
-    auto block = cutter.next();
-    if (block && progress != nullptr) progress->bytes += block->view().size();
-    return block;
-  };
-  const auto parse = [&](const Text& block) { return parse_svmlight_lines(block, name); };
-  const auto rows = feed_blocks({.next = next}, parse, threads, progress, sink);
-  if (!rows) return std::unexpected(rows.error());
-  if (rows->rows == 0) return std::unexpected(no_rows(name));
-  return {};
-}
-
-std::expected<Dataset, DataError> parse_svmlight(const Text& text, std::string name,
-                                                 unsigned threads, LoadProgress* progress) {
-  DatasetBuilder builder;
-  const auto fed = feed_svmlight(text, name, threads, progress, builder);
-  if (!fed) return std::unexpected(fed.error());
-  return std::move(builder).finish(std::move(name), threads);
+std::expected<Dataset, DataError> parse_svmlight(const Text& text, const std::string& name) {
+  auto rows = parse_svmlight_lines(text, name);
+  if (!rows) return rows;
+  if (rows->row_count() == 0) return std::unexpected(no_rows(name));
+  rows->fingerprint = fingerprint_of(*rows);
+  return rows;
 }
 
 DataError no_rows(const std::string& name) {
   return {.file = name, .reason = "no rows; expected svmlight text"};
+}
+
+SvmlightWriter::SvmlightWriter(const Dataset& dataset)
+    : dataset_(dataset),
+      plus_sign_(std::find(dataset.label.begin(), dataset.label.end(), -1.0F) !=
+                 dataset.label.end()) {}
+
+void SvmlightWriter::append(std::size_t first, std::size_t last, std::string& out) const {
+  assert(first <= last && last <= dataset_.row_count());
+  for (std::size_t row = first; row < last; ++row) {
+    const float label = dataset_.label[row];
+    if (!std::isnan(label)) {
+      if (plus_sign_ && label == 1.0F) out += '+';
+      append_float(label, out);
+    }
+    for (const FurtherLabel& further : dataset_.further_labels_of(row)) {
+      out += ',';
+      append_float(further.label, out);
+    }
+    const auto features = dataset_.rows.features(row);
+    const auto values = dataset_.rows.values(row);
+    for (std::size_t i = 0; i < features.size(); ++i) {
+      out += ' ';
+      append_integer(features[i] + 1, out);
+      out += ':';
+      append_float(values[i], out);
+    }
+    if (std::isnan(label) && features.empty()) out += " 1:0";  // an empty line is no row
+    out += '\n';
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -1,62 +1,50 @@
 #include "sgd/data/text.hpp"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstdlib>
+#include <cstring>
 #include <new>
-#include <utility>
-
-#include "sgd/data/text_builder.hpp"
 
 namespace hogwild::sgd {
-namespace {
-
-std::size_t page_size() { return static_cast<std::size_t>(sysconf(_SC_PAGESIZE)); }
-
-}  // namespace
-
-Text::Text() : Text(copy_of({})) {}
-
-Text::Text(const char* data, std::size_t size, Release release)
-    : data_(data, release), size_(size) {}
-
-void Text::Release::operator()(const char* data) const {
-  // The memory was ours to write before it became a Text.
-  char* const memory = const_cast<char*>(data);
-  if (is_slice) return;
-  if (reserved == 0) {
-    std::free(memory);
-  } else {
-    munmap(memory, reserved);
-  }
-}
 
 Text Text::copy_of(std::string_view bytes) {
-  TextBuilder builder;
-  builder.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
-  return std::move(builder).finish();
-}
-
-Text Text::adopt(char* heap, std::size_t size) { return {heap, size, Release{}}; }
-
-std::expected<Text, int> Text::map(int descriptor, std::size_t size) {
-  const std::size_t page = page_size();
-  if (size > static_cast<std::size_t>(-1) - 2 * page) return std::unexpected(EFBIG);
-  // A page more than the file needs stays anonymous and zero: the padding behind the text.
-  const std::size_t reserved = (size + page - 1) / page * page + page;
-  void* const memory = mmap(nullptr, reserved, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) return std::unexpected(errno);
-  Text text(static_cast<const char*>(memory), size, Release{.reserved = reserved});
-  if (mmap(memory, size, PROT_READ, MAP_PRIVATE | MAP_FIXED, descriptor, 0) == MAP_FAILED) {
-    return std::unexpected(errno);
-  }
+  Text text;
+  text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
   return text;
 }
 
-Text Text::slice(std::size_t offset, std::size_t length) const {
-  return {data_.get() + offset, length, Release{.is_slice = true}};
+void Text::resize(std::size_t size) {
+  const std::size_t needed = size + kTextPadding;
+  if (needed < size) throw std::bad_alloc();
+  if (needed > capacity_) {
+    const std::size_t capacity = std::max(needed, capacity_ + capacity_ / 2);
+    auto* const grown = static_cast<char*>(std::realloc(data_.get(), capacity));
+    if (grown == nullptr) throw std::bad_alloc();
+    (void)data_.release();  // realloc has taken it
+    data_.reset(grown);
+    capacity_ = capacity;
+  }
+  size_ = size;
+  std::memset(data() + size, 0, kTextPadding);
+}
+
+void Text::append(std::string_view bytes) {
+  resize(size_ + bytes.size());
+  bytes.copy(data() + size_ - bytes.size(), bytes.size());
+}
+
+std::string hex_digits(char byte) {
+  constexpr std::string_view kHex = "0123456789abcdef";
+  const auto bits = static_cast<unsigned char>(byte);
+  return {kHex[bits >> 4U], kHex[bits & 15U]};
+}
+
+DataError error_in(std::string file, std::string_view text, std::size_t offset,
+                   std::string reason) {
+  const std::string_view before = text.substr(0, offset);
+  const std::size_t line_start = before.rfind('\n') + 1;  // npos + 1 is 0
+  return {.file = std::move(file),
+          .line = 1 + static_cast<std::uint64_t>(std::ranges::count(before, '\n')),
+          .column = offset - line_start + 1,
+          .reason = std::move(reason)};
 }
 
 }  // namespace hogwild::sgd

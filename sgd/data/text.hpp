@@ -1,10 +1,16 @@
 #pragma once
 
+#include <algorithm>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
+#include <cstdlib>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
+
+#include "sgd/data/load_error.hpp"
 
 namespace hogwild::sgd {
 
@@ -14,39 +20,59 @@ inline constexpr std::size_t kTextPadding = 64;
 /// What some programs write before text in UTF-8.
 inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
-/// The bytes of a file, mapped or read into memory.
+/// Bytes in memory that grows without a copy: realloc moves the pages of large blocks.
 ///
-/// Owns the mapping or the memory. Reading a mapped file that another process has cut short raises
-/// SIGBUS, see main(); one that is changed gives changed text, never a write elsewhere.
-/// Invariant: kTextPadding zero bytes follow view(), but of a slice.
+/// Invariant: kTextPadding zero bytes follow view(). Throws std::bad_alloc.
 class Text {
  public:
-  /// Empty.
-  Text();
+  Text() { resize(0); }
   /// A copy of `bytes`, without a byte order mark.
   [[nodiscard]] static Text copy_of(std::string_view bytes);
 
   [[nodiscard]] std::string_view view() const { return {data_.get(), size_}; }
-
-  /// Takes over `size` bytes and kTextPadding zeros behind them, which std::free can free.
-  [[nodiscard]] static Text adopt(char* heap, std::size_t size);
-  /// Maps the first `size` bytes of a file; an errno where that fails. REQUIRES: size > 0.
-  [[nodiscard]] static std::expected<Text, int> map(int descriptor, std::size_t size);
-
-  /// A part of this text, which must outlive it. What follows the part is readable, but not zero.
-  /// REQUIRES: the range lies in view().
-  [[nodiscard]] Text slice(std::size_t offset, std::size_t length) const;
+  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] char* data() { return data_.get(); }
+  /// Bytes that are added have no contents yet.
+  void resize(std::size_t size);
+  void append(std::string_view bytes);
 
  private:
-  struct Release {
-    std::size_t reserved = 0;  ///< bytes mapped; 0 where the memory is the heap's
-    bool is_slice = false;     ///< does not own its memory
-    void operator()(const char* data) const;
+  struct Free {
+    void operator()(char* data) const { std::free(data); }
   };
-  Text(const char* data, std::size_t size, Release release);
 
-  std::unique_ptr<const char, Release> data_;
+  std::unique_ptr<char, Free> data_;
   std::size_t size_ = 0;
+  std::size_t capacity_ = 0;
 };
+
+/// Removes the text up to the first `separator` and returns it, without the separator.
+[[nodiscard]] constexpr std::string_view take_until(std::string_view& text, char separator) {
+  const std::string_view head = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(head.size() + 1, text.size()));
+  return head;
+}
+
+/// The same for a line, which ends in LF or CRLF.
+[[nodiscard]] constexpr std::string_view take_line(std::string_view& text) {
+  const std::string_view line = take_until(text, '\n');
+  return line.substr(0, line.size() - (line.ends_with('\r') ? 1 : 0));
+}
+
+/// The number that all of `text` is, as std::from_chars reads it.
+template <class Number>
+[[nodiscard]] std::optional<Number> parse_number(std::string_view text) {
+  Number number{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+/// A byte as two hexadecimal digits.
+[[nodiscard]] std::string hex_digits(char byte);
+
+/// An error at byte `offset` of `text`, with its line and column.
+[[nodiscard]] DataError error_in(std::string file, std::string_view text, std::size_t offset,
+                                 std::string reason);
 
 }  // namespace hogwild::sgd

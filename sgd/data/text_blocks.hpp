@@ -16,6 +16,14 @@
 
 namespace hogwild::sgd {
 
+/// A part of svmlight text that can be read without the rest: a packed file, or the lines of a
+/// plain file that begin in a range of bytes.
+struct TextSegment {
+  std::string file;
+  std::uint64_t first = 0;
+  std::uint64_t bytes = 0;
+};
+
 /// A text that comes in order from a file, a pipe or standard input, plain or packed (told by its
 /// first bytes), as blocks of whole lines. Never more of it is in memory than a block and a line.
 ///
@@ -27,34 +35,33 @@ class TextBlocks {
   /// Bytes of a block; it is longer where a line is, and the last one is shorter.
   static constexpr std::size_t kBlockBytes = std::size_t{1} << 20U;
 
-  /// Error: the file cannot be read.
-  [[nodiscard]] static std::expected<TextBlocks, DataError> open(
-      Input input, std::size_t block_bytes = kBlockBytes);
+  /// Opens a file; "-" is standard input. `progress` counts the bytes that are read.
+  explicit TextBlocks(std::string path, LoadProgress* progress = nullptr);
+  explicit TextBlocks(const TextSegment& segment, std::size_t block_bytes = kBlockBytes);
 
-  /// The next block, or none at the end. Each ends in a line end, but for the last perhaps.
+  /// The next block, or none at the end and after an error. Each ends in a line end, but for the
+  /// last perhaps. Cost: that of unpacking: gzip about 3 ns a byte of text.
+  [[nodiscard]] std::optional<Text> next();
   /// Errors: the file cannot be read; packed data that are corrupt, end early, or are followed by
-  /// something else. After one, the stream is over.
-  /// Cost: that of unpacking: gzip about 3 ns a byte of text.
-  [[nodiscard]] std::expected<std::optional<Text>, DataError> next();
+  /// something else.
+  [[nodiscard]] const Checked& status() const { return input_.status(); }
 
   [[nodiscard]] const std::string& name() const { return input_.name(); }
-  [[nodiscard]] Packing packing() const { return packing_; }
+  [[nodiscard]] bool is_packed() const { return unpacker_ != nullptr; }
+  /// The first bytes of the file. REQUIRES: next() was not called.
+  [[nodiscard]] std::string_view beginning() { return input_.peek(kPackingBytes); }
 
  private:
-  TextBlocks(Input input, Packing packing, std::size_t block_bytes);
-
-  /// Fills `room` with text as far as there is any; less than all of it only at the end.
-  std::expected<std::size_t, DataError> fill(std::span<char> room);
-  std::expected<std::size_t, DataError> read_packed(std::span<char> room);
+  /// Appends `count` bytes to `text`; fewer only at the end.
+  void fill(Text& text, std::size_t count);
+  std::size_t read_packed(std::span<char> room);
   /// True where another member begins, false at the end of the file.
-  std::expected<bool, DataError> begin_member();
-  [[nodiscard]] std::unexpected<DataError> fault(const std::string& what) const;
-
-  // Fixed after construction.
-  Packing packing_;
-  std::size_t block_bytes_;
+  bool begin_member();
+  void fail(const std::string& what);
 
   Input input_;
+  std::size_t block_bytes_ = kBlockBytes;
+  const Packing* packing_ = nullptr;
   std::unique_ptr<Unpacker> unpacker_;  ///< none for plain text
   bool is_in_member_ = false;
   bool is_over_ = false;

@@ -1,79 +1,137 @@
 #include "sgd/data/text_files.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <chrono>
-#include <future>
+#include <bit>
 #include <mutex>
-#include <optional>
 #include <utility>
 
+#include "sgd/data/cache.hpp"
+#include "sgd/data/csr_file.hpp"
+#include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/parallel.hpp"
-#include "sgd/data/row_weights.hpp"
+#include "sgd/data/raw_values.hpp"
 #include "sgd/data/svmlight.hpp"
-#include "sgd/data/svmlight_file.hpp"
+#include "sgd/data/text_blocks.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// The index of a file's first row among all rows; nothing if an earlier file failed.
-using FirstRow = std::optional<std::uint64_t>;
+bool is_packed(const std::string& file) {
+  return packing_of(mappable_beginning(file, kPackingBytes)) != nullptr;
+}
 
-/// Passes on the rows of one file, as soon as the rows of the files before it are counted.
+/// Reads a file with a weight per line, plain or packed. svmlight text has no place for weights, so
+/// they are in a file beside it: PATH.weight, as XGBoost expects it.
+/// Returns nothing if there is no such file. Errors: the first line that is not a number.
+std::expected<std::vector<float>, DataError> load_row_weights(const std::string& path) {
+  if (size_of(path) == 0) return {};
+  const auto text = read_unpacked({path});
+  if (!text) return std::unexpected(text.error());
+  std::vector<float> weights;
+  for (std::string_view rest = text->view(); !rest.empty();) {
+    const std::string_view line = trimmed(take_line(rest));
+    const auto weight = parse_number<float>(line);
+    if (!weight) {
+      return std::unexpected(
+          DataError{path, weights.size() + 1, 1, "found " + shown(line) + "; expected a weight"});
+    }
+    weights.push_back(*weight);
+  }
+  return weights;
+}
+
+/// Reads one of several files. Passes on its rows with their weights, as soon as the rows of the
+/// files before it are counted.
 class FileInTurn : public RowSink {
  public:
-  FileInTurn(std::shared_future<FirstRow> first_row, std::uint64_t memory, RowSink& next)
-      : first_row_(std::move(first_row)), memory_(memory), next_(next) {}
+  /// `before` is valid during the turn.
+  FileInTurn(const Turn& turn, const TextExtent& before, std::uint64_t memory, RowSink& next)
+      : turn_(turn), before_(before), memory_(memory), next_(next) {}
+
+  std::expected<TextExtent, DataError> read(const std::string& path, unsigned threads,
+                                            LoadProgress* progress) {
+    const std::string weight_path = path + std::string(kWeightEnding);
+    auto weights = load_row_weights(weight_path);
+    if (!weights) return std::unexpected(weights.error());
+    weights_ = std::move(*weights);
+    TextBlocks blocks(path, progress);
+    if (const auto bytes = blocks.beginning(); looks_like_cache(bytes) || looks_like_csr(bytes)) {
+      const std::string form = looks_like_csr(bytes) ? "rows as CSR (.csr)" : "a cache (.hwd)";
+      return bad_file(
+          path, form + ", which are mapped; expected svmlight text, or the name of a regular file");
+    }
+    auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, progress, *this);
+    if (!fed || weights_.empty() || fed->rows == weights_.size()) return fed;
+    return bad_file(weight_path, std::to_string(weights_.size()) + " weights for " +
+                                     std::to_string(fed->rows) + " rows; expected one per row");
+  }
 
   /// Blocks if the rows that wait fill the memory.
   void take(Dataset part, std::uint64_t first_row) override {
-    {
-      const std::lock_guard lock(mutex_);
-      taken_bytes_ += part.rows.byte_count();
-      waiting_.emplace_back(std::move(part), first_row);
-      const bool has_turn =
-          first_row_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-      if (!has_turn && taken_bytes_ < memory_) return;
+    if (first_row + part.row_count() <= weights_.size()) {
+      const auto own = std::span(weights_).subspan(first_row, part.row_count());
+      part.weight.assign(own.begin(), own.end());
     }
-    pass_on();
+    std::unique_lock lock(mutex_);
+    taken_bytes_ += part.rows.byte_count();
+    waiting_.emplace_back(std::move(part), first_row);
+    if (!turn_.is_due() && taken_bytes_ < memory_) return;
+    if (!turn_.await()) return waiting_.clear();
+    lock.unlock();
+    pass_on(before_.rows);
   }
 
-  /// Blocks until the files before this one are read.
-  void pass_on() {
+  /// Passes on the rows that wait. The file begins with row `first_row`.
+  void pass_on(std::uint64_t first_row) {
     std::unique_lock lock(mutex_);
-    const FirstRow first = first_row_.get();
     auto parts = std::exchange(waiting_, {});
     lock.unlock();
-    if (!first) return;
-    for (auto& [part, row] : parts) next_.take(std::move(part), *first + row);
+    for (auto& [part, row] : parts) next_.take(std::move(part), first_row + row);
   }
 
  private:
-  std::shared_future<FirstRow> first_row_;
+  const Turn& turn_;
+  const TextExtent& before_;
   std::uint64_t memory_;
   RowSink& next_;
+  std::vector<float> weights_;
+
   std::mutex mutex_;  ///< of all below
   std::vector<std::pair<Dataset, std::uint64_t>> waiting_;
   std::uint64_t taken_bytes_ = 0;
 };
 
-std::expected<TextExtent, DataError> feed_with_weights(const std::string& path, unsigned threads,
-                                                       LoadProgress* progress, RowSink& sink) {
-  const std::string weight_path = path + std::string(kWeightEnding);
-  const auto weights = load_row_weights(weight_path);
-  if (!weights) return std::unexpected(weights.error());
-  if (weights->empty()) return feed_svmlight_file(path, threads, progress, sink);
-  WeighingSink weighing(*weights, sink);
-  auto fed = feed_svmlight_file(path, threads, progress, weighing);
-  if (!fed || fed->rows == weights->size()) return fed;
-  return std::unexpected(DataError{.file = weight_path,
-                                   .reason = std::to_string(weights->size()) + " weights for " +
-                                             std::to_string(fed->rows) +
-                                             " rows; expected one per row"});
-}
-
 }  // namespace
+
+std::expected<TextExtent, DataError> feed_blocks(TextBlocks& blocks, const ParseText& parse,
+                                                 unsigned threads, LoadProgress* progress,
+                                                 RowSink& sink, std::uint64_t first_row) {
+  TextExtent read;
+  const auto feed = [&](const Text& block, Turn& turn) -> Checked {
+    auto part = parse(block, blocks.name());
+    if (!part) return std::unexpected(std::move(part.error()));
+    if (!turn.await()) return {};
+    const std::uint64_t row = first_row + read.rows;
+    read.rows += part->row_count();
+    read.lines += part->line_count();
+    turn.pass();
+    if (progress != nullptr) progress->rows += part->row_count();
+    sink.take(std::move(*part), row);
+    return {};
+  };
+  Checked fed = for_each_in_turn(
+      threads, [&] { return blocks.next(); }, feed);
+  if (!fed && fed.error().line != 0) {
+    fed.error().line += read.lines;
+    // Damaged packed data give wrong text before a checksum tells: read on for about a second.
+    constexpr int kMostBlocks = 256;
+    for (int i = 0; blocks.is_packed() && i < kMostBlocks && blocks.next();) ++i;
+  }
+  if (!blocks.status() && (fed || blocks.is_packed())) fed = blocks.status();
+  if (!fed) return std::unexpected(std::move(fed.error()));
+  return read;
+}
 
 std::expected<std::vector<SourceFile>, DataError> feed_text_files(const std::string& path,
                                                                   unsigned threads,
@@ -84,40 +142,86 @@ std::expected<std::vector<SourceFile>, DataError> feed_text_files(const std::str
   for (const std::string& name : names) {
     if (progress != nullptr) progress->total_bytes += size_of(name);
   }
-  const bool is_packed =
-      packing_of(mappable_beginning(names.front(), kPackingBytes)) != Packing::kNone;
-  const auto at_once =
-      static_cast<unsigned>(is_packed ? std::min<std::size_t>(threads, names.size()) : 1);
+  const auto at_once = static_cast<unsigned>(
+      is_packed(names.front()) ? std::min<std::size_t>(threads, names.size()) : 1);
   // A second thread parses while the first one unpacks, if the other files have to wait.
   const unsigned threads_each = std::max(threads / at_once, std::min(threads, 2U));
-  std::vector<std::promise<FirstRow>> first_rows(names.size() + 1);
-  first_rows.front().set_value(0);
-  std::vector<std::expected<TextExtent, DataError>> fed(names.size());
-  std::atomic<std::size_t> failed{names.size()};  // a file with an error: later ones are not needed
-  for_each_part(names.size(), at_once, [&](std::size_t i) {
-    const std::shared_future<FirstRow> first = first_rows[i].get_future();
-    FileInTurn file(first, memory / at_once, sink);
-    if (progress != nullptr) progress->total_bytes -= size_of(names[i]);  // opening adds it again
-    try {
-      if (i < failed) fed[i] = feed_with_weights(names[i], threads_each, progress, file);
-    } catch (...) {
-      first_rows[i + 1].set_value(std::nullopt);
-      throw;
-    }
-    if (!fed[i]) failed = i;
-    first_rows[i + 1].set_value(fed[i] && first.get() ? FirstRow(*first.get() + fed[i]->rows)
-                                                      : std::nullopt);
-    file.pass_on();
-  });
   std::vector<SourceFile> files;
   TextExtent read;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (!fed[i]) return std::unexpected(fed[i].error());
-    files.push_back({.name = names[i], .lines_before = read.lines});
-    read += *fed[i];
-  }
+  const auto feed = [&](std::size_t i, std::size_t /*last*/, Turn& turn) -> Checked {
+    if (progress != nullptr) progress->total_bytes -= size_of(names[i]);  // opening adds it again
+    FileInTurn file(turn, read, memory / at_once, sink);
+    const auto own = file.read(names[i], threads_each, progress);
+    if (!own) return std::unexpected(own.error());
+    if (!turn.await()) return {};
+    const TextExtent before = std::exchange(read, {read.rows + own->rows, read.lines + own->lines});
+    files.push_back({.name = names[i], .lines_before = before.lines});
+    turn.pass();
+    file.pass_on(before.rows);
+    return {};
+  };
+  const Checked fed = for_each_range_in_turn(names.size(), 1, at_once, feed);
+  if (!fed) return std::unexpected(fed.error());
   if (read.rows == 0) return std::unexpected(no_rows(path));
   return files;
+}
+
+std::vector<TextSegment> text_segments(const std::vector<std::string>& files) {
+  std::uint64_t total = 0;
+  for (const std::string& file : files) total += size_of(file);
+  const std::uint64_t most = std::max(
+      std::clamp<std::uint64_t>(std::bit_floor(total / 256), 1U << 16U, 1U << 26U), total / 16'384);
+  std::vector<TextSegment> segments;
+  for (const std::string& file : files) {
+    const std::uint64_t size = size_of(file);
+    const std::uint64_t step = is_packed(file) ? size : most;
+    for (std::uint64_t first = 0; first < size; first += step) {
+      segments.push_back({file, first, std::min(step, size - first)});
+    }
+  }
+  return segments;
+}
+
+Checked feed_segment(const TextSegment& segment, RowSink& sink, const IsCancelled& is_cancelled) {
+  const auto parse = [&](const Text& text, const std::string& name) {
+    return is_cancelled && is_cancelled() ? bad_file(name, "reading was cancelled")
+                                          : parse_svmlight_lines(text, name);
+  };
+  TextBlocks blocks(segment);
+  const auto fed = feed_blocks(blocks, parse, 1, nullptr, sink);
+  if (!fed) return std::unexpected(located_in(segment, fed.error()));
+  return {};
+}
+
+std::expected<Dataset, DataError> sample_of(const std::vector<TextSegment>& segments) {
+  std::uint64_t total = 0;
+  for (const TextSegment& segment : segments) total += segment.bytes;
+  const std::uint64_t bytes = std::clamp<std::uint64_t>(total / 64, 1U << 20U, 1U << 23U);
+  const std::size_t count = std::min<std::size_t>(segments.size(), 32);
+  DatasetBuilder sample;
+  std::uint64_t rows = 0;
+  for (std::size_t i = 0; i < count; ++i) {
+    const TextSegment& segment = segments[i * segments.size() / count];
+    TextBlocks blocks(segment, bytes / count);
+    auto part = parse_svmlight_lines(blocks.next().value_or(Text()), segment.file);
+    if (!blocks.status()) return std::unexpected(blocks.status().error());
+    if (!part) return std::unexpected(located_in(segment, part.error()));
+    const std::uint64_t first_row = std::exchange(rows, rows + part->row_count());
+    sample.take(std::move(*part), first_row);
+  }
+  return std::move(sample).finish({}, 1);
+}
+
+DataError located_in(const TextSegment& segment, DataError error) {
+  Input before(segment.file);
+  before.keep_lines(0, segment.first);
+  while (error.line != 0) {
+    const std::string_view bytes = before.peek(1);
+    if (bytes.empty()) break;
+    error.line += static_cast<std::uint64_t>(std::ranges::count(bytes, '\n'));
+    before.take(bytes.size());
+  }
+  return error;
 }
 
 }  // namespace hogwild::sgd

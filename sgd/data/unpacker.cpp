@@ -114,36 +114,22 @@ bool is_skippable_frame(std::string_view bytes) {
          bytes.substr(1, 3) == "\x2a\x4d\x18";
 }
 
+template <class Kind>
+std::unique_ptr<Unpacker> new_unpacker() {
+  return std::make_unique<Kind>();
+}
+
 }  // namespace
 
-Packing packing_of(std::string_view bytes) {
-  if (bytes.starts_with("\x1f\x8b")) return Packing::kGzip;
+const Packing* packing_of(std::string_view bytes) {
+  static constexpr Packing kGzip{"gzip", "gzip members", new_unpacker<GzipUnpacker>};
+  static constexpr Packing kBzip2{"bzip2", "bzip2 streams", new_unpacker<Bzip2Unpacker>};
+  static constexpr Packing kZstd{"zstd", "zstd frames", new_unpacker<ZstdUnpacker>};
+  if (bytes.starts_with("\x1f\x8b")) return &kGzip;
   if (bytes.starts_with("BZh") && bytes.size() > 3 && bytes[3] >= '1' && bytes[3] <= '9') {
-    return Packing::kBzip2;
+    return &kBzip2;
   }
-  if (bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable_frame(bytes)) return Packing::kZstd;
-  return Packing::kNone;
-}
-
-std::string_view to_string(Packing packing) {
-  switch (packing) {
-    case Packing::kNone:
-      return "";
-    case Packing::kGzip:
-      return "gzip";
-    case Packing::kBzip2:
-      return "bzip2";
-    case Packing::kZstd:
-      return "zstd";
-  }
-  return "";
-}
-
-std::unique_ptr<Unpacker> make_unpacker(Packing packing) {
-  assert(packing != Packing::kNone);
-  if (packing == Packing::kGzip) return std::make_unique<GzipUnpacker>();
-  if (packing == Packing::kBzip2) return std::make_unique<Bzip2Unpacker>();
-  return std::make_unique<ZstdUnpacker>();
+  return bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable_frame(bytes) ? &kZstd : nullptr;
 }
 
 }  // namespace hogwild::sgd

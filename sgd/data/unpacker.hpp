@@ -10,18 +10,6 @@
 
 namespace hogwild::sgd {
 
-/// How a file is packed, from its first bytes.
-enum class Packing { kNone, kGzip, kBzip2, kZstd };
-
-/// The number of bytes that packing_of() needs, if the file has them.
-inline constexpr std::size_t kPackingBytes = 4;
-
-/// The packing whose files begin as `bytes` do. It answers the same at each member of a file.
-[[nodiscard]] Packing packing_of(std::string_view bytes);
-
-/// "gzip", "bzip2" or "zstd"; "" for none.
-[[nodiscard]] std::string_view to_string(Packing packing);
-
 /// Unpacks the members (gzip), streams (bzip2) or frames (zstd) of a file, one after the other;
 /// here they are all called members. The bytes come and go in pieces of any size.
 /// Threads: one. Throws std::bad_alloc.
@@ -42,7 +30,17 @@ class Unpacker {
                                                               std::span<char> room) = 0;
 };
 
-/// The unpacker for `packing`, at the beginning of a first member. REQUIRES: not kNone.
-[[nodiscard]] std::unique_ptr<Unpacker> make_unpacker(Packing packing);
+/// How a file is packed.
+struct Packing {
+  const char* name;     ///< "gzip"
+  const char* members;  ///< "gzip members"
+  std::unique_ptr<Unpacker> (*make_unpacker)();
+};
+
+/// The number of bytes that packing_of() needs, if the file has them.
+inline constexpr std::size_t kPackingBytes = 4;
+
+/// The packing whose members begin as `bytes` do; null for plain text.
+[[nodiscard]] const Packing* packing_of(std::string_view bytes);
 
 }  // namespace hogwild::sgd

@@ -29,7 +29,7 @@ using WriteLines = std::function<std::expected<void, std::string>(std::string_vi
 /// Throws std::bad_alloc where memory is short.
 /// Cost: that of parsing, and for each entry one add a column.
 [[nodiscard]] std::expected<PredictionTally, PredictionFailure> predict_text(
-    TextBlocks blocks, const Predictor& predictor, unsigned threads, const WriteLines& write);
+    TextBlocks&& blocks, const Predictor& predictor, unsigned threads, const WriteLines& write);
 
 /// Predicts each row of a data set. Errors: what `write` says.
 [[nodiscard]] std::expected<PredictionTally, PredictionFailure> predict_dataset(

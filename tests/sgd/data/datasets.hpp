@@ -13,20 +13,43 @@
 
 #include "sgd/data/csr_file.hpp"
 #include "sgd/data/dataset.hpp"
+#include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/svmlight.hpp"
+#include "sgd/data/text_files.hpp"
+#include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
 
 /// What parse_svmlight() makes of `text`.
-inline std::expected<Dataset, DataError> parse(std::string_view text, unsigned threads = 1) {
-  return parse_svmlight(Text::copy_of(text), "train.svm", threads);
+inline std::expected<Dataset, DataError> parse(std::string_view text) {
+  return parse_svmlight(Text::copy_of(text), "train.svm");
 }
 
 /// The data set of a text that must be valid.
-inline Dataset parse_valid(std::string_view text, unsigned threads = 1) {
-  auto dataset = parse(text, threads);
+inline Dataset parse_valid(std::string_view text) {
+  auto dataset = parse(text);
   if (!dataset) throw std::runtime_error(dataset.error().message());
   return std::move(*dataset);
+}
+
+/// Reads a file of these bytes in blocks. Errors name it as parse() does.
+inline std::expected<Dataset, DataError> parse_in_blocks(const TemporaryDirectory& directory,
+                                                         std::string_view bytes,
+                                                         std::size_t block_bytes,
+                                                         unsigned threads) {
+  TextBlocks blocks({directory.write("train.svm", bytes), 0, bytes.size()}, block_bytes);
+  DatasetBuilder builder;
+  auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, nullptr, builder);
+  if (fed && fed->rows > 0) return std::move(builder).finish("train.svm", threads);
+  DataError error = fed ? no_rows("") : fed.error();
+  error.file = "train.svm";
+  return std::unexpected(error);
+}
+
+inline std::string write_all(const Dataset& dataset) {
+  std::string text;
+  SvmlightWriter(dataset).append(0, dataset.row_count(), text);
+  return text;
 }
 
 template <class T>

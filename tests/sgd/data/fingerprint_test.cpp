@@ -16,13 +16,6 @@ BOOST_AUTO_TEST_CASE(fingerprint_is_the_same_for_ever) {
   BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint == 5733359089833367081U);
 }
 
-BOOST_AUTO_TEST_CASE(fingerprint_of_the_parser_is_that_of_the_rows) {
-  for (const char* text : {"+1 1:0.5 7:-2\n-1 2:1\n", "3,17 9:1 2:1\n 5:1\n-0\n", "-1\n-1\n"}) {
-    const Dataset dataset = parse_valid(text);
-    BOOST_TEST(dataset.fingerprint == fingerprint_of(dataset));
-  }
-}
-
 BOOST_AUTO_TEST_CASE(each_difference_gives_another_fingerprint) {
   std::set<std::uint64_t> seen;
   const char* const texts[] = {

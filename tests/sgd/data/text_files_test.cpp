@@ -1,17 +1,20 @@
-#include "sgd/data/svmlight_file.hpp"
+#include "sgd/data/text_files.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <random>
 #include <string>
+#include <vector>
 
 #include "sgd/data/dataset_builder.hpp"
+#include "sgd/data/lazy_rows.hpp"
+#include "sgd/data/source.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(svmlight_file)
+BOOST_AUTO_TEST_SUITE(text_files)
 
 /// Rows of all kinds, among comments and empty lines.
 std::string odd_text(unsigned seed, int lines) {
@@ -41,17 +44,6 @@ std::string odd_text(unsigned seed, int lines) {
     text += random() % 5 == 0 ? "# 1:1\r\n" : "\n";
   }
   return text;
-}
-
-std::expected<Dataset, DataError> parse_in_blocks(const TemporaryDirectory& directory,
-                                                  std::string_view bytes, std::size_t block_bytes,
-                                                  unsigned threads) {
-  const std::string path = directory.write("train.svm", bytes);
-  auto blocks = TextBlocks::open(Input(*OpenFile::open(path), "train.svm", nullptr), block_bytes);
-  DatasetBuilder builder;
-  const auto fed = feed_svmlight_blocks(std::move(*blocks), threads, nullptr, builder);
-  if (!fed) return std::unexpected(fed.error());
-  return std::move(builder).finish("train.svm", threads);
 }
 
 BOOST_AUTO_TEST_CASE(text_in_blocks_is_the_same_data_set_as_the_whole) {
@@ -111,7 +103,8 @@ BOOST_AUTO_TEST_CASE(text_without_rows_is_refused_in_every_form) {
   const TemporaryDirectory directory;
   for (const char* text : {"", "\n\n", "# nothing\n"}) {
     for (const std::string& bytes : {std::string(text), gzip(text), bzip2(text), zstd(text)}) {
-      const auto dataset = load_svmlight(directory.write("train.svm", bytes), 2);
+      const auto dataset =
+          load_data(*parse_data_source(directory.write("f", bytes)), DataPart::kTest, 2);
       BOOST_TEST_REQUIRE(!dataset.has_value());
       BOOST_TEST(dataset.error().reason == "no rows; expected svmlight text");
     }
@@ -135,13 +128,63 @@ BOOST_AUTO_TEST_CASE(files_of_every_form_are_the_same_data_set) {
         directory.write("two.bz2", bzip2(first) + bzip2(second)),
         directory.write("two.zst", zstd(first) + zstd(second))}) {
     LoadProgress progress;
-    const auto dataset = load_svmlight(path, 2, &progress);
+    const auto dataset = load_data(*parse_data_source(path), DataPart::kTest, 2, &progress);
     BOOST_TEST_REQUIRE(dataset.has_value(), path);
     BOOST_TEST(equal_contents(*dataset, expected), path);
     BOOST_TEST(dataset->name == path);
     BOOST_TEST(progress.rows == expected.row_count(), path);
     BOOST_TEST(progress.bytes == progress.total_bytes, path);
   }
+}
+
+std::vector<float> labels_in(const std::vector<TextSegment>& segments) {
+  std::vector<float> labels;
+  for (const TextSegment& segment : segments) {
+    DatasetBuilder builder;
+    BOOST_TEST_REQUIRE(feed_segment(segment, builder).has_value());
+    const Dataset rows = std::move(builder).finish("f", 1);
+    labels.insert(labels.end(), rows.label.begin(), rows.label.end());
+  }
+  return labels;
+}
+
+BOOST_AUTO_TEST_CASE(each_line_is_in_one_segment_wherever_the_text_is_cut) {
+  const TemporaryDirectory directory;
+  const std::string text = "11 1:1\r\n\n# 9\n22 2:1\n33";
+  const std::string file = directory.write("t", text);
+  for (std::size_t cut = 0; cut + 3 <= text.size(); ++cut) {
+    BOOST_TEST(
+        (labels_in({{file, 0, cut}, {file, cut, 3}, {file, cut + 3, text.size() - cut - 3}}) ==
+         std::vector<float>{11, 22, 33}),
+        cut);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(plain_files_are_cut_and_packed_ones_are_not) {
+  const TemporaryDirectory directory;
+  std::string line = "1";
+  for (int id = 1; line.size() < 300'000; ++id) line += " " + std::to_string(id) + ":1";
+  const auto segments = text_segments({directory.write("a", line + "\n2 1:1\n"),
+                                       directory.write("b", ""), directory.write("c", gzip(line))});
+  BOOST_TEST(segments.size() == 5U + 1U);
+  BOOST_TEST(segments.back().bytes > segments.front().bytes);
+  BOOST_TEST((labels_in(segments) == std::vector<float>{1, 2, 1}));
+}
+
+BOOST_AUTO_TEST_CASE(reading_that_is_cancelled_is_no_damage_and_can_be_done_again) {
+  const TemporaryDirectory directory;
+  const auto segments = text_segments({directory.write("t", "1 1:1\n")});
+  const auto make = [&](std::size_t i,
+                        const IsCancelled& is_cancelled) -> std::expected<TrainingRows, DataError> {
+    DatasetBuilder builder;
+    if (auto fed = feed_segment(segments[i], builder, is_cancelled); !fed)
+      return std::unexpected(fed.error());
+    return prepare_training(std::move(builder).finish("t", 1), 1)->rows;
+  };
+  const LazyRows rows(std::vector<std::uint64_t>{1}, 1, make, {});
+  BOOST_TEST(!rows.load(0, [] { return true; }));
+  BOOST_TEST(!rows.has(0));
+  BOOST_TEST(rows.find(0).rows.nonzero_count() == 1U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
