@@ -45,13 +45,11 @@ inline constexpr std::array<std::string_view, 2> kWords<LogFormat>{"text", "json
 template <>
 inline constexpr std::array<std::string_view, 2> kWords<OutputFormat>{"text", "json"};
 template <>
-inline constexpr std::array<std::string_view, 2> kWords<sgd::RawForm>{"text", "csv"};
+inline constexpr std::array kWords<sgd::RawForm> = sgd::kRawForms;
 template <>
-inline constexpr std::array<std::string_view, 3> kWords<sgd::TermWeight>{"tf-idf", "counts",
-                                                                         "binary"};
+inline constexpr std::array kWords<sgd::TermWeight> = sgd::kTermWeights;
 template <>
-inline constexpr std::array<std::string_view, 6> kWords<sgd::ColumnKind>{
-    "numeric", "categorical", "text", "ignored", "weight", "date"};
+inline constexpr std::array kWords<sgd::ColumnKind> = sgd::kColumnKinds;
 
 /// What a range bounds: a number, or the seconds of a time.
 inline double amount_of(auto number) { return static_cast<double>(number); }

@@ -4,26 +4,13 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
-#include <numeric>
 #include <optional>
 
 #include "http/ascii.hpp"
 #include "http/text.hpp"
+#include "sgd/data/raw_values.hpp"
 
 namespace hogwild::daemon {
-
-std::size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i);
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const auto replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = std::exchange(row[j], std::min({replaced, row[j] + 1, row[j - 1] + 1}));
-    }
-  }
-  return row.back();
-}
 
 namespace {
 
@@ -33,7 +20,7 @@ const OptionSpec* nearest_option(const CommandSpec& command, std::string_view na
   std::size_t least = 3;
   for (const auto& option : option_table()) {
     if (!option.belongs_to(command.command)) continue;
-    const auto distance = edit_distance(name.substr(0, 64), option.name);
+    const auto distance = sgd::edit_distance(name.substr(0, 64), option.name);
     // A name as short as the distance has nothing in common with it.
     if (distance < least && distance < option.name.size()) nearest = &option, least = distance;
   }

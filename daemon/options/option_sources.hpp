@@ -38,9 +38,6 @@ struct CommandLine {
                                         std::span<const std::string> environment,
                                         std::vector<std::string>& violations);
 
-/// Levenshtein's distance. Cost: product of the lengths.
-[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
-
 /// `text` for a message: control characters become '?', and long text is cut.
 [[nodiscard]] std::string shown(std::string_view text);
 

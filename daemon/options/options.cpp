@@ -52,7 +52,7 @@ UsageError no_command(std::span<const std::string> arguments) {
     error.violations = {"data: expected info, convert or synth after it"};
   } else {
     const auto distance = [&](const CommandSpec& command) {
-      return edit_distance(std::string_view(arguments[0]).substr(0, 64), command.words);
+      return sgd::edit_distance(std::string_view(arguments[0]).substr(0, 64), command.words);
     };
     const CommandSpec& nearest = *std::ranges::min_element(command_table(), {}, distance);
     error.violations = {

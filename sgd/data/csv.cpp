@@ -32,34 +32,31 @@ void CsvReader::leave_out_empty_end() {
   text_ = text_.substr(0, text_.find_first_of("\r\n", last + 1));
 }
 
-std::expected<bool, DataError> CsvReader::next(RawRecord& record) {
+bool CsvReader::next(RawRecord& record) {
   record.fields.clear();
   record.places.clear();
   while (at_ < text_.size() && is_at_line_end()) skip_line_end();
   if (at_ == text_.size()) return false;
   for (;;) {
     record.places.push_back(place());
-    if (auto read = read_field(record.fields.emplace_back()); !read) {
-      return std::unexpected(std::move(read.error()));
-    }
+    read_field(record.fields.emplace_back());
     if (at_ == text_.size() || text_[at_] != delimiter_) break;
     ++at_;
   }
   if (at_ < text_.size()) skip_line_end();
-  return true;
+  return status_.has_value();
 }
 
 /// Leaves the reader at a delimiter, a line end or the end of the text.
-Checked CsvReader::read_field(std::string& field) {
+void CsvReader::read_field(std::string& field) {
   const std::size_t first = at_;
   skip_blanks();
   if (at_ < text_.size() && text_[at_] == '"') return read_quoted(field);
   while (at_ < text_.size() && text_[at_] != delimiter_ && !is_at_line_end()) ++at_;
   field.assign(text_.substr(first, at_ - first));
-  return {};
 }
 
-Checked CsvReader::read_quoted(std::string& field) {
+void CsvReader::read_quoted(std::string& field) {
   const TextPlace opening = place();
   ++at_;
   for (;;) {
@@ -80,8 +77,8 @@ Checked CsvReader::read_quoted(std::string& field) {
     field += c;
   }
   skip_blanks();
-  if (at_ == text_.size() || text_[at_] == delimiter_ || is_at_line_end()) return {};
-  return fail(place(), "text behind the closing quote; expected the delimiter or the line's end");
+  if (at_ == text_.size() || text_[at_] == delimiter_ || is_at_line_end()) return;
+  fail(place(), "text behind the closing quote; expected the delimiter or the line's end");
 }
 
 void CsvReader::skip_blanks() {
@@ -94,9 +91,9 @@ void CsvReader::skip_line_end() {
   line_start_ = at_;
 }
 
-std::unexpected<DataError> CsvReader::fail(TextPlace place, std::string reason) const {
-  return std::unexpected(DataError{
-      .file = name_, .line = place.line, .column = place.column, .reason = std::move(reason)});
+void CsvReader::fail(TextPlace place, std::string reason) {
+  if (status_) status_ = bad_place(name_, place, std::move(reason));
+  at_ = text_.size();
 }
 
 void append_field(std::string_view field, std::string& out) {

@@ -17,6 +17,12 @@ struct TextPlace {
   std::uint64_t column = 1;
 };
 
+/// The failure at a place of a file.
+[[nodiscard]] inline std::unexpected<DataError> bad_place(std::string file, TextPlace place,
+                                                          std::string reason) {
+  return std::unexpected(DataError{std::move(file), place.line, place.column, std::move(reason)});
+}
+
 /// The fields of a record of raw data, and where each begins.
 struct RawRecord {
   std::vector<std::string> fields{};
@@ -35,20 +41,22 @@ class CsvReader {
   /// `text` must outlive it; `name` is for messages. REQUIRES: delimiter is no quote, no line end.
   CsvReader(std::string_view text, std::string name, char delimiter);
 
-  /// The next record; false at the end, and `record` is then empty.
-  /// Errors: at the first place that is not as expected; the reader is then of no more use.
-  [[nodiscard]] std::expected<bool, DataError> next(RawRecord& record);
+  /// The next record; false at the end and after an error.
+  [[nodiscard]] bool next(RawRecord& record);
+  /// Errors: the first place that is not as expected.
+  [[nodiscard]] const Checked& status() const { return status_; }
+  /// Ends the reading with an error, unless it has one. Line 0 stands for the whole file.
+  void fail(TextPlace place, std::string reason);
 
  private:
   void read_delimiter();
   void leave_out_empty_end();
-  [[nodiscard]] Checked read_field(std::string& field);
-  [[nodiscard]] Checked read_quoted(std::string& field);
+  void read_field(std::string& field);
+  void read_quoted(std::string& field);
   [[nodiscard]] bool is_at_line_end() const { return text_[at_] == '\n' || text_[at_] == '\r'; }
   void skip_blanks();
   void skip_line_end();
   [[nodiscard]] TextPlace place() const { return {line_, at_ - line_start_ + 1}; }
-  [[nodiscard]] std::unexpected<DataError> fail(TextPlace place, std::string reason) const;
 
   // Fixed after construction.
   std::string_view text_;  ///< without what is left out at its end
@@ -58,6 +66,7 @@ class CsvReader {
   std::size_t at_ = 0;
   std::uint64_t line_ = 1;
   std::size_t line_start_ = 0;
+  Checked status_;
 };
 
 /// Appends a field as CSV has it: in quotes if it needs them, whatever the delimiter.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "sgd/data/csv.hpp"
-#include "sgd/data/murmur3.hpp"
 #include "sgd/data/raw_records.hpp"
 #include "sgd/data/terms.hpp"
 
@@ -74,33 +73,14 @@ class Election {
 }  // namespace
 
 FeatureNames name_features(const Recipe& recipe, const Text& text) {
-  RawRecords records(recipe.form, delimiter_of(text.view(), recipe.delimiter), text, {});
-  std::vector<std::size_t> fields;
-  if (recipe.form == RawForm::kCsv) {
-    const auto header = records.read_header();
-    if (!header) return {};
-    for (const RecipeColumn& column : recipe.columns) {
-      const auto found = std::ranges::find(*header, column.name);
-      fields.push_back(found == header->end() ? kNoField
-                                              : static_cast<std::size_t>(found - header->begin()));
-    }
-  }
+  RawRecords records(recipe, text);
+  const std::vector<FoundColumn> columns = records.columns();
   Election election(recipe.hash_bits);
-  Words words;
+  Terms terms(recipe.ngrams);
   std::string name;
-  const auto vote_for_terms = [&](const std::string& prefix, std::string_view value) {
-    words.read(value);
-    words.for_each_term(recipe.ngrams, [&](std::string_view term) {
-      election.vote(name.assign(prefix).append(term));
-    });
-  };
-  RawRecord record;
-  for (auto read = records.next(record); read && *read; read = records.next(record)) {
-    if (recipe.form == RawForm::kText) vote_for_terms({}, record.fields.back());
-    for (std::size_t i = 0; i < fields.size(); ++i) {
-      const RecipeColumn& column = recipe.columns[i];
-      if (fields[i] == kNoField) continue;
-      const std::string& value = record.fields[fields[i]];
+  for (RawRecord record; records.next(record);) {
+    for (const auto& [column, field] : columns) {
+      const std::string& value = record.fields[field];
       switch (column.kind) {
         case ColumnKind::kNumeric:
           election.vote(column.name);
@@ -111,7 +91,7 @@ FeatureNames name_features(const Recipe& recipe, const Text& text) {
           election.vote(name);
           break;
         case ColumnKind::kText:
-          vote_for_terms(column.name + ':', value);
+          terms.for_each(column.name, value, [&](std::string_view term) { election.vote(term); });
           break;
         case ColumnKind::kCategorical:
           election.vote(name.assign(column.name).append(1, '=').append(value));
@@ -136,11 +116,7 @@ std::string join_names(const FeatureNames& names, const FeatureOrder& order) {
 
 std::vector<std::string_view> split_names(std::string_view joined) {
   std::vector<std::string_view> names;
-  while (!joined.empty()) {
-    const std::size_t end = std::min(joined.find('\0'), joined.size() - 1);
-    names.push_back(joined.substr(0, end));
-    joined.remove_prefix(end + 1);
-  }
+  while (!joined.empty()) names.push_back(take_until(joined, '\0'));
   return names;
 }
 

@@ -4,18 +4,12 @@
 #include <cmath>
 
 #include "sgd/data/file_form.hpp"
-#include "sgd/data/near_names.hpp"
 #include "sgd/data/raw_values.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-using Reader = std::variant<LineReader, CsvReader>;
-
-Reader make_reader(RawForm form, char delimiter, const Text& text, const std::string& name) {
-  if (form == RawForm::kText) return LineReader(text.view());
-  return CsvReader(text.view(), name, delimiter);
-}
+constexpr TextPlace kWholeFile{0, 0};
 
 /// Whether there are letters beyond ASCII, and not one of them is UTF-8: German text as old
 /// programs write it. Text with a few damaged letters is not meant.
@@ -34,72 +28,66 @@ bool is_of_one_byte_letters(std::string_view text) {
 
 }  // namespace
 
-std::expected<bool, DataError> LineReader::next(RawRecord& record) {
-  record.fields.clear();
-  record.places.clear();
-  while (at_ < text_.size()) {
-    const std::size_t newline = std::min(text_.find('\n', at_), text_.size());
-    std::string_view line = text_.substr(at_, newline - at_);
-    at_ = std::min(newline + 1, text_.size());
-    ++line_;
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.empty()) continue;
-    const std::size_t tab = line.find('\t');
-    if (tab != std::string_view::npos) {
-      record.fields.emplace_back(line.substr(0, tab));
-      record.places.push_back({line_, 1});
-      line.remove_prefix(tab + 1);
-    }
-    record.fields.emplace_back(line);
-    record.places.push_back({line_, tab == std::string_view::npos ? 1 : tab + 2});
-    return true;
+RawRecords::RawRecords(const Recipe& recipe, const Text& text, std::string name)
+    : recipe_(recipe),
+      is_csv_(recipe.form == RawForm::kCsv),
+      reader_(text.view(), std::move(name), delimiter_of(text.view(), recipe.delimiter)),
+      rest_(text.view()) {
+  if (is_csv_) read_header();
+}
+
+void RawRecords::read_header() {
+  if (auto form = foreign_form(rest_); !form.empty()) return reader_.fail(kWholeFile, form);
+  RawRecord header;
+  if (!read_fields(header)) {
+    return reader_.fail(kWholeFile, "the file is empty; expected a header and rows");
   }
+  if (is_of_one_byte_letters(rest_)) {
+    return reader_.fail(kWholeFile,
+                        "the text is not UTF-8 but probably Windows-1252; save it as \"CSV "
+                        "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
+  }
+  header_ = std::move(header.fields);
+  for (std::size_t i = 0; i < header_.size(); ++i) {
+    if (header_[i].empty() || field_of(header_[i]) == i) continue;
+    return reader_.fail(header.places[i],
+                        "a column \"" + header_[i] + "\" a second time; expected each once");
+  }
+}
+
+bool RawRecords::next(RawRecord& record) {
+  if (is_csv_ ? read_fields(record) : read_line(record)) {
+    has_records_ = true;
+    if (is_csv_) fit_to_header(record);
+    return status().has_value();
+  }
+  if (has_records_) return false;
+  reader_.fail(kWholeFile, is_csv_ ? "no rows; expected records behind the header"
+                                   : "no rows; expected lines of LABEL<TAB>TEXT, or of TEXT");
   return false;
 }
 
-RawRecords::RawRecords(RawForm form, char delimiter, const Text& text, std::string name)
-    : name_(std::move(name)),
-      text_(text.view()),
-      reader_(make_reader(form, delimiter, text, name_)) {}
-
-std::expected<std::vector<std::string>, DataError> RawRecords::read_header() {
-  if (auto form = foreign_form(text_); !form.empty()) {
-    return bad_file(name_, std::move(form));
-  }
-  RawRecord header;
-  const auto read = next(header);
-  if (!read) return std::unexpected(read.error());
-  if (!*read) {
-    return bad_file(name_, "the file is empty; expected a header and rows");
-  }
-  if (is_of_one_byte_letters(text_)) {
-    return bad_file(name_,
-                    "the text is not UTF-8 but probably Windows-1252; save it as \"CSV UTF-8\", or "
-                    "convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
-  }
-  for (std::size_t i = 0; i < header.fields.size(); ++i) {
-    const auto before = header.fields.begin() + static_cast<std::ptrdiff_t>(i);
-    if (!before->empty() && std::find(header.fields.begin(), before, *before) != before) {
-      return std::unexpected(fault(header.places[i], "a column \"" + header.fields[i] +
-                                                         "\" a second time; expected each once"));
-    }
-  }
-  header_ = header.fields;
-  return std::move(header.fields);
+bool RawRecords::read_line(RawRecord& record) {
+  std::string_view line;
+  for (; line.empty() && !rest_.empty(); ++line_) line = take_line(rest_);
+  if (line.empty()) return false;
+  record.places = {{line_, 1}, {line_, line.find('\t') + 2}};  // npos + 2 is 1
+  record.fields.resize(2);
+  record.fields[0] = line.contains('\t') ? take_until(line, '\t') : "";
+  record.fields[1] = line;
+  return true;
 }
 
-std::expected<bool, DataError> RawRecords::next(RawRecord& record) {
-  std::expected<bool, DataError> read;
-  do {
-    read = std::visit([&](auto& reader) { return reader.next(record); }, reader_);
-    if (!read || !*read || std::holds_alternative<LineReader>(reader_)) return read;
+bool RawRecords::read_fields(RawRecord& record) {
+  record.fields.reserve(header_.size());
+  record.places.reserve(header_.size());
+  while (reader_.next(record)) {
     for (std::string& field : record.fields) {
       if (const auto text = trimmed(field); text.size() < field.size()) field = std::string(text);
     }
-  } while (is_header(record));
-  if (header_.empty()) return read;
-  if (auto fits = fit_to_header(record); !fits) return std::unexpected(std::move(fits.error()));
-  return read;
+    if (!is_header(record)) return true;
+  }
+  return false;
 }
 
 /// Of two columns or more: one alone may have its name as a value. The second file may begin with a
@@ -113,7 +101,7 @@ bool RawRecords::is_header(const RawRecord& record) const {
 }
 
 /// Spreadsheets leave out empty fields at the end of a record, or write more of them.
-Checked RawRecords::fit_to_header(RawRecord& record) const {
+void RawRecords::fit_to_header(RawRecord& record) {
   std::vector<std::string>& fields = record.fields;
   while (fields.size() > header_.size() && fields.back().empty()) fields.pop_back();
   const std::size_t count = fields.size();
@@ -121,23 +109,32 @@ Checked RawRecords::fit_to_header(RawRecord& record) const {
   if (count > header_.size() || !std::all_of(header_.begin() + static_cast<std::ptrdiff_t>(count),
                                              header_.end(), is_unnamed)) {
     const TextPlace place = record.places[std::min(count - 1, header_.size())];
-    return std::unexpected(fault(place, std::to_string(count) + " fields; expected " +
-                                            std::to_string(header_.size()) + ", as in the header"));
+    return reader_.fail(place, std::to_string(count) + " fields; expected " +
+                                   std::to_string(header_.size()) + ", as in the header");
   }
   fields.resize(header_.size());
   record.places.resize(header_.size(), record.places.back());
-  return {};
 }
 
-DataError RawRecords::fault(TextPlace place, std::string reason) const {
-  return {.file = name_, .line = place.line, .column = place.column, .reason = std::move(reason)};
+std::size_t RawRecords::field_of(const std::string& name) const {
+  const auto found = std::ranges::find(header_, name);
+  return found == header_.end() ? kNoField : static_cast<std::size_t>(found - header_.begin());
 }
 
-DataError RawRecords::no_records() const {
-  const bool is_csv = std::holds_alternative<CsvReader>(reader_);
-  return {.file = name_,
-          .reason = std::string("no rows; expected ") +
-                    (is_csv ? "records behind the header" : "lines of LABEL<TAB>TEXT, or of TEXT")};
+std::size_t RawRecords::label_field() const {
+  if (!is_csv_) return 0;
+  return recipe_.label_column.empty() ? kNoField : field_of(recipe_.label_column);
+}
+
+std::vector<FoundColumn> RawRecords::columns() const {
+  static const RecipeColumn kOfLines{.kind = ColumnKind::kText};
+  if (!is_csv_) return {{kOfLines, 1}};
+  std::vector<FoundColumn> found;
+  for (const RecipeColumn& column : recipe_.columns) {
+    if (const auto field = field_of(column.name); field != kNoField)
+      found.push_back({column, field});
+  }
+  return found;
 }
 
 std::optional<float> raw_label(std::string_view text, char mark) {
@@ -152,10 +149,6 @@ std::string misfit_text(std::string_view value, const RecipeColumn& column) {
   const bool is_date = column.kind == ColumnKind::kDate;
   return "found " + shown(value) + " in the " + (is_date ? "date" : "numeric") + " column \"" +
          column.name + "\"; expected a " + (is_date ? "date" : "number") + ", or nothing";
-}
-
-std::string_view label_of_line(const RawRecord& record) {
-  return record.fields.size() == 2 ? std::string_view(record.fields[0]) : std::string_view();
 }
 
 std::string names_of(const std::vector<std::string>& header, std::string_view wanted) {

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <cmath>
+#include <numeric>
 #include <span>
+#include <utility>
 
 #include "sgd/data/decimal.hpp"
+#include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -83,11 +85,8 @@ bool ungroup(std::string_view whole, char mark, std::string& digits) {
 }
 
 std::optional<double> plain_number(std::string_view text) {
-  double number = 0.0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end || !std::isfinite(number)) return std::nullopt;
-  return number;
+  const auto number = parse_number<double>(text);
+  return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
 }  // namespace
@@ -184,17 +183,36 @@ std::string shown(std::string_view value) {
   constexpr std::size_t kLongest = 32;
   std::string text = "\"";
   for (const char c : value.substr(0, kLongest)) {
-    constexpr std::string_view kHex = "0123456789abcdef";
     const auto byte = static_cast<unsigned char>(c);
-    if (byte >= ' ' && byte != 0x7f) {
-      text += c;
-    } else {
-      text += "\\x";
-      text += kHex[byte >> 4U];
-      text += kHex[byte & 15U];
-    }
+    text += byte >= ' ' && byte != 0x7f ? std::string(1, c) : "\\x" + hex_digits(c);
   }
   return text + (value.size() > kLongest ? "…\"" : "\"");
+}
+
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector<std::size_t> row(b.size() + 1);
+  std::iota(row.begin(), row.end(), std::size_t{0});
+  for (std::size_t i = 0; i < a.size(); ++i) {
+    std::size_t diagonal = std::exchange(row[0], i + 1);
+    for (std::size_t j = 0; j < b.size(); ++j) {
+      const std::size_t changed = diagonal + (a[i] == b[j] ? 0U : 1U);
+      diagonal = row[j + 1];
+      row[j + 1] = std::min({changed, row[j] + 1, row[j + 1] + 1});
+    }
+  }
+  return row.back();
+}
+
+std::vector<std::string> near_names(std::string_view wanted, std::span<const std::string> names,
+                                    std::size_t most) {
+  std::vector<std::pair<std::size_t, std::string>> near;
+  const std::string lower = lower_cased(wanted);
+  for (const std::string& name : names)
+    near.emplace_back(edit_distance(lower, lower_cased(name)), name);
+  std::sort(near.begin(), near.end());
+  std::vector<std::string> nearest;
+  for (std::size_t i = 0; i < std::min(most, near.size()); ++i) nearest.push_back(near[i].second);
+  return nearest;
 }
 
 }  // namespace hogwild::sgd

@@ -1,8 +1,11 @@
 #pragma once
 
+#include <cstddef>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace hogwild::sgd {
 
@@ -31,5 +34,14 @@ namespace hogwild::sgd {
 
 /// A value in quotes as messages show it: shortened, control characters as \xNN.
 [[nodiscard]] std::string shown(std::string_view value);
+
+/// The `most` names that look most like `wanted`, the nearest first: the fewest letters to change,
+/// add or drop, in upper or lower case. For messages about a name that is unknown.
+[[nodiscard]] std::vector<std::string> near_names(std::string_view wanted,
+                                                  std::span<const std::string> names,
+                                                  std::size_t most);
+
+/// Levenshtein's distance: the fewest letters to change, add or drop.
+[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 }  // namespace hogwild::sgd

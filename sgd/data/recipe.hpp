@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <expected>
 #include <optional>
@@ -24,6 +25,17 @@ enum class RawForm : std::uint8_t { kText, kCsv };
 enum class TermWeight : std::uint8_t { kTfIdf, kCounts, kBinary };
 
 enum class ColumnKind : std::uint8_t { kNumeric, kCategorical, kText, kIgnored, kWeight, kDate };
+
+/// Their words in options, recipes and messages.
+inline constexpr std::array<std::string_view, 2> kRawForms{"text", "csv"};
+inline constexpr std::array<std::string_view, 3> kTermWeights{"tf-idf", "counts", "binary"};
+inline constexpr std::array<std::string_view, 6> kColumnKinds{"numeric", "categorical", "text",
+                                                              "ignored", "weight",      "date"};
+
+template <std::size_t N, typename Enum>
+[[nodiscard]] std::string spelled(const std::array<std::string_view, N>& words, Enum value) {
+  return std::string(words[static_cast<std::size_t>(value)]);
+}
 
 /// A column of CSV, and how its values become features.
 struct RecipeColumn {

@@ -14,33 +14,18 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kFirstLine = "hogwild recipe 1";
-constexpr std::array<std::string_view, 2> kForms{"text", "csv"};
-constexpr std::array<std::string_view, 3> kWeights{"tf-idf", "counts", "binary"};
-constexpr std::array<std::string_view, 6> kKinds{"numeric", "categorical", "text",
-                                                 "ignored", "weight",      "date"};
 /// Behind the name of a column of numbers or dates: RecipeColumn::is_lenient, order and unit.
 constexpr std::string_view kLenient = "lenient";
 constexpr std::string_view kDayFirst = "day-first";
 constexpr std::string_view kUnit = "unit=";
 constexpr std::string_view kHexDigits = "0123456789abcdef";
 
-template <std::size_t N, typename Enum>
-std::string_view spelled(const std::array<std::string_view, N>& names, Enum value) {
-  return names[static_cast<std::size_t>(value)];
-}
-
 /// A name without line ends, blanks at an end, or other control characters.
 std::string escaped(std::string_view name) {
   std::string text;
   for (const char c : name) {
     const auto byte = static_cast<unsigned char>(c);
-    if (byte > ' ' && c != '%' && byte != 0x7f) {
-      text += c;
-    } else {
-      text += '%';
-      text += kHexDigits[byte >> 4U];
-      text += kHexDigits[byte & 15U];
-    }
+    text += byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : '%' + hex_digits(c);
   }
   return text;
 }
@@ -70,7 +55,7 @@ std::string print(double number) {
 /// Reads lines of words. Threads: one.
 class RecipeReader {
  public:
-  RecipeReader(std::string_view text, const std::string& name) : text_(text), name_(name) {}
+  RecipeReader(std::string_view text, const std::string& name) : name_(name), rest_(text) {}
 
   std::expected<Recipe, DataError> read() {
     next_line();
@@ -88,30 +73,14 @@ class RecipeReader {
 
  private:
   bool next_line() {
-    if (at_ == text_.size()) return false;
-    const std::size_t newline = std::min(text_.find('\n', at_), text_.size());
-    line_ = text_.substr(at_, newline - at_);
-    at_ = std::min(newline + 1, text_.size());
+    if (rest_.empty()) return false;
+    line_ = take_until(rest_, '\n');
     ++number_;
     return true;
   }
 
   /// The next word of the line; empty at its end.
-  std::string_view word() {
-    const std::size_t blank = std::min(line_.find(' '), line_.size());
-    const std::string_view found = line_.substr(0, blank);
-    line_.remove_prefix(std::min(blank + 1, line_.size()));
-    return found;
-  }
-
-  template <typename Number>
-  std::optional<Number> number() {
-    const std::string_view text = word();
-    Number value{};
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-    return value;
-  }
+  std::string_view word() { return take_until(line_, ' '); }
 
   template <std::size_t N, typename Enum>
   bool choose(const std::array<std::string_view, N>& names, Enum& value) {
@@ -124,12 +93,12 @@ class RecipeReader {
   bool take_line() {
     const std::string_view key = word();
     expected_ = "expected a line of a recipe";
-    if (key == "form") return choose(kForms, recipe_.form) && line_.empty();
+    if (key == "form") return choose(kRawForms, recipe_.form) && line_.empty();
     if (key == "hash") return take_count(recipe_.hash_bits, 1, 24);
     if (key == "ngrams") return take_count(recipe_.ngrams, 1, 5);
-    if (key == "weight") return choose(kWeights, recipe_.weight) && line_.empty();
+    if (key == "weight") return choose(kTermWeights, recipe_.weight) && line_.empty();
     if (key == "delimiter") {
-      const auto code = number<unsigned>();
+      const auto code = parse_number<unsigned>(word());
       recipe_.delimiter = static_cast<char>(code.value_or(0));
       return code && *code > 0 && *code < 128 && *code != '"' && *code != '\n' && *code != '\r';
     }
@@ -147,7 +116,7 @@ class RecipeReader {
              recipe_.classes.size() <= kMostColumns;
     }
     if (key == "texts") {
-      const auto texts = number<std::uint64_t>();
+      const auto texts = parse_number<std::uint64_t>(word());
       recipe_.texts = texts.value_or(0);
       return texts.has_value() && line_.empty();
     }
@@ -156,7 +125,7 @@ class RecipeReader {
 
   bool take_count(unsigned& count, unsigned least, unsigned most) {
     expected_ = "expected a number from " + std::to_string(least) + " to " + std::to_string(most);
-    count = number<unsigned>().value_or(0);
+    count = parse_number<unsigned>(word()).value_or(0);
     return count >= least && count <= most && line_.empty();
   }
 
@@ -168,10 +137,10 @@ class RecipeReader {
 
   bool take_column() {
     RecipeColumn& column = recipe_.columns.emplace_back();
-    if (!choose(kKinds, column.kind)) return false;
+    if (!choose(kColumnKinds, column.kind)) return false;
     if (column.is_number()) {
-      const auto mean = number<double>();
-      const auto deviation = number<double>();
+      const auto mean = parse_number<double>(word());
+      const auto deviation = parse_number<double>(word());
       if (!mean || !deviation || !std::isfinite(*mean) || !std::isfinite(*deviation) ||
           *deviation < 0.0) {
         return false;
@@ -198,8 +167,8 @@ class RecipeReader {
 
   bool take_frequency() {
     expected_ = "expected features that ascend, under 2^hash, and in how many texts each is";
-    const auto feature = number<std::uint32_t>();
-    const auto count = number<std::uint32_t>();
+    const auto feature = parse_number<std::uint32_t>(word());
+    const auto count = parse_number<std::uint32_t>(word());
     if (!feature || !count || !line_.empty() || *count == 0 || *count > recipe_.texts ||
         *feature >> recipe_.hash_bits != 0 ||
         (!recipe_.frequency.empty() && *feature <= recipe_.frequency.back().first)) {
@@ -225,10 +194,9 @@ class RecipeReader {
   }
 
   // Fixed after construction.
-  std::string_view text_;
   const std::string& name_;
   // Where it is.
-  std::size_t at_ = 0;
+  std::string_view rest_;
   std::string_view line_;
   std::uint64_t number_ = 0;
   std::string expected_;
@@ -240,16 +208,16 @@ class RecipeReader {
 
 std::string to_text(const Recipe& recipe) {
   std::string text(kFirstLine);
-  text += "\nform " + std::string(spelled(kForms, recipe.form));
+  text += "\nform " + spelled(kRawForms, recipe.form);
   text += "\nhash " + std::to_string(recipe.hash_bits);
   text += "\nngrams " + std::to_string(recipe.ngrams);
-  text += "\nweight " + std::string(spelled(kWeights, recipe.weight));
+  text += "\nweight " + spelled(kTermWeights, recipe.weight);
   text += "\ndelimiter " + std::to_string(static_cast<int>(recipe.delimiter));
   if (recipe.decimal_mark == ',') text += "\ndecimal ,";
   if (!recipe.label_column.empty()) text += "\nlabel " + escaped(recipe.label_column);
   if (!recipe.label_unit.empty()) text += "\nlabel-unit " + escaped(recipe.label_unit);
   for (const RecipeColumn& column : recipe.columns) {
-    text += "\ncolumn " + std::string(spelled(kKinds, column.kind)) + ' ';
+    text += "\ncolumn " + spelled(kColumnKinds, column.kind) + ' ';
     if (column.is_number()) {
       text += print(column.mean) + ' ' + print(column.deviation) + ' ';
     }
@@ -267,15 +235,10 @@ std::string to_text(const Recipe& recipe) {
 }
 
 std::vector<std::string> classes_of(std::string_view recipe_text) {
-  constexpr std::string_view kClass = "class ";
   std::vector<std::string> classes;
   while (!recipe_text.empty() && !recipe_text.starts_with("texts ")) {
-    const std::size_t end = std::min(recipe_text.find('\n'), recipe_text.size() - 1);
-    if (recipe_text.starts_with(kClass)) {
-      const std::string_view name = recipe_text.substr(kClass.size(), end - kClass.size());
-      classes.push_back(unescaped(name).value_or(""));
-    }
-    recipe_text.remove_prefix(end + 1);
+    std::string_view line = take_until(recipe_text, '\n');
+    if (take_until(line, ' ') == "class") classes.push_back(unescaped(line).value_or(""));
   }
   return classes;
 }

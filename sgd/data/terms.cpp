@@ -1,7 +1,5 @@
 #include "sgd/data/terms.hpp"
 
-#include "sgd/data/murmur3.hpp"
-
 namespace hogwild::sgd {
 namespace {
 
@@ -13,7 +11,7 @@ bool is_word_letter(char c) {
 
 }  // namespace
 
-void Words::read(std::string_view text) {
+void Terms::read(std::string_view text) {
   joined_.clear();
   spans_.clear();
   for (std::size_t at = 0; at < text.size();) {
@@ -31,16 +29,6 @@ void Words::read(std::string_view text) {
     }
     spans_.emplace_back(begin, joined_.size());
   }
-}
-
-void TermHasher::append(std::string_view column, std::string_view text,
-                        std::vector<std::uint32_t>& out) {
-  words_.read(text);
-  words_.for_each_term(ngrams_, [&](std::string_view term) {
-    if (column.empty()) return out.push_back(hashed_feature(term, bits_));
-    named_.assign(column).append(1, ':').append(term);
-    out.push_back(hashed_feature(named_, bits_));
-  });
 }
 
 }  // namespace hogwild::sgd

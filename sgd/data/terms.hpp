@@ -1,7 +1,9 @@
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -9,42 +11,63 @@
 
 namespace hogwild::sgd {
 
-/// The words of a text in lower case, with a blank between two, so that n words in a row are one
-/// view. Recipe defines what a word is.
-class Words {
- public:
-  void read(std::string_view text);
+/// MurmurHash3_x86_32 (Appleby) of `bytes` with the seed 0: what scikit-learn's HashingVectorizer
+/// and FeatureHasher hash with, so that their features are ours.
+[[nodiscard]] inline std::uint32_t murmur3(std::string_view bytes) {
+  const auto scramble = [](std::uint32_t k) {
+    return std::rotl(k * 0xcc9e2d51U, 15) * 0x1b873593U;
+  };
+  std::uint32_t hash = 0;
+  std::size_t at = 0;
+  for (; at + 4 <= bytes.size(); at += 4) {
+    std::uint32_t block = 0;
+    std::memcpy(&block, bytes.data() + at, 4);  // little-endian machines alone
+    hash = std::rotl(hash ^ scramble(block), 13) * 5 + 0xe6546b64U;
+  }
+  std::uint32_t tail = 0;
+  for (std::size_t i = bytes.size(); i > at; --i) {
+    tail = tail << 8U | static_cast<unsigned char>(bytes[i - 1]);
+  }
+  hash ^= scramble(tail);  // of 0 where there is none: 0
+  hash ^= static_cast<std::uint32_t>(bytes.size());
+  hash = (hash ^ hash >> 16U) * 0x85ebca6bU;
+  hash = (hash ^ hash >> 13U) * 0xc2b2ae35U;
+  return hash ^ hash >> 16U;
+}
 
-  /// Calls take(term) for each term of up to `ngrams` words.
+/// The column that `term` has among 2^bits, as scikit-learn counts them: |hash| as a signed number,
+/// modulo. REQUIRES: bits at most 30.
+[[nodiscard]] inline std::uint32_t hashed_feature(std::string_view term, unsigned bits) {
+  const std::uint32_t hash = murmur3(term);
+  const std::uint32_t magnitude = hash >> 31U != 0 ? ~hash + 1U : hash;
+  return magnitude & ((std::uint32_t{1} << bits) - 1U);
+}
+
+/// Finds the terms of texts. Recipe defines what a term is. Threads: one.
+class Terms {
+ public:
+  explicit Terms(unsigned ngrams) : ngrams_(ngrams) {}
+
+  /// Calls take(name) for each term of `text`: `COLUMN:term`, or `term` if `column` is empty.
   template <typename Take>
-  void for_each_term(unsigned ngrams, Take take) const {
+  void for_each(std::string_view column, std::string_view text, Take take) {
+    read(text);
     for (std::size_t first = 0; first < spans_.size(); ++first) {
-      const std::size_t most = std::min<std::size_t>(ngrams, spans_.size() - first);
-      for (std::size_t n = 0; n < most; ++n) {
+      for (std::size_t last = first; last < std::min(first + ngrams_, spans_.size()); ++last) {
         const std::size_t begin = spans_[first].first;
-        take(std::string_view(joined_).substr(begin, spans_[first + n].second - begin));
+        const auto term = std::string_view(joined_).substr(begin, spans_[last].second - begin);
+        take(column.empty() ? term : named_.assign(column).append(1, ':').append(term));
       }
     }
   }
 
  private:
+  void read(std::string_view text);
+
+  unsigned ngrams_;
+  /// The words in lower case, with a blank between two, so that n words in a row are one view.
   std::string joined_;
   std::vector<std::pair<std::size_t, std::size_t>> spans_;
-};
-
-/// Features of the terms of texts. Threads: one.
-class TermHasher {
- public:
-  /// REQUIRES: bits from 1 to 24, ngrams from 1.
-  TermHasher(unsigned bits, unsigned ngrams) : bits_(bits), ngrams_(ngrams) {}
-
-  /// Appends a feature for each term of `text`. `column` is empty for plain text.
-  void append(std::string_view column, std::string_view text, std::vector<std::uint32_t>& out);
-
- private:
-  unsigned bits_;
-  unsigned ngrams_;
-  Words words_;
   std::string named_;
 };
 

@@ -24,8 +24,8 @@ PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recip
     : delimiter_(delimiter_of(text.view(), recipe.delimiter)),
       decimal_mark_(recipe.decimal_mark),
       are_numbers_(predictor.model().is_numeric()),
-      records_(RawForm::kCsv, delimiter_, text, {}) {
-  std::vector<std::string> names = records_.read_header().value_or(std::vector<std::string>());
+      records_(recipe, text) {
+  std::vector<std::string> names = records_.header();
   const auto add = [&names](std::string name) {
     while (std::ranges::find(names, name) != names.end()) name += '_';  // it was predicted before
     names.push_back(std::move(name));
@@ -53,25 +53,19 @@ void PredictionTable::append_fields(const std::vector<std::string>& fields,
 
 void PredictionTable::append_predictions(std::string_view line, std::string& out) const {
   for (bool is_label = !are_numbers_; !line.empty(); is_label = false) {
-    const std::size_t end = std::min(line.find(kSeparator), line.size());
+    const std::string_view field = take_until(line, kSeparator);
     out += delimiter_;
-    append_field(
-        is_label ? std::string(line.substr(0, end)) : shortened(line.substr(0, end), decimal_mark_),
-        out);
-    line.remove_prefix(std::min(end + 1, line.size()));
+    append_field(is_label ? std::string(field) : shortened(field, decimal_mark_), out);
   }
 }
 
 std::string PredictionTable::join(std::string_view lines) {
   std::string out;
   out.swap(header_);
-  while (!lines.empty()) {
-    const std::size_t end = std::min(lines.find('\n'), lines.size());
-    if (!records_.next(record_).value_or(false)) break;  // it was read before
+  while (!lines.empty() && records_.next(record_)) {
     append_fields(record_.fields, out);
-    append_predictions(lines.substr(0, end), out);
+    append_predictions(take_until(lines, '\n'), out);
     out += '\n';
-    lines.remove_prefix(std::min(end + 1, lines.size()));
   }
   return out;
 }

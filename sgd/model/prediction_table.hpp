@@ -19,8 +19,8 @@ class PredictionTable {
   /// Between the fields of a line that the predictor gives.
   static constexpr char kSeparator = '\x1f';
 
-  /// `text` must outlive it. REQUIRES: a recipe for CSV that has read `text`; a predictor that
-  /// separates fields by kSeparator, and is not multi-label.
+  /// `recipe` and `text` must outlive it. REQUIRES: a recipe for CSV that has read `text`; a
+  /// predictor that separates fields by kSeparator, and is not multi-label.
   PredictionTable(const Predictor& predictor, const Recipe& recipe, const Text& text);
 
   /// The lines of the table for the next `lines` of predictions, with the header before the first.
