@@ -135,14 +135,21 @@ bool has_labels_of(const sgd::LabelEncoding& test, const sgd::LabelEncoding& run
   return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
 }
 
-/// The rows, whose memory `owner` keeps alive, with all labels that they have as columns.
-sgd::TrainingRows with_all_labels(const sgd::TrainingRows& rows, std::shared_ptr<const void> owner,
-                                  const sgd::LabelEncoding& from, const sgd::LabelEncoding& all) {
-  const sgd::SparseRows& sparse = rows.sparse();
-  return {sgd::SparseRows(sgd::Array<std::uint64_t>::of(sparse.starts(), owner),
-                          sgd::Array<std::uint32_t>::of(sparse.feature(), owner),
-                          sgd::Array<float>::of(sparse.value(), owner)),
-          sgd::labels_anew(rows.labels(), from, all), rows.feature_count()};
+/// The test rows as a set, with all labels that they have as columns. It is made from what every
+/// node with these rows has, so that all give the same bytes.
+sgd::TrainingSet test_set_of(const TrainingData& data, const sgd::RunConstants& constants) {
+  sgd::TrainingSet set{.rows = *data.test,
+                       .order = sgd::FeatureOrder::of_features(constants.file_index),
+                       .labels = constants.labels,
+                       .scale = {.factor = data.train->scale.factor},
+                       .mean_square = std::vector<double>(constants.file_index.size()),
+                       .fingerprint = data.test_fingerprint};
+  const sgd::RowLabels& labels = data.test->labels();
+  std::ranges::copy(labels.unseen(), std::back_inserter(set.labels.labels));
+  std::ranges::sort(set.labels.labels);
+  set.rows.reshape(sgd::labels_anew(labels, constants.labels, set.labels),
+                   set.rows.feature_count());
+  return set;
 }
 
 }  // namespace
@@ -394,59 +401,17 @@ std::expected<TrainingData, DataFailure> lay_out_part(const TrainingData& own,
 std::optional<sgd::OfferedData> offered_data(std::shared_ptr<const TrainingData> data,
                                              const sgd::RunConstants& constants,
                                              sgd::DataPart part) {
-  /// What an image views, and the image.
-  struct Offer {
-    std::shared_ptr<const TrainingData> data;
-    sgd::FeatureOrder order;
-    sgd::RowScale scale;
-    sgd::LabelEncoding labels;
-    sgd::TrainingRows test;
-    std::vector<double> mean_square;
-    std::optional<sgd::CacheImage> image;
-  };
   const bool is_train = part == sgd::DataPart::kTrain;
   if (is_train ? !data->train.has_value() : !data->test.has_value()) return std::nullopt;
-  auto offer = std::make_shared<Offer>();
-  offer->data = std::move(data);
-  const std::uint32_t feature_count =
-      *std::max_element(constants.file_index.begin(), constants.file_index.end()) + 1;
-  if (is_train) {
-    // Without names, which the run has: not all donors may know them.
-    const sgd::TrainingSet& train = *offer->data->train;
-    offer->image.emplace(sgd::CacheParts{train.rows,
-                                         train.order,
-                                         train.labels,
-                                         train.scale,
-                                         train.mean_square,
-                                         train.fingerprint,
-                                         train.shared_source,
-                                         {}},
-                         feature_count, 1);
-  } else {
-    // Made from what every node with these rows has, so that all give the same bytes.
-    offer->order = sgd::FeatureOrder::of_features(constants.file_index);
-    offer->scale.factor = offer->data->train->scale.factor;
-    const sgd::TrainingRows& test = *offer->data->test;
-    offer->labels = constants.labels;
-    std::vector<float>& labels = offer->labels.labels;
-    labels.insert(labels.end(), test.labels().unseen().begin(), test.labels().unseen().end());
-    std::ranges::sort(labels);
-    offer->test = with_all_labels(test, offer->data, constants.labels, offer->labels);
-    offer->mean_square.assign(constants.file_index.size(), 0.0);
-    offer->image.emplace(sgd::CacheParts{offer->test,
-                                         offer->order,
-                                         offer->labels,
-                                         offer->scale,
-                                         offer->mean_square,
-                                         offer->data->test_fingerprint,
-                                         {},
-                                         {}},
-                         feature_count, 1);
-  }
-  const sgd::CacheImage& image = *offer->image;
+  const auto set = is_train
+                       ? std::shared_ptr<const sgd::TrainingSet>(data, &*data->train)
+                       : std::make_shared<const sgd::TrainingSet>(test_set_of(*data, constants));
+  // Without names, which the run has: not all donors may know them.
+  const auto image = std::make_shared<const sgd::CacheImage>(
+      *set, std::ranges::max(constants.file_index) + 1, "", 1);
   return sgd::OfferedData{
-      image.id(), image.file_bytes(),
-      [offer](std::uint64_t offset, std::span<std::byte> out) { offer->image->read(offset, out); }};
+      image->id(), image->file_bytes(),
+      [set, image](std::uint64_t offset, std::span<std::byte> out) { image->read(offset, out); }};
 }
 
 namespace {

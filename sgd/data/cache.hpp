@@ -52,24 +52,26 @@ class Cache {
   }
 
  private:
-  friend class CacheChecker;
+  Cache(std::string path, MappedFile file) : path_(std::move(path)), file_(std::move(file)) {}
 
-  Cache(std::string path, MappedFile file, CacheHeader header, CacheLayout layout);
+  // Each check stands on those before it.
+  [[nodiscard]] Checked read_header();
+  [[nodiscard]] bool are_counts_possible() const;
+  [[nodiscard]] Checked check_sections(unsigned threads, LoadProgress& progress) const;
+  [[nodiscard]] bool are_features_sound() const;
+  [[nodiscard]] bool are_labels_sound() const;
 
   /// A section as an array.
   template <class T>
   [[nodiscard]] std::span<const T> array(CacheSection section) const;
-  [[nodiscard]] LabelEncoding encoding() const;
   [[nodiscard]] SparseRows rows() const;
-  /// All but entries; row i of the cache is row source[i].
-  [[nodiscard]] Dataset dataset_of(const TrainingSet& set,
-                                   std::span<const std::size_t> source) const;
+  /// A data set without rows.
+  [[nodiscard]] Dataset dataset_of(const TrainingSet& set, const RowLabels& labels) const;
 
   std::string path_;
   MappedFile file_;
-  CacheHeader header_;
+  CacheHeader header_{};
   CacheLayout layout_;
-  std::string source_;
   std::shared_ptr<const RowCheck> check_;
 };
 

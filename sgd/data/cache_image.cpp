@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <cassert>
 #include <cstring>
+#include <vector>
 
 #include "sgd/data/block_hash.hpp"
+#include "sgd/data/cache.hpp"
+#include "sgd/data/row_room.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -16,37 +19,37 @@ std::span<const std::byte> bytes_of(const T& array) {
 
 /// The arrays in the order of CacheSection.
 std::array<std::span<const std::byte>, kCacheSections> sections_of(
-    const CacheParts& parts, std::span<const std::uint64_t> row_hashes) {
-  const SparseRows& rows = parts.rows.unchecked();
-  const RowLabels& labels = parts.rows.labels();
-  return {bytes_of(rows.starts()),       bytes_of(rows.feature()),
-          bytes_of(rows.value()),        bytes_of(parts.order.features()),
-          bytes_of(parts.mean_square),   bytes_of(parts.labels.labels),
-          bytes_of(labels.signs()),      bytes_of(labels.starts()),
-          bytes_of(labels.positive()),   bytes_of(labels.weights()),
-          bytes_of(parts.shared_source), bytes_of(parts.names),
+    const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> row_hashes) {
+  const SparseRows& rows = set.rows.unchecked();
+  const RowLabels& labels = set.rows.labels();
+  return {bytes_of(rows.starts()),     bytes_of(rows.feature()),
+          bytes_of(rows.value()),      bytes_of(set.order.features()),
+          bytes_of(set.mean_square),   bytes_of(set.labels.labels),
+          bytes_of(labels.signs()),    bytes_of(labels.starts()),
+          bytes_of(labels.positive()), bytes_of(labels.weights()),
+          bytes_of(set.shared_source), bytes_of(names),
           bytes_of(row_hashes)};
 }
 
-CacheHeader header_of(const CacheParts& parts, std::uint32_t feature_count) {
+CacheHeader header_of(const TrainingSet& set, std::uint32_t feature_count, std::string_view names) {
   CacheHeader header{};
   std::copy(kCacheMagic.begin(), kCacheMagic.end(), header.magic.begin());
   header.byte_order = kCacheByteOrder;
   header.version = kCacheVersion;
-  header.fingerprint = parts.fingerprint;
-  header.rows = parts.rows.row_count();
-  header.nonzeros = parts.rows.nonzero_count();
-  header.positives = parts.rows.labels().positive().size();
-  header.source_bytes = parts.shared_source.size();
-  header.names_bytes = parts.names.size();
-  header.median_norm = parts.scale.median_norm;
-  header.largest_norm = parts.scale.largest_norm;
-  header.scale = parts.scale.factor;
-  header.ranks = parts.order.size();
+  header.fingerprint = set.fingerprint;
+  header.rows = set.rows.row_count();
+  header.nonzeros = set.rows.nonzero_count();
+  header.positives = set.rows.labels().positive().size();
+  header.source_bytes = set.shared_source.size();
+  header.names_bytes = names.size();
+  header.median_norm = set.scale.median_norm;
+  header.largest_norm = set.scale.largest_norm;
+  header.scale = set.scale.factor;
+  header.ranks = set.order.size();
   header.feature_count = feature_count;
-  header.labels = static_cast<std::uint32_t>(parts.labels.labels.size());
-  header.is_multilabel = parts.labels.is_multilabel ? 1 : 0;
-  header.has_weights = parts.rows.weights().empty() ? 0 : 1;
+  header.labels = static_cast<std::uint32_t>(set.labels.labels.size());
+  header.is_multilabel = set.labels.is_multilabel ? 1 : 0;
+  header.has_weights = set.rows.weights().empty() ? 0 : 1;
   return header;
 }
 
@@ -60,12 +63,26 @@ void copy_overlap(std::span<const std::byte> from, std::uint64_t place, std::uin
   std::memcpy(out.data() + (begin - offset), from.data() + (begin - place), end - begin);
 }
 
+/// Calls `take` with the bytes from `first` to `last` of a cache, in pieces, until it refuses one.
+template <class Take>
+void for_each_piece(const CacheImage& image, std::uint64_t first, std::uint64_t last,
+                    const Take& take) {
+  constexpr std::size_t kPieceBytes = std::size_t{1} << 20U;
+  std::vector<std::byte> piece;
+  for (bool is_taken = true; is_taken && first < last; first += piece.size()) {
+    piece.resize(std::min<std::uint64_t>(kPieceBytes, last - first));
+    image.read(first, piece);
+    is_taken = take(first, piece);
+  }
+}
+
 }  // namespace
 
-CacheImage::CacheImage(const CacheParts& parts, std::uint32_t feature_count, unsigned threads)
-    : row_hashes_(parts.rows.hashes(threads)),
-      header_(header_of(parts, feature_count)),
-      sections_(sections_of(parts, row_hashes_)) {
+CacheImage::CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
+                       unsigned threads)
+    : row_hashes_(set.rows.hashes(threads)),
+      header_(header_of(set, feature_count, names)),
+      sections_(sections_of(set, names, row_hashes_)) {
   const auto layout = CacheLayout::of(header_);
   assert(layout.has_value());
   layout_ = *layout;
@@ -96,6 +113,27 @@ void CacheImage::read(std::uint64_t offset, std::span<std::byte> out) const {
   for (std::size_t section = 0; section < kCacheSections; ++section) {
     copy_overlap(sections_[section], layout_.place[section].offset, offset, out);
   }
+}
+
+std::expected<void, std::string> write_cache(const TrainingSet& set, unsigned threads,
+                                             const ByteSink& sink) {
+  const CacheImage image(set, set.feature_count, set.names, threads);
+  std::expected<void, std::string> written;
+  for_each_piece(image, 0, image.file_bytes(), [&](std::uint64_t, const auto& piece) {
+    written = sink({reinterpret_cast<const char*>(piece.data()), piece.size()});
+    return written.has_value();
+  });
+  return written;
+}
+
+void complete_cache(const TrainingSet& set, unsigned threads, int file) {
+  const CacheImage image(set, set.feature_count, set.names, threads);
+  const auto write = [file](std::uint64_t offset, const auto& piece) {
+    write_at(file, offset, piece);
+    return true;
+  };
+  for_each_piece(image, 0, image.layout()[CacheSection::kStarts].offset, write);
+  for_each_piece(image, image.layout()[CacheSection::kFeatures].offset, image.file_bytes(), write);
 }
 
 }  // namespace hogwild::sgd

@@ -15,27 +15,16 @@
 
 namespace hogwild::sgd {
 
-/// The parts of a set that a cache holds, wherever they are.
-struct CacheParts {
-  const TrainingRows& rows;
-  const FeatureOrder& order;
-  const LabelEncoding& labels;
-  const RowScale& scale;
-  std::span<const double> mean_square;  ///< one a rank
-  std::uint64_t fingerprint = 0;
-  std::string_view shared_source{};
-  std::string_view names{};
-};
-
 /// The bytes of a cache file that is not there: any piece of it is put together from the arrays in
 /// memory. Equal sets give equal bytes, on every node.
 ///
-/// Views its parts, which outlive it. Threads: const, any.
+/// Views its set, which outlives it. Threads: const, any.
 class CacheImage {
  public:
-  /// `feature_count`: the largest id of the data set. Cost: a hash of all rows, about 0.1 ns a byte
-  /// and thread, unless they are those of a cache.
-  CacheImage(const CacheParts& parts, std::uint32_t feature_count, unsigned threads);
+  /// `feature_count` and `names` stand in for those of the set. Cost: a hash of all rows, about
+  /// 0.1 ns a byte and thread, unless they are those of a cache.
+  CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
+             unsigned threads);
 
   [[nodiscard]] std::uint64_t file_bytes() const { return layout_.file_bytes; }
   [[nodiscard]] const CacheLayout& layout() const { return layout_; }

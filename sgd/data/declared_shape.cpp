@@ -1,10 +1,11 @@
 #include "sgd/data/declared_shape.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <iterator>
 #include <utility>
+
+#include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -52,17 +53,11 @@ std::optional<std::vector<float>> DeclaredShape::parse_labels(std::string_view t
   std::vector<float> labels;
   if (text.empty()) return labels;
   for (bool is_more = true; is_more;) {
-    const std::size_t comma = text.find(',');
-    is_more = comma != std::string_view::npos;
-    std::string_view part = text.substr(0, comma);
-    if (part.starts_with('+')) part.remove_prefix(1);
-    float label = 0;
-    const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), label);
-    if (error != std::errc() || end != part.data() + part.size() || !std::isfinite(label)) {
-      return std::nullopt;
-    }
-    labels.push_back(label);
-    if (is_more) text.remove_prefix(comma + 1);
+    is_more = text.contains(',');
+    const std::string_view part = take_until(text, ',');
+    const auto label = parse_number<float>(part.substr(part.starts_with('+') ? 1 : 0));
+    if (!label || !std::isfinite(*label)) return std::nullopt;
+    labels.push_back(*label);
   }
   std::ranges::sort(labels);
   const bool is_set = std::ranges::adjacent_find(labels) == labels.end();
@@ -81,67 +76,6 @@ std::vector<float> seen_labels(const TrainingSet& set) {
     if (is_seen[i]) seen.push_back(labels.labels[i]);
   }
   return seen;
-}
-
-namespace {
-
-/// labels_anew() without the weights.
-RowLabels columns_anew(const RowLabels& rows, const LabelEncoding& from, const LabelEncoding& to) {
-  if (from.is_numeric()) return rows;
-  const auto positive_label = [&](std::size_t row) {
-    return rows.sign(row) > 0 ? from.positive() : from.negative();
-  };
-  if (to.is_binary()) {  // then `from` is as well
-    std::vector<float> sign(rows.row_count());
-    for (std::size_t row = 0; row < sign.size(); ++row) {
-      sign[row] = positive_label(row) == to.positive() ? 1.0F : -1.0F;
-    }
-    return RowLabels(std::move(sign));
-  }
-  // What each column of `rows` stands for, and which one of `to` that is.
-  std::vector<float> labels = from.labels;
-  labels.insert(labels.end(), rows.unseen().begin(), rows.unseen().end());
-  if (to.is_numeric()) {
-    std::vector<float> numbers(rows.row_count());
-    for (std::size_t row = 0; row < numbers.size(); ++row) {
-      numbers[row] = from.is_binary() ? positive_label(row) : labels[rows.positives(row)[0]];
-    }
-    return RowLabels(std::move(numbers));
-  }
-  std::vector<float> unseen;
-  std::ranges::copy_if(labels, std::back_inserter(unseen), [&](float label) {
-    return to.column_of(label) == LabelEncoding::kNoColumn;
-  });
-  std::ranges::sort(unseen);
-  const auto column_of = [&](float label) {
-    const std::uint32_t column = to.column_of(label);
-    if (column != LabelEncoding::kNoColumn) return column;
-    const auto at = std::ranges::lower_bound(unseen, label) - unseen.begin();
-    return to.column_count() + static_cast<std::uint32_t>(at);
-  };
-  std::vector<std::uint64_t> start(rows.row_count() + 1);
-  std::vector<std::uint32_t> positive;
-  for (std::size_t row = 0; row < rows.row_count(); ++row) {
-    if (rows.column_count() == 1) {
-      positive.push_back(column_of(positive_label(row)));
-    } else {
-      for (const std::uint32_t column : rows.positives(row)) {
-        positive.push_back(column_of(labels[column]));
-      }
-      std::sort(positive.begin() + static_cast<std::ptrdiff_t>(start[row]), positive.end());
-    }
-    start[row + 1] = positive.size();
-  }
-  return {to.column_count(), to.is_multilabel, std::move(start), std::move(positive),
-          std::move(unseen)};
-}
-
-}  // namespace
-
-RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from, const LabelEncoding& to) {
-  RowLabels labels = columns_anew(rows, from, to);
-  labels.weigh(rows.weights());
-  return labels;
 }
 
 std::expected<void, std::string> read_labels_as(LabelKind kind, TrainingSet& set) {

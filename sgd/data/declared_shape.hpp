@@ -31,12 +31,6 @@ struct DeclaredShape {
 /// None where they are numbers.
 [[nodiscard]] std::vector<float> seen_labels(const TrainingSet& set);
 
-/// Renumbers the labels of `rows` from the columns of `from` to the columns of `to`. Labels that
-/// `to` lacks become unseen labels. REQUIRES: a binary `to` has each label that a row has; `to` is
-/// multi-label where `from` is; `from` is numeric only where `to` is.
-[[nodiscard]] RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from,
-                                    const LabelEncoding& to);
-
 /// Makes the labels of `set` numbers where they are classes and `kind` asks for that.
 /// Errors: they are numbers, and are to be classes; rows have several labels.
 [[nodiscard]] std::expected<void, std::string> read_labels_as(LabelKind kind, TrainingSet& set);

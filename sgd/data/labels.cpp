@@ -144,11 +144,6 @@ std::uint32_t LabelEncoding::column_of(float label) const {
   return static_cast<std::uint32_t>(at - labels.begin());
 }
 
-LabelEncoding two_classes(float negative, float positive) {
-  assert(negative < positive);
-  return {.labels = {negative, positive}};
-}
-
 RowLabels::RowLabels(std::uint32_t column_count, bool is_multilabel,
                      std::vector<std::uint64_t> start, std::vector<std::uint32_t> positive,
                      std::vector<float> unseen)
@@ -278,6 +273,36 @@ std::expected<EncodedLabels, DataError> encode_labels(const Dataset& dataset,
     return std::unexpected(too_many_labels(dataset, row, label));
   }
   return encoded;
+}
+
+Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
+  Dataset decoded{.label = {rows.signs().begin(), rows.signs().end()},
+                  .weight = {rows.weights().begin(), rows.weights().end()}};
+  if (encoding.is_binary()) {
+    for (float& label : decoded.label) label = encoding.labels[label > 0 ? 1 : 0];
+  }
+  if (rows.column_count() == 1) return decoded;
+  std::vector<float> labels = encoding.labels;  // of each column
+  labels.insert(labels.end(), rows.unseen().begin(), rows.unseen().end());
+  for (std::size_t row = 0; row < rows.row_count(); ++row) {
+    const auto columns = rows.positives(row);
+    decoded.label.push_back(columns.empty() ? kNoLabel : labels[columns.front()]);
+    for (std::size_t i = 1; i < columns.size(); ++i) {
+      decoded.further_label.push_back({.row = row, .label = labels[columns[i]]});
+    }
+  }
+  return decoded;
+}
+
+RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from, const LabelEncoding& to) {
+  Dataset decoded = decode_labels(rows, from);
+  if (to.is_binary()) {
+    for (float& label : decoded.label) label = label == to.positive() ? 1.0F : -1.0F;
+  }
+  RowLabels labels = to.column_count() == 1 ? RowLabels(std::move(decoded.label))
+                                            : encode_columns(decoded, to).rows;
+  labels.weigh(rows.weights());
+  return labels;
 }
 
 Checked add_weights(const Dataset& dataset, RowLabels& rows) {

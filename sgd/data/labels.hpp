@@ -55,9 +55,6 @@ struct LabelEncoding {
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
-/// The classes `negative` and `positive`. REQUIRES: negative < positive.
-[[nodiscard]] LabelEncoding two_classes(float negative, float positive);
-
 /// The labels of rows as columns of a model: a sign a row where there is one column, else the
 /// columns that are positive in each row. Beside them, how much each row counts.
 ///
@@ -152,6 +149,15 @@ struct EncodedLabels {
 /// or more than kMostColumns different ones.
 [[nodiscard]] std::expected<EncodedLabels, DataError> encode_labels(const Dataset& dataset,
                                                                     const LabelEncoding& encoding);
+
+/// The inverse: a data set with labels and weights, and without rows.
+[[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
+
+/// Renumbers the labels of `rows` from the columns of `from` to the columns of `to`. Labels that
+/// `to` lacks become unseen labels. REQUIRES: a binary `to` has each label that a row has; `to` is
+/// multi-label where `from` is; `from` is numeric only where `to` is.
+[[nodiscard]] RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from,
+                                    const LabelEncoding& to);
 
 /// Gives `rows`, the labels of `dataset` in its order, the weights that it has.
 /// Errors: the first weight below 0 or not a number; no weight above 0.

@@ -1,5 +1,5 @@
 sgd_data_lib = static_library('hogwild_sgd_data',
-  ['alias_table.cpp', 'array.cpp', 'cache_image.cpp', 'cache_layout.cpp', 'cache_reader.cpp', 'cache_writer.cpp', 'csr_file.cpp', 'csv.cpp', 'data_source.cpp',
+  ['alias_table.cpp', 'array.cpp', 'cache_image.cpp', 'cache_layout.cpp', 'cache_reader.cpp', 'csr_file.cpp', 'csv.cpp', 'data_source.cpp',
    'dataset_builder.cpp', 'decimal.cpp', 'declared_shape.cpp', 'feature_names.cpp', 'file_form.cpp', 'feature_order.cpp', 'fingerprint.cpp', 'growing_array.cpp', 'held_out.cpp', 'input.cpp',
    'labels.cpp', 'lazy_rows.cpp', 'line_numbers.cpp', 'load_error.cpp', 'lyrl2004.cpp', 'raw_date.cpp', 'raw_records.cpp', 'raw_values.cpp', 'recipe_fit.cpp', 'recipe_text.cpp', 'recipe_transform.cpp', 'row_check.cpp', 'row_notes.cpp', 'row_room.cpp', 'seen_column.cpp', 'source.cpp', 'standardization.cpp', 'svmlight.cpp',
    'synthetic.cpp', 'terms.cpp', 'text.cpp', 'text_blocks.cpp', 'text_files.cpp',

@@ -59,10 +59,6 @@ class SparseRows {
   [[nodiscard]] bool is_own() const { return value_.is_own(); }
   /// Where each row begins, and nothing else.
   [[nodiscard]] SparseRows without_entries() && { return {std::move(start_), {}, {}}; }
-  /// The same rows with room for their entries.
-  [[nodiscard]] SparseRows with_entries(std::size_t nonzeros) && {
-    return {std::move(start_), Array<std::uint32_t>(nonzeros), Array<float>(nonzeros)};
-  }
   /// Forgets the rows and entries behind the first ones.
   /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
   void truncate(std::size_t rows, std::size_t nonzeros) {

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "sgd/data/alias_table.hpp"
-#include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/entry_bitmap.hpp"
 #include "sgd/data/parallel.hpp"
@@ -270,12 +269,6 @@ void feed_synthetic_rcv1(const SyntheticOptions& options, unsigned threads, RowS
     part.feature_count = *std::max_element(features.begin(), features.end()) + 1;
     sink.take(std::move(part), first);
   });
-}
-
-Dataset make_synthetic_rcv1(const SyntheticOptions& options, unsigned threads) {
-  DatasetBuilder builder;
-  feed_synthetic_rcv1(options, threads, builder);
-  return std::move(builder).finish(options.name(), threads);
 }
 
 }  // namespace hogwild::sgd

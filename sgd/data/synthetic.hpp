@@ -33,7 +33,4 @@ struct SyntheticOptions {
 /// REQUIRES: rows in range. Cost: about 3 µs per row and thread, after 0.3 s.
 void feed_synthetic_rcv1(const SyntheticOptions& options, unsigned threads, RowSink& sink);
 
-/// What feed_synthetic_rcv1() has, as a data set.
-[[nodiscard]] Dataset make_synthetic_rcv1(const SyntheticOptions& options, unsigned threads);
-
 }  // namespace hogwild::sgd

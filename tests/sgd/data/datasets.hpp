@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -14,7 +15,9 @@
 #include "sgd/data/csr_file.hpp"
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/dataset_builder.hpp"
+#include "sgd/data/labels.hpp"
 #include "sgd/data/svmlight.hpp"
+#include "sgd/data/synthetic.hpp"
 #include "sgd/data/text_files.hpp"
 #include "tests/sgd/data/files.hpp"
 
@@ -104,6 +107,23 @@ inline std::vector<std::pair<std::uint32_t, float>> entries(const Dataset& datas
     pairs.emplace_back(dataset.rows.features(row)[i] + 1, dataset.rows.values(row)[i]);
   }
   return pairs;
+}
+
+inline LabelEncoding two_classes(float negative, float positive) { return {{negative, positive}}; }
+
+inline Dataset make_synthetic_rcv1(const SyntheticOptions& options, unsigned threads) {
+  DatasetBuilder builder;
+  feed_synthetic_rcv1(options, threads, builder);
+  return std::move(builder).finish(options.name(), threads);
+}
+
+/// Synthetic training rows of seed 1, made once for all tests of a program: what all rows have in
+/// common takes longest, seconds under a sanitizer. Threads: one.
+inline const Dataset& synthetic_rows(std::uint64_t count) {
+  static std::map<std::uint64_t, Dataset> made;
+  const auto [at, is_new] = made.try_emplace(count);
+  if (is_new) at->second = make_synthetic_rcv1({.rows = count}, 2);
+  return at->second;
 }
 
 }  // namespace hogwild::sgd
