@@ -12,7 +12,7 @@
 #include "daemon/options/help_text.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
-#include "sgd/data/file_form.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
 #include "sgd/data/source.hpp"
 

@@ -15,10 +15,10 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "sgd/data/csr_file.hpp"
+#include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/lazy_rows.hpp"
 #include "sgd/data/parallel.hpp"
-#include "sgd/data/row_notes.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
 

@@ -15,7 +15,7 @@
 #include "daemon/host/messages.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/cache_image.hpp"
-#include "sgd/data/file_form.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"

@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
+#include "sgd/data/dataset.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/load_progress.hpp"
-#include "sgd/data/row_sink.hpp"
 
 namespace hogwild::sgd {
 

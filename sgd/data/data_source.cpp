@@ -1,9 +1,11 @@
 #include "sgd/data/data_source.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
+#include "sgd/data/input.hpp"
 #include "sgd/data/synthetic.hpp"
 
 namespace hogwild::sgd {
@@ -118,6 +120,21 @@ std::optional<RawForm> raw_form_of(std::string_view path) {
   return std::nullopt;
 }
 
+using namespace std::string_view_literals;
+
+constexpr std::string_view kWorkbook =
+    "the file is a workbook; open it and save the sheet as \"CSV UTF-8\"";
+constexpr std::string_view kUtf16 =
+    "the text is UTF-16; convert it: iconv -f UTF-16 -t UTF-8 OLD >NEW";
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kForeign{{
+    {"PK\x03\x04"sv, kWorkbook},        // Excel since 2007, LibreOffice
+    {"\xd0\xcf\x11\xe0"sv, kWorkbook},  // Excel before
+    {"\xff\xfe"sv, kUtf16},
+    {"\xfe\xff"sv, kUtf16},
+    {"PAR1"sv, "the file is Parquet; write the table as CSV"},
+}};
+
 }  // namespace
 
 std::expected<DataSource, std::string> parse_data_source(std::string_view text,
@@ -139,6 +156,24 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   auto synthetic = parse_synthetic(text.substr(kSynthetic.size()));
   if (!synthetic) return refuse(synthetic.error());
   return DataSource{.where = *synthetic, .text = std::string(text)};
+}
+
+std::string foreign_form(std::string_view beginning) {
+  for (const auto& [first_bytes, what] : kForeign) {
+    if (beginning.starts_with(first_bytes)) return std::string(what);
+  }
+  return {};
+}
+
+std::string foreign_form_of(const std::string& path) {
+  return foreign_form(mappable_beginning(path, 4));
+}
+
+std::string explained(const DataError& error, const DataSource& source) {
+  const bool is_first_label = error.line == 1 && error.column == 1;
+  if (source.is_raw() || !is_first_label) return error.message();
+  if (auto form = foreign_form_of(error.file); !form.empty()) return error.file + ": " + form;
+  return error.message() + "; for a table add --from csv, for lines of text --from text";
 }
 
 }  // namespace hogwild::sgd

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "sgd/data/data_part.hpp"
+#include "sgd/data/load_error.hpp"
 #include "sgd/data/recipe.hpp"
 
 namespace hogwild::sgd {
@@ -53,5 +54,15 @@ struct DataSource {
 /// The error says what is wrong with it and what would be right.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<RawForm> raw = {});
+
+/// What a file is that begins so, if hogwild cannot read it, and how to turn it into one that
+/// hogwild can. Empty: it may be rows.
+[[nodiscard]] std::string foreign_form(std::string_view beginning);
+/// The same of a file; empty for a pipe.
+[[nodiscard]] std::string foreign_form_of(const std::string& path);
+
+/// The message of an error in reading `source`. If already the first label is none, the file as a
+/// whole has another form: then it says which option reads it.
+[[nodiscard]] std::string explained(const DataError& error, const DataSource& source);
 
 }  // namespace hogwild::sgd

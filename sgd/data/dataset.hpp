@@ -2,16 +2,42 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "sgd/data/line_numbers.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
+
+/// On which line of its file a row stood: lines that are empty or only a comment are not rows.
+///
+/// Cost: 16 bytes for each run of such lines, nothing for a file without them.
+class LineNumbers {
+ public:
+  /// Notes that `count` lines stood before row `row` (and after the row before it) that are none.
+  /// REQUIRES: rows come in ascending order.
+  void skip(std::uint64_t row, std::uint64_t count);
+  /// Notes those of another part of the file, which begins with row `first_row` of this one.
+  /// REQUIRES: as skip().
+  void append(const LineNumbers& part, std::uint64_t first_row);
+  /// Lines that are no rows.
+  [[nodiscard]] std::uint64_t skipped() const {
+    return skipped_.empty() ? 0 : skipped_.back().total;
+  }
+  /// The line of `row`, from 1. Cost: a binary search.
+  [[nodiscard]] std::uint64_t line_of(std::uint64_t row) const;
+
+ private:
+  struct Skipped {
+    std::uint64_t row;
+    std::uint64_t total;  ///< lines before `row` that are not rows
+  };
+  std::vector<Skipped> skipped_;
+};
 
 /// The label of a row that has none.
 inline constexpr float kNoLabel = std::numeric_limits<float>::quiet_NaN();
@@ -33,7 +59,7 @@ struct Dataset {
   SparseRows rows{};                          ///< feature j is the file's id j + 1
   std::vector<float> label{};                 ///< one a row; kNoLabel where it has none
   std::vector<FurtherLabel> further_label{};  ///< by row; empty where no row has several labels
-  std::vector<std::uint64_t> record_hash{};   ///< of raw data: one a row, of it as the file has it
+  std::vector<std::uint64_t> record_hash{};   ///< of a part of raw data: one a row, of its record
   std::vector<float> weight{};                ///< how much each row counts; empty: all alike
   std::uint32_t feature_count = 0;            ///< the largest id
   std::uint64_t fingerprint = 0;              ///< of rows and labels, see fingerprint.hpp
@@ -47,6 +73,22 @@ struct Dataset {
   [[nodiscard]] std::span<const FurtherLabel> further_labels_of(std::uint64_t row) const {
     return std::ranges::equal_range(further_label, row, {}, &FurtherLabel::row);
   }
+};
+
+/// Copies those of the rows [first, last) that are wanted, as a part of their source. The others
+/// count as lines that are no rows.
+[[nodiscard]] Dataset rows_of(const Dataset& dataset, std::size_t first, std::size_t last,
+                              const std::function<bool(std::size_t)>& is_wanted);
+
+/// Takes the rows of a source as they come, part by part.
+class RowSink {
+ public:
+  virtual ~RowSink() = default;
+
+  /// Takes consecutive rows of the source, of which the first is row `first_row`. Line numbers in
+  /// `part` start at its own beginning; its name and fingerprint have no meaning. Several threads
+  /// call it at once, with parts in any order, each row once. Throws std::bad_alloc.
+  virtual void take(Dataset part, std::uint64_t first_row) = 0;
 };
 
 }  // namespace hogwild::sgd

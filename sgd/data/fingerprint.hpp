@@ -70,7 +70,14 @@ void for_each_row_hash(const Dataset& dataset, Take&& take) {
 
 /// What the rows of `part`, the first of them at `first_row`, add to the fingerprint.
 /// Cost: one pass over them.
-[[nodiscard]] std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row);
+[[nodiscard]] inline std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row) {
+  std::uint64_t sum = 0;
+  for_each_row_hash(part, [&](std::size_t row, std::uint64_t hash) {
+    if (!part.weight.empty()) hash += weight_hash(part.weight[row]);
+    sum += fingerprint_term(hash, first_row + row);
+  });
+  return sum;
+}
 
 /// The fingerprint of `dataset`, computed from its rows. Cost: one pass over them.
 [[nodiscard]] inline std::uint64_t fingerprint_of(const Dataset& dataset) {

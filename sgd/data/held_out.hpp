@@ -5,7 +5,6 @@
 #include <mutex>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/row_sink.hpp"
 
 namespace hogwild::sgd {
 

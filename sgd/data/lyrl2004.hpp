@@ -7,7 +7,6 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/load_progress.hpp"
-#include "sgd/data/row_sink.hpp"
 
 namespace hogwild::sgd {
 

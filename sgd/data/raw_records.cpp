@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/data/file_form.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
 
 namespace hogwild::sgd {

@@ -13,7 +13,6 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/raw_date.hpp"
-#include "sgd/data/row_sink.hpp"
 #include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {

@@ -3,21 +3,120 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cassert>
 #include <cmath>
+#include <cstddef>
+#include <cstdint>
 #include <numeric>
 #include <span>
 #include <utility>
 #include <vector>
 
-#include "sgd/data/alias_table.hpp"
 #include "sgd/data/decimal.hpp"
-#include "sgd/data/entry_bitmap.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/xoshiro.hpp"
 
 namespace hogwild::sgd {
 namespace {
+
+/// Draws indexes with given weights, one random word and one look-up each (Vose 1991).
+class AliasTable {
+ public:
+  /// REQUIRES: at least one weight; all positive and finite.
+  explicit AliasTable(std::span<const double> weights)
+      : columns_(weights.size(), {.share = 1.0F, .alias = 0}) {
+    const auto size = static_cast<std::uint32_t>(weights.size());
+    const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
+    std::vector<double> filled(size);
+    std::vector<std::uint32_t> small;
+    std::vector<std::uint32_t> large;
+    for (std::uint32_t i = 0; i < size; ++i) {
+      filled[i] = weights[i] * static_cast<double>(size) / sum;
+      (filled[i] < 1.0 ? small : large).push_back(i);
+    }
+    while (!small.empty() && !large.empty()) {
+      const std::uint32_t taker = small.back();
+      const std::uint32_t giver = large.back();
+      small.pop_back();
+      columns_[taker] = {.share = static_cast<float>(filled[taker]), .alias = giver};
+      filled[giver] -= 1.0 - filled[taker];
+      if (filled[giver] < 1.0) {
+        large.pop_back();
+        small.push_back(giver);
+      }
+    }
+  }
+
+  /// The index that 64 random bits stand for.
+  [[nodiscard]] std::uint32_t draw(std::uint64_t bits) const {
+    const auto column = static_cast<std::uint32_t>(((bits >> 32U) * columns_.size()) >> 32U);
+    const float coin = static_cast<float>(static_cast<std::uint32_t>(bits)) * 0x1p-32F;
+    const Column& at = columns_[column];
+    return coin < at.share ? column : at.alias;
+  }
+
+ private:
+  struct Column {
+    float share;  ///< of the column that is its own index's
+    std::uint32_t alias;
+  };
+  std::vector<Column> columns_;
+};
+
+/// The entries of one row, put in by any order of features and taken out in ascending order.
+///
+/// A bit a feature, a bit for each 64 of these, and a value a feature: about a third of the time of
+/// sorting 76 entries. For features below kMaxFeatures; wider rows are better sorted.
+/// Threads: one. Owns 4 bytes and a bit a feature.
+class EntryBitmap {
+ public:
+  static constexpr std::uint32_t kMaxFeatures = std::uint32_t{1} << 18U;
+
+  /// Empty. REQUIRES: feature_count <= kMaxFeatures.
+  explicit EntryBitmap(std::uint32_t feature_count)
+      : words_(feature_count / 64 + 1), summary_(words_.size() / 64 + 1), values_(feature_count) {
+    assert(feature_count <= kMaxFeatures);
+  }
+
+  /// Inserts `feature` with an undefined value. Returns false if it was there already.
+  /// REQUIRES: feature < feature_count.
+  bool insert(std::uint32_t feature) {
+    std::uint64_t& word = words_[feature / 64];
+    const std::uint64_t bit = std::uint64_t{1} << (feature % 64);
+    const bool is_new = (word & bit) == 0;
+    word |= bit;
+    summary_[feature / 4096] |= std::uint64_t{1} << (feature / 64 % 64);
+    return is_new;
+  }
+  /// REQUIRES: `feature` is in.
+  void set_value(std::uint32_t feature, float value) { values_[feature] = value; }
+
+  /// Writes the entries to the beginnings of the two arrays, ascending, and is empty then.
+  /// REQUIRES: room for all of them; each has a value. Cost: about 3 ns per entry.
+  void drain(std::uint32_t* features, float* values) {
+    const float* const stored = values_.data();
+    std::uint64_t* const words = words_.data();
+    for (std::size_t high = 0; high < summary_.size(); ++high) {
+      for (std::uint64_t summary = summary_[high]; summary != 0; summary &= summary - 1) {
+        const std::size_t index = high * 64 + static_cast<std::size_t>(std::countr_zero(summary));
+        for (std::uint64_t word = words[index]; word != 0; word &= word - 1) {
+          const auto feature = static_cast<std::uint32_t>(
+              index * 64 + static_cast<std::size_t>(std::countr_zero(word)));
+          *features++ = feature;
+          *values++ = stored[feature];
+        }
+        words[index] = 0;
+      }
+      summary_[high] = 0;
+    }
+  }
+
+ private:
+  std::vector<std::uint64_t> words_;
+  std::vector<std::uint64_t> summary_;
+  std::vector<float> values_;
+};
 
 constexpr std::uint32_t kTerms = 47'236;
 constexpr std::uint32_t kTopics = 50;

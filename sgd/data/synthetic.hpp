@@ -5,7 +5,6 @@
 
 #include "sgd/data/data_part.hpp"
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/row_sink.hpp"
 
 namespace hogwild::sgd {
 

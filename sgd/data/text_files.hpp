@@ -10,7 +10,6 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/load_progress.hpp"
-#include "sgd/data/row_sink.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/data/text_blocks.hpp"
 

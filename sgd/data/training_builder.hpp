@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "sgd/data/dataset.hpp"
+#include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/growing_array.hpp"
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/load_progress.hpp"
-#include "sgd/data/row_notes.hpp"
 #include "sgd/data/row_room.hpp"
-#include "sgd/data/row_sink.hpp"
 #include "sgd/data/training_rows.hpp"
 
 namespace hogwild::sgd {

@@ -33,37 +33,6 @@ void drop_unknown(SparseRows& rows) {
   rows.truncate(rows.row_count(), kept);
 }
 
-/// Rows [first, last) of `dataset`, as a part of its source.
-Dataset part_of(const Dataset& dataset, std::size_t first, std::size_t last) {
-  const auto starts = dataset.rows.starts();
-  Dataset part{.rows = SparseRows(last - first, starts[last] - starts[first])};
-  for (std::size_t row = first; row < last; ++row) {
-    part.rows.starts()[row - first + 1] = starts[row + 1] - starts[first];
-  }
-  const auto from = static_cast<std::ptrdiff_t>(starts[first]);
-  const auto to = static_cast<std::ptrdiff_t>(starts[last]);
-  std::copy(dataset.rows.feature().begin() + from, dataset.rows.feature().begin() + to,
-            part.rows.feature().begin());
-  std::copy(dataset.rows.value().begin() + from, dataset.rows.value().begin() + to,
-            part.rows.value().begin());
-  const auto slice = [&]<class T>(const std::vector<T>& of_all) {
-    const auto of_part = std::span(of_all).subspan(of_all.empty() ? 0 : first);
-    return std::vector<T>(of_part.begin(), of_part.begin() + (of_all.empty() ? 0 : last - first));
-  };
-  part.label = slice(dataset.label);
-  part.weight = slice(dataset.weight);
-  part.record_hash = slice(dataset.record_hash);
-  const auto is_before = [](const FurtherLabel& label, std::size_t row) { return label.row < row; };
-  const auto& further = dataset.further_label;
-  for (auto at = std::lower_bound(further.begin(), further.end(), first, is_before);
-       at != further.end() && at->row < last; ++at) {
-    part.further_label.push_back({.row = at->row - first, .label = at->label});
-  }
-  part.lines = dataset.lines.part(first, last);
-  part.feature_count = dataset.feature_count;
-  return part;
-}
-
 }  // namespace
 
 TrainingRows::TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count)
@@ -125,7 +94,7 @@ std::vector<std::size_t> training_order(std::size_t rows) {
 
 void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink) {
   for_each_range(dataset.row_count(), kRowStep, threads, [&](std::size_t first, std::size_t last) {
-    sink.take(part_of(dataset, first, last), first);
+    sink.take(rows_of(dataset, first, last, [](std::size_t) { return true; }), first);
   });
 }
 

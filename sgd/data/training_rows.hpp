@@ -16,7 +16,6 @@
 #include "sgd/data/load_error.hpp"
 #include "sgd/data/mix64.hpp"
 #include "sgd/data/row_check.hpp"
-#include "sgd/data/row_sink.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {

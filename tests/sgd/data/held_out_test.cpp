@@ -79,8 +79,11 @@ BOOST_AUTO_TEST_CASE(use_of_columns_does_not_change_which_raw_rows_are_held_out)
   }
   const auto labels_of_test = [&text](const RecipeOptions& options) {
     const auto fitted = fit_recipe(options, Text::copy_of(text), "f");
-    const auto dataset = transform(fitted->recipe, Text::copy_of(text), "f", 2);
-    return hold_out(*dataset, 0.2).test.label;
+    DatasetBuilder train;
+    DatasetBuilder test;
+    HoldingOut sides(0.2, train, test);
+    BOOST_TEST(feed_raw(fitted->recipe, Text::copy_of(text), "f", 2, sides).has_value());
+    return std::move(test).finish("f", 1).label;
   };
   const auto usual = labels_of_test({.form = RawForm::kCsv});
   BOOST_TEST(usual.size() > 60U);
