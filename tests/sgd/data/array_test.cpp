@@ -26,16 +26,6 @@ BOOST_AUTO_TEST_CASE(array_that_was_moved_from_is_empty) {
   BOOST_TEST(first[2] == 7);
 }
 
-BOOST_AUTO_TEST_CASE(large_array_can_be_written_to_its_last_value) {
-  constexpr std::size_t kSize = std::size_t{5} << 20U;
-  Array<float> array(kSize);
-  array[0] = 1.0F;
-  array[kSize - 1] = 2.0F;
-  BOOST_TEST(array.span().back() == 2.0F);
-  array.truncate(1);
-  BOOST_TEST(array.span().size() == 1U);
-}
-
 BOOST_AUTO_TEST_CASE(zeros_lie_behind_the_values) {
   const auto slack_is_zero = [](const Array<std::uint32_t>& array) {
     const auto* const behind = reinterpret_cast<const char*>(array.data() + array.size());

@@ -10,6 +10,7 @@
 
 #include "sgd/data/block_hash.hpp"
 #include "sgd/data/cache.hpp"
+#include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
 
@@ -78,6 +79,17 @@ inline std::string with_element(std::string cache, CacheSection section, std::si
   const auto layout = CacheLayout::of(header_of(cache));
   std::memcpy(cache.data() + (*layout)[section].offset + index * size, value, size);
   return with_right_hashes(std::move(cache));
+}
+
+inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
+  return equal_rows(a.rows.sparse(), b.rows.sparse()) && a.rows.labels() == b.rows.labels() &&
+         a.rows.feature_count() == b.rows.feature_count() &&
+         equal_bits(a.order.features(), b.order.features()) && a.labels == b.labels &&
+         a.scale.factor == b.scale.factor && a.scale.median_norm == b.scale.median_norm &&
+         a.scale.largest_norm == b.scale.largest_norm &&
+         equal_bits(std::span<const double>(a.mean_square),
+                    std::span<const double>(b.mean_square)) &&
+         a.fingerprint == b.fingerprint && a.shared_source == b.shared_source && a.names == b.names;
 }
 
 }  // namespace hogwild::sgd

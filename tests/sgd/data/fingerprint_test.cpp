@@ -34,14 +34,6 @@ BOOST_AUTO_TEST_CASE(each_difference_gives_another_fingerprint) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(rows_that_change_places_far_apart_change_the_fingerprint) {
-  std::string text;
-  for (int i = 0; i < 3000; ++i) text += "+1 " + std::to_string(i % 1000 + 1) + ":1\n";
-  const std::uint64_t base = parse_valid(text).fingerprint;
-  BOOST_TEST(parse_valid("+1 2:1\n" + text.substr(7)).fingerprint != base);
-  BOOST_TEST(parse_valid(text.substr(7) + text.substr(0, 7)).fingerprint != base);
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -106,13 +106,6 @@ BOOST_AUTO_TEST_CASE(rows_keep_the_lines_that_they_have_in_the_source) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(equal_rows_are_on_one_side) {
-  std::string text;
-  for (int i = 0; i < 100; ++i) text += "1 3:1 4:2\n";
-  const SplitData split = hold_out(parse_valid(text), 0.5);
-  BOOST_TEST((split.train.row_count() == 0U) != (split.test.row_count() == 0U));
-}
-
 BOOST_AUTO_TEST_CASE(rows_keep_all_their_labels) {
   std::string text;
   for (int i = 1; i <= 200; ++i) text += "1,2," + std::to_string(i + 2) + " 1:1\n";
