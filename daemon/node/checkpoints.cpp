@@ -77,12 +77,13 @@ void Checkpoints::failed(const std::string& reason) {
 }
 
 bool Checkpoints::saves_last() {
-  if (is_saving_) return true;
+  if (is_saving_ || is_removing_) return true;
   return !std::exchange(is_last_begun_, true) && save();
 }
 
 void Checkpoints::forget() {
   if (node_.options.state.empty()) return;
+  is_removing_ = true;
   node_.in_background(
       [path = checkpoint_path(node_.options.state)] {
         std::error_code error;
@@ -90,6 +91,7 @@ void Checkpoints::forget() {
         return error;
       },
       [this](std::error_code error) {
+        is_removing_ = false;
         if (!error) return;
         node_.log.warning(
             "checkpoint_stays",

@@ -17,7 +17,8 @@ class Checkpoints {
 
   /// Starts to save at each interval.
   void begin();
-  /// A node that goes leaves the newest state behind. True while that is under way.
+  /// A node that goes leaves the newest state behind, or none after forget(). True while that is
+  /// under way.
   [[nodiscard]] bool saves_last();
   /// The run is over, and what it was for lies in --out: the next start begins another one.
   void forget();
@@ -41,6 +42,7 @@ class Checkpoints {
   std::shared_ptr<const sgd::RunInfo> info_;       ///< of the run that is saved
   std::pair<sgd::RunId, std::uint64_t> newest_{};  ///< run and digest that were saved last
   bool is_saving_ = false;
+  bool is_removing_ = false;
   bool is_last_begun_ = false;
   std::string told_reason_;
   Instant told_at_{};
