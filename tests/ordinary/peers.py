@@ -5,7 +5,7 @@
 
 LinearSVC has the hinge loss and LogisticRegression its own, both with C = 1/(lambda*rows), hogwild's default lambda.
 Each is trained on the rows as they are and behind a StandardScaler. A figure is the accuracy on one split's test rows.
-Of numbers it is the RMSE of ordinary least squares (LinearRegression).
+Of numbers it is the RMSE of ordinary least squares: LinearRegression behind a StandardScaler, without which it drops tiny columns.
 """
 import json
 import warnings
@@ -43,7 +43,7 @@ def errors(x, y):
     found = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
-        model = LinearRegression().fit([x[i] for i in train], [y[i] for i in train])
+        model = make_pipeline(StandardScaler(), LinearRegression()).fit([x[i] for i in train], [y[i] for i in train])
         residuals = model.predict([x[i] for i in test]) - [y[i] for i in test]
         found.append(float(f"{(residuals ** 2).mean() ** 0.5:.5g}"))
     return found
