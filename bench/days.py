@@ -1,9 +1,11 @@
-"""Ten days with --init beside all rows at once: days.py HOGWILD LOSS FILE.svm … Needs scikit-learn.
+"""Ten days with --init beside all rows at once: needs scikit-learn.
 
-Prints how much higher the objective is. With the hinge loss it also prints the same for an exact solver. That solver replaces
+Prints how much higher the objective is. With --solver it also prints the same for an exact solver of the hinge loss. It replaces
 the rows of earlier days by their gradient sums, or by these and their whole matrix of second derivatives.
+Other options, such as --keep-state, go to hogwild train.
 """
 
+import argparse
 import pathlib
 import subprocess
 import sys
@@ -16,28 +18,27 @@ from sklearn.datasets import load_svmlight_file
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "python"))
 from hogwild._program import read_model, write_rows
 
-LAMBDA = 1e-4
 LOSSES = {"hinge": lambda s, y: np.maximum(0, 1 - s * y), "logistic": lambda s, y: np.logaddexp(0, -s * y),
           "squared": lambda s, y: (s - y) ** 2 / 2}
 
 
-def by_program(X, y, days, program, loss):
+def by_program(X, y, days, strength, program, flags):
     with tempfile.TemporaryDirectory() as directory:
         start = []
         for number, day in enumerate(days):
             rows, model = pathlib.Path(directory, "rows.csr"), pathlib.Path(directory, f"{number}.bin")
             with rows.open("wb") as file:
                 write_rows(file, X[day], y[day], np.ones(len(day)))
-            subprocess.run([program, "train", rows, "--loss", loss, "--model", model, "--seed=1", "--threads=1", "--log-level=0",
-                            *start], check=True)
+            subprocess.run([program, "train", rows, f"--lambda={strength}", "--model", model, "--seed=1", "--threads=1", "--log-level=0",
+                            *flags, *start], check=True)
             start = ["--init", model]
         return np.append(*read_model(model.read_bytes(), X.shape[1])[2:])
 
 
-def by_solver(X, y, days, keeps_matrix):
+def by_solver(X, y, days, strength, keeps_matrix):
     """L-BFGS on a hinge whose corner is rounded. Its second derivative counts as 1 near the corner."""
     X = sparse.hstack([X, np.ones((len(y), 1))]).tocsr()
-    penalty = np.append(np.full(X.shape[1] - 1, LAMBDA), 0)
+    penalty = np.append(np.full(X.shape[1] - 1, strength), 0)
     w, near, old = np.zeros(X.shape[1]), X[:0], 0
     for day in days:
         rows = sparse.diags(y[day]) @ X[day]
@@ -57,18 +58,26 @@ def by_solver(X, y, days, keeps_matrix):
     return w
 
 
-def main(program, loss, *paths):
-    ways = {"hogwild": (by_program, program, loss)}
-    if loss == "hinge":
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("hogwild")
+    parser.add_argument("loss", choices=LOSSES)
+    parser.add_argument("files", nargs="+", help="svmlight text")
+    parser.add_argument("--days", type=int, default=10)
+    parser.add_argument("--lambda", dest="strength", type=float, default=1e-4)
+    parser.add_argument("--solver", action="store_true")
+    options, flags = parser.parse_known_args()
+    ways = {"hogwild": (by_program, options.hogwild, ["--loss", options.loss, *flags])}
+    if options.solver:
         ways |= {"solver with sums": (by_solver, False), "solver with matrix": (by_solver, True)}
-    for path in paths:
+    for path in options.files:
         X, y = load_svmlight_file(path)
         order = np.random.default_rng(0).permutation(len(y))
         for name, (train, *more) in ways.items():
-            models = (train(X, y, np.array_split(order, days), *more) for days in (1, 10))
-            once, daily = (LAMBDA / 2 * w[:-1] @ w[:-1] + LOSSES[loss](X @ w[:-1] + w[-1], y).mean() for w in models)
+            models = (train(X, y, np.array_split(order, days), options.strength, *more) for days in (1, options.days))
+            once, daily = (options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y).mean() for w in models)
             print(f"{path}, {name}: {100 * (daily / once - 1):+.2f} %", flush=True)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

@@ -69,8 +69,10 @@ void RunData::load(const sgd::RunSettings& settings) {
     ColumnChange change = change_columns(*data, settings, learn.threads);
     data->column_warning = std::move(change.warning);
     if (initial != nullptr) {
-      const auto added = add_initial(*initial, settings, change.data ? *change.data : *data);
+      TrainingData& trained = change.data ? *change.data : *data;
+      const auto added = add_initial(*initial, settings, trained);
       if (!added) return std::unexpected(added.error());
+      if (!trained.column_warning.text.empty()) data->column_warning = trained.column_warning;
     }
     if (change.data) data->changed = std::make_shared<const TrainingData>(std::move(*change.data));
     return data;

@@ -104,7 +104,7 @@ constexpr OptionSpec kTable[] = {
      "The model file also keeps the sums that --init needs to continue where this run ends. Use it "
      "in each run that another one will continue. The file becomes about twice as large.",
      into<&Values::learn, &LearnOptions::keep_state>()},
-    {"forget", "ROWS", kLearning, {}, "all rows count alike",
+    {"forget", "ROWS", kLearning, {}, "all rows that it was trained on",
      "The model of --init counts as this number of rows at most. Use it if the data change over "
      "time: the smaller the number, the faster old rows are forgotten.",
      into<&Values::learn, &LearnOptions::forget>()},
@@ -154,7 +154,8 @@ constexpr OptionSpec kTable[] = {
      into<&Values::stop, &StopOptions::min_loss>(), Range{0, 1e6}},
     {"early-stopping", "K", kNodes, {}, "3, or 0 with --epochs, --updates or --max-time",
      "Stop after K epochs in which the validation loss did not improve by more than 1e-4 of "
-     "its value. The best weights are kept. 0 never stops early.",
+     "its value. The best weights are kept. 0 never stops early. If small data get more than 5 "
+     "epochs, the default grows by the same factor.",
      into<&Values::stop, &StopOptions::early_stopping>(), Range{0, 1e9}},
     // The cluster.
     {"name", "NAME", kNodeCommand, {}, "the host's name, and -PORT if the port is not 7420",

@@ -11,6 +11,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "sgd/data/block_hash.hpp"
 #include "sgd/data/recipe.hpp"
+#include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/loss.hpp"
 #include "sgd/model/binary_model.hpp"
 
@@ -100,6 +101,19 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
     sum /= static_cast<double>(std::max<std::uint64_t>(1, count)) * scale * scale;
   }
   return sums;
+}
+
+/// Whether `weights` have more than twice the loss of a model that knows nothing.
+bool are_misleading(const sgd::Weights& weights, const sgd::Rule& rule,
+                    const sgd::TrainingRows& rows) {
+  constexpr std::uint64_t kEnough = 100;
+  if (rows.row_count() < kEnough) return false;
+  const auto loss_of = [&](const sgd::Weights& model) {
+    return sgd::evaluate(model, rows, {0, kEnough}, rule.loss, 1).mean_loss;
+  };
+  return loss_of(weights) >
+         2 * loss_of({.w = std::vector<double>(weights.w.size()),
+                      .bias = std::vector<double>(weights.column_count(), rule.target.centre)});
 }
 
 /// Puts the kept `state` into the run's order and units.
@@ -226,6 +240,11 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
     weights.bias[c] += sources[c].sign * model.intercept[sources[c].column];
   }
 
+  if (are_misleading(weights, rule, data.train->rows)) {
+    data.column_warning = std::string(
+        "the model of --init is worse on these rows than no model; if columns or labels have "
+        "changed, train on all files again, or use --forget");
+  }
   auto slopes = mean_squared_slopes(weights, rule, data.train->rows);
   sgd::StartingPoint start{std::move(weights), std::move(slopes)};
   add_state(model.state, sources, constants, start);

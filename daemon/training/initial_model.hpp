@@ -32,6 +32,7 @@ struct InitialModel {
 /// Adds to `data` what a run of these settings starts from: the weights of `initial`, and how large
 /// gradients are there, by 10,000 rows at most. sgd::image_of() makes a state of it.
 ///
+/// Sets data.column_warning if the model does not fit the rows at all.
 /// Only the run's creator uses it; the others get its bits.
 /// Errors: other labels, or weights that no sum can hold (exit 3); an intercept where `settings`
 /// has none (exit 2).

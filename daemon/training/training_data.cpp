@@ -441,7 +441,14 @@ ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& s
                 train.order.feature_of(columns.overbearing.front()) + 1,
                 others > 0 ? fmt::format(" (and {} more)", others) : "", obstacle)};
   }
-  return {.columns = std::move(columns)};
+  ColumnPlan plan{.columns = std::move(columns)};
+  if (const auto feature = sgd::feature_with_outlier(train.rows)) {
+    plan.warning = fmt::format(
+        "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
+        "remove that value",
+        train.order.feature_of(*feature) + 1);
+  }
+  return plan;
 }
 
 void apply_columns(sgd::Standardization columns, const sgd::RunSettings& settings, unsigned threads,

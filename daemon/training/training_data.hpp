@@ -67,7 +67,7 @@ struct TrainingData {
   sgd::Standardization columns{};  ///< what was done to the rows of both; see change_columns()
   /// The same rows with changed columns, for runs that train on them; null if none needs it.
   std::shared_ptr<const TrainingData> changed{};
-  DataText column_warning{};  ///< see ColumnChange
+  DataText column_warning{};  ///< see ColumnChange and add_initial()
   std::uint64_t test_fingerprint = 0;
   std::uint64_t unknown_test_entries = 0;  ///< test entries of features that no training row has
   std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has

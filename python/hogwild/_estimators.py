@@ -211,7 +211,7 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
         return self
 
     def partial_fit(self, X, y, classes=None, sample_weight=None):
-        """Passes once over new rows. All rows of all calls count alike. `classes` are those of later calls, too."""
+        """Passes once over new rows. Give it hundreds of rows at a time. `classes` are those of later calls, too."""
         start = getattr(self, "_model", None)
         X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
         if start is None:

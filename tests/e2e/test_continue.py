@@ -106,6 +106,15 @@ class Days(Rows):
         self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares has 11, and the last day alone 20
         self.assertAlmostEqual((high + low) / 2, 101.5, delta=1)
 
+    def test_a_tenth_of_the_rows_does_not_overturn_the_others_and_a_contradiction_is_reported(self):
+        agreeing, contrary = ["1 1:1\n", "-1 1:-1\n"], ["-1 1:1\n", "1 1:-1\n"]
+        self.train(self.write("old.svm", agreeing * 22500), "--loss", "squared")
+        for lines in [agreeing, contrary]:
+            before, self.model = self.model, self.model.with_name(self.model.name + "-next")
+            said = run("train", self.write("day.svm", lines * 2500), "--loss", "squared", "--init", before, "--model", self.model).stderr
+            self.assertEqual("worse on these rows than no model" in said, lines is contrary, said)
+        self.assertGreater(self.predicted("0 1:1\n")[0], 0.3)  # least squares has 0.82
+
     def test_a_day_may_have_one_number(self):
         self.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
         for found, expected in zip(self.predicted("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):

@@ -1,6 +1,6 @@
 """With defaults, hogwild is as good as scikit-learn's linear models on the small sets of tests/ordinary.
 
-Here a few splits of each set are trained on, in 12 CPU seconds. All of them, after a change of the learner, take five minutes:
+Here a few splits of each set are trained on, in 12 CPU seconds. All of them, after a change of the learner, take ten minutes:
 
     python3 tests/e2e/test_ordinary.py
 """
@@ -91,6 +91,13 @@ class Ordinary(SwarmTest):
                 self.assertEqual(ended.returncode, 0, ended.stderr)
                 losses.append(json.loads(report.read_text())["train_loss"])
             self.assertLess(abs(losses[1] / losses[0] - 1), 0.05, (name, losses))
+
+    def test_a_value_that_dwarfs_its_column_is_reported(self):
+        rows = self.directory / "rows.svm"
+        for value, is_reported in [(30, False), (99999, True)]:
+            rows.write_text("".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n")
+            said = run("train", rows, "--epochs", 1).stderr
+            self.assertEqual("one value of feature 4 dwarfs" in said, is_reported, said)
 
     def test_numbers(self):
         """The mean RMSE is that of ordinary least squares, of `hogwild train` and of four nodes."""
