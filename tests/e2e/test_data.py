@@ -274,7 +274,7 @@ class Caches(SwarmTest):
         whole = self.cache.read_bytes()
         for name, content, words in [("cut", whole[:-1], "bytes"), ("header", whole[:100], "ends within its header"),
                                      ("damaged", whole[:9000] + b"xx" + whole[9002:], "damaged between bytes"),
-                                     ("version", whole[:12] + b"\x07" + whole[13:], "version 7")]:
+                                     ("version", whole[:12] + b"\x01" + whole[13:], "of version 1;")]:
             with self.subTest(name):
                 path = self.directory / "broken.hwd"
                 path.write_bytes(content)
