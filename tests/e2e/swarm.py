@@ -260,14 +260,22 @@ def needs_tool(name):
 def enter_own_network(test, *addresses):
     """Gives the thread of `test`, and all that it starts, a network and mounts that nobody else has, until the test ends."""
     libc = ctypes.CDLL(None, use_errno=True)
+    clone_fs, clone_newns, clone_newnet = 0x200, 0x20000, 0x40000000  # <sched.h>
     usual = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in ["net", "mnt"]]
     here = os.getcwd()
-    test.addCleanup(os.chdir, here)  # cleanups run in reverse order
-    new_network_and_mounts = 0x40000000 | 0x00020000  # CLONE_NEWNET | CLONE_NEWNS of <sched.h>
-    test.assertEqual(libc.unshare(new_network_and_mounts), 0, os.strerror(ctypes.get_errno()))
-    for namespace in usual:
-        test.addCleanup(os.close, namespace)
-        test.addCleanup(libc.setns, namespace, 0)
+
+    def check(result):
+        test.assertEqual(result, 0, os.strerror(ctypes.get_errno()))
+
+    def leave():
+        check(libc.unshare(clone_fs))  # a thread that shares its root with threads of the test cannot change its mounts
+        for namespace in usual:
+            check(libc.setns(namespace, 0))
+            os.close(namespace)
+        os.chdir(here)
+
+    check(libc.unshare(clone_newnet | clone_newns))
+    test.addCleanup(leave)
     for command in ["mount --make-rprivate /", "ip link set lo up", *(f"ip address add {address} dev lo" for address in addresses)]:
         subprocess.run(command.split(), check=True, env={"PATH": "/usr/sbin:/sbin:/usr/bin:/bin"})
 
