@@ -247,9 +247,10 @@ std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
 
 void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ModelBytes)> completion) {
+  // First, because model_maker() copies the whole state on the network thread.
+  if (exports_.use_count() > kMostExports) return completion(std::unexpected(kTooMany));
   auto make = model_maker();
   if (!make) return completion(std::unexpected(kNoModel));
-  if (exports_.use_count() > kMostExports) return completion(std::unexpected(kTooMany));
   const sgd::RunInfo* run = base_.run().info();
   boost::asio::post(
       base_.background, [make = std::move(make), info = run != nullptr ? *run : sgd::RunInfo(),
