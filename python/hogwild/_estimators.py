@@ -60,9 +60,9 @@ class _LinearModel(BaseEstimator):
         tags.input_tags.sparse = True
         return tags
 
-    def _check_rows(self, X, y, sample_weight, reset=True, **options):
+    def _check_rows(self, X, y, sample_weight, reset=True):
         """Rows in canonical CSR form, their labels and weights. Rows without weight are left out."""
-        X, y = validate_data(self, X, y, accept_sparse="csr", dtype=np.float32, reset=reset, **options)
+        X, y = validate_data(self, X, y, accept_sparse="csr", dtype=np.float32, reset=reset)
         X = sparse.csr_matrix(X)
         if not X.has_canonical_format:
             X = X.copy()
@@ -127,12 +127,8 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
     class_weight: dict | str | None = None
     _losses = {"hinge": "hinge", "log_loss": "logistic", "squared_hinge": "squared-hinge"}
 
-    def _check_rows(self, X, y, sample_weight, reset=True):
-        X, y, weights = super()._check_rows(X, y, sample_weight, reset)
-        check_classification_targets(y)
-        return X, y, weights
-
     def _find_classes(self, y):
+        check_classification_targets(y)
         self.classes_ = np.unique(y)
         if len(self.classes_) < 2:
             raise ValueError(f"expected at least two classes, and there is only 1 class: {self.classes_}")
@@ -183,17 +179,12 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
         with open(path, "rb") as file:
             model = file.read()
         loss, labels, coef, intercept = read_model(model)
-        if len(labels) == 0:
-            raise ValueError(f"{path}: the model predicts numbers; expected one of classes")
-        order = np.argsort(labels)
+        classes = labels[::-1] if len(coef) == 1 else labels  # a single column scores for the first label
+        if len(classes) == 0 or np.any(np.diff(classes) < 0):
+            raise ValueError(f"{path}: the labels are {labels}; expected a model of classes that hogwild trained")
         loaded = cls(list(cls._losses)[loss])  # they are in the order of model files
-        loaded._model = model
-        loaded.classes_ = labels[order].astype(int) if np.all(labels % 1 == 0) else labels[order]
-        if len(coef) == 1:  # the program scores for the first label, scikit-learn for the largest
-            sign = 1 if order[1] == 0 else -1
-            loaded.coef_, loaded.intercept_ = sign * coef, sign * intercept
-        else:
-            loaded.coef_, loaded.intercept_ = coef[order], intercept[order]
+        loaded._model, loaded.coef_, loaded.intercept_ = model, coef, intercept
+        loaded.classes_ = classes.astype(int) if np.all(classes % 1 == 0) else classes
         loaded.n_features_in_ = coef.shape[1]
         return loaded
 
@@ -253,7 +244,7 @@ class HogwildRegressor(RegressorMixin, _OneAlpha):
     _losses = {"squared_error": "squared", "huber": "huber"}
 
     def _train(self, X, y, sample_weight, epochs, start=None, options=()):
-        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None, y_numeric=True)
+        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
         self._run(X, y.astype(np.float32), weights, [self.alpha], epochs, start, options)
         self.coef_ = self.coef_.ravel()
         return self
