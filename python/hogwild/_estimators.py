@@ -94,8 +94,9 @@ class _LinearModel(BaseEstimator):
             X, labels, weights = _merge_equal(X, labels, weights)
         if folds is not None:
             options.append(f"--cv={min(folds, X.shape[0])}")
-        self._model, report = train(X, labels, weights, options, start, self.join, self.key_file, bool(self.verbose))
-        _, _, self.coef_, self.intercept_ = read_model(self._model, X.shape[1])
+        model, report = train(X, labels, weights, options, start, self.join, self.key_file, bool(self.verbose))
+        _, _, self.coef_, self.intercept_ = read_model(model, X.shape[1])
+        self._model, self.n_features_in_ = model, X.shape[1]
         self.n_iter_ = max(1, round(report.get("result", report)["epochs"]))
         return report
 
@@ -108,7 +109,10 @@ class _LinearModel(BaseEstimator):
     def _scores(self, X):
         check_is_fitted(self)
         X = validate_data(self, X, accept_sparse="csr", dtype=np.float32, reset=False)
-        return X @ np.atleast_2d(self.coef_).T + self.intercept_
+        coef = np.atleast_2d(self.coef_)
+        if X.shape[1] > coef.shape[1]:  # a loaded model ends with the last feature that training saw
+            X = X[:, : coef.shape[1]]
+        return X @ coef.T + self.intercept_
 
 
 @_parameters
@@ -185,17 +189,16 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
         loaded = cls(list(cls._losses)[loss])  # they are in the order of model files
         loaded._model, loaded.coef_, loaded.intercept_ = model, coef, intercept
         loaded.classes_ = classes.astype(int) if np.all(classes % 1 == 0) else classes
-        loaded.n_features_in_ = coef.shape[1]
         return loaded
 
     def fit(self, X, y, sample_weight=None):
         """Trains a new model, or with warm_start=True goes on from the present one."""
-        before = getattr(self, "classes_", None)
-        X, y, weights = self._check_rows(X, y, sample_weight)
-        self._find_classes(y)
         start = getattr(self, "_model", None) if self.warm_start else None
-        if start is not None and not np.array_equal(before, self.classes_):
-            raise ValueError(f"warm_start: the classes were {before}, and are {self.classes_}")
+        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
+        if start is None:
+            self._find_classes(y)
+        elif not np.array_equal(np.unique(y), self.classes_):
+            raise ValueError(f"warm_start: the classes were {self.classes_}, and are {np.unique(y)}")
         # These may be the same rows once more, so the model only counts as a few others.
         options = [f"--forget={1 + X.shape[0] // 10}"] if start is not None else []
         self._train(X, y, weights, [self.alpha], self.max_iter, start, options)

@@ -52,6 +52,8 @@ def read_model(model, n_features=None):
     take("u1", int(take("<u8", 1)[0]) if flags & 8 else 0)  # the recipe for raw data
     take("<u8", 1 if flags & 16 else 0)  # how many rows it stands for
     coef = np.zeros((n_columns, largest_id if n_features is None else n_features))
+    if coef.shape[1] < largest_id:
+        raise ValueError(f"X has {n_features} features, but the model has {largest_id}")
     if n_used:
         # How many features are passed over before each one that has weights: seven bits per byte, the last one below 128.
         digits = np.frombuffer(model, np.uint8, min(5 * n_used, len(model) - at), at)

@@ -18,6 +18,7 @@ try:
     import numpy as np
     import sklearn
     from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
+    from scipy import sparse
     from sklearn.datasets import dump_svmlight_file, make_classification
     from sklearn.linear_model import SGDClassifier
     HAS_SKLEARN = True
@@ -156,6 +157,27 @@ class Estimator(SwarmTest):
                 HogwildClassifier("log_loss").fit(self.X, y).save(file)
                 self.assertEqual(list(HogwildClassifier.load(file).classes_), sorted(classes))
                 self.assertEqual(run("predict", "--model", file, "--data", rows).returncode, 0)
+
+    def test_a_loaded_model_accepts_the_empty_columns_of_its_rows(self):
+        wide, file = np.pad(self.X, [(0, 0), (0, 7)]), self.directory / "model.bin"
+        y = self.y == "a"
+        model = HogwildClassifier(max_iter=1).fit(wide, y.astype(int))
+        model.save(file)
+        loaded = HogwildClassifier.load(file)
+        for rows in wide, sparse.csr_matrix(wide):
+            np.testing.assert_allclose(loaded.decision_function(rows), model.decision_function(rows))
+        with self.assertRaisesRegex(ValueError, "X has 5 features"):
+            loaded.partial_fit(wide[:, :5], y)
+        self.assertEqual(loaded.partial_fit(wide, y).n_features_in_, 57)
+
+    def test_a_warm_start_with_other_columns_or_classes_is_refused_and_changes_nothing(self):
+        model = HogwildClassifier(max_iter=1, warm_start=True).fit(self.X, self.y)
+        before = model.predict(self.X)
+        with self.assertRaisesRegex(ValueError, "X has 5 features"):
+            model.fit(self.X[:, :5], self.y)
+        with self.assertRaisesRegex(ValueError, "the classes were"):
+            model.fit(self.X, self.y == "a")
+        np.testing.assert_array_equal(model.predict(self.X), before)
 
     def test_a_refusal_is_an_exception_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
