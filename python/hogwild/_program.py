@@ -11,6 +11,9 @@ import tempfile
 
 import numpy as np
 
+# The program reads any option from HOGWILD_*. These two help to reach a swarm, and cannot change a model.
+_PASSED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
+
 
 def find_program():
     """The program of this package, or else the one on PATH."""
@@ -85,10 +88,11 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
         else:
             command = ["node", f"--join={join}", "--join-timeout=30s", f"--out={directory}", "--http=127.0.0.1:0"]
             command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
+        environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
         process = stack.enter_context(
             subprocess.Popen(
-                [find_program(), *command, *options],
-                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", pass_fds=[file.fileno()],
+                [find_program(), *command, *options], env=environment, pass_fds=[file.fileno()],
+                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
             )
         )  # fmt: skip
         stack.callback(process.terminate)  # of Ctrl-C; no effect on a process that has ended

@@ -179,6 +179,12 @@ class Estimator(SwarmTest):
             model.fit(self.X, self.y == "a")
         np.testing.assert_array_equal(model.predict(self.X), before)
 
+    def test_options_in_the_environment_do_not_change_a_fit(self):
+        model = HogwildClassifier(max_iter=1, random_state=0)
+        expected = model.fit(self.X, self.y).coef_
+        with mock.patch.dict(os.environ, HOGWILD_CLASS_WEIGHT="0=9", HOGWILD_TEST="50%", HOGWILD_NO_OPTION="1"):
+            np.testing.assert_array_equal(model.fit(self.X, self.y).coef_, expected)
+
     def test_a_refusal_is_an_exception_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
             HogwildClassifier(alpha=-1).fit(self.X, self.y)
