@@ -22,6 +22,7 @@ except ImportError:  # scikit-learn before 1.6
 
 _FEW_ROWS = 10_000
 _MOST_PASSES = 1000  # that the program chooses
+_NO_WEIGHT = 1e-12  # the program takes only class weights above 0
 _parameters = dataclass(repr=False, eq=False)  # makes only __init__
 
 
@@ -92,6 +93,8 @@ class _LinearModel(BaseEstimator):
             options.append(f"--epochs={epochs}")
         if X.shape[0] <= _FEW_ROWS:
             X, labels, weights = _merge_equal(X, labels, weights)
+        if X.nnz == 0:  # the intercept still learns, but the program wants one entry
+            X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
         if folds is not None:
             options.append(f"--cv={min(folds, X.shape[0])}")
         model, report = train(X, labels, weights, options, start, self.join, self.key_file, bool(self.verbose))
@@ -139,15 +142,15 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
 
     def _train(self, X, y, weights, alphas, epochs, start=None, options=(), folds=None):
         """Trains on checked rows. Returns the report."""
-        options = [*options]
-        labels = _labels_of(self.classes_)[np.searchsorted(self.classes_, y)]
+        labels, there, options = _labels_of(self.classes_), np.unique(y), [*options]
         if self.class_weight is not None:
-            there, first = np.unique(y, return_index=True)
-            of_classes = compute_class_weight(self.class_weight, classes=there, y=y)
-            options += [f"--class-weight={label}={float(weight)!r}" for label, weight in zip(labels[first], of_classes)]
-        if start is None and len(np.unique(y)) < len(self.classes_):
-            options.append(f"--labels={','.join(map(str, _labels_of(self.classes_)))}")
-        return self._run(X, labels, weights, alphas, epochs, start, options, folds)
+            classes = there if self.class_weight == "balanced" else self.classes_
+            of_classes = compute_class_weight(self.class_weight, classes=classes, y=y).tolist()
+            for label, weight in zip(labels[np.isin(self.classes_, classes)], of_classes):
+                options.append(f"--class-weight={label}={weight or _NO_WEIGHT}")
+        if start is None and len(there) < len(labels):
+            options.append(f"--labels={','.join(map(str, labels))}")
+        return self._run(X, labels[np.searchsorted(self.classes_, y)], weights, alphas, epochs, start, options, folds)
 
     def decision_function(self, X):
         scores = self._scores(X)

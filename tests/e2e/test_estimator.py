@@ -185,6 +185,21 @@ class Estimator(SwarmTest):
         with mock.patch.dict(os.environ, HOGWILD_CLASS_WEIGHT="0=9", HOGWILD_TEST="50%", HOGWILD_NO_OPTION="1"):
             np.testing.assert_array_equal(model.fit(self.X, self.y).coef_, expected)
 
+    def test_rows_of_zeros_train_the_intercept(self):
+        zeros = np.zeros((100, 50))
+        model = HogwildRegressor(random_state=0).partial_fit(self.X[:100], self.X[:100, 0])
+        before = model.intercept_[0]
+        self.assertGreater(model.partial_fit(zeros, np.full(100, 5)).intercept_[0], before)
+        self.assertEqual(HogwildClassifier().fit(zeros, np.arange(100) < 80).predict(zeros[:1]), [True])
+
+    def test_a_class_of_weight_zero_is_not_predicted(self):
+        model = HogwildClassifier(class_weight={"a": 0}, max_iter=5, random_state=0).fit(self.X, self.y)
+        self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
+        for label in "ab":  # parts with only that class, and without it
+            model.partial_fit(self.X[self.y == label][:20], [label] * 20)
+        self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
+        self.assertGreater(model.score(self.X[self.y != "a"], self.y[self.y != "a"]), 0.7)
+
     def test_a_refusal_is_an_exception_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
             HogwildClassifier(alpha=-1).fit(self.X, self.y)
