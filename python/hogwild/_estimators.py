@@ -165,6 +165,10 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
         scores = self.decision_function(X)
         return np.column_stack([expit(-scores), expit(scores)]) if scores.ndim == 1 else softmax(scores, axis=1)
 
+    @available_if(lambda self: self.loss == "log_loss")
+    def predict_log_proba(self, X):
+        return np.log(self.predict_proba(X))
+
 
 @_parameters
 class HogwildClassifier(_LinearClassifier, _OneAlpha):

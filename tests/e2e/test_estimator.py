@@ -1,5 +1,6 @@
 """The estimators of python/hogwild, which run the program."""
 
+import inspect
 import os
 import pathlib
 import pickle
@@ -220,6 +221,17 @@ class Estimator(SwarmTest):
             os.kill(child, signal.SIGKILL)
             os.waitpid(child, 0)
         wait_until(lambda: not any(temporary.iterdir()), "the directory is gone")
+
+    def test_the_guide_lists_each_name_of_scikit_learn_that_is_missing(self):
+        from sklearn.linear_model import SGDRegressor
+
+        def names(model):
+            methods = [name for name, _ in inspect.getmembers(type(model), callable) if not name.startswith("_")]
+            return {*model.get_params(), *methods, *inspect.signature(model.fit).parameters}
+
+        differences = (REPOSITORY / "docs/python.md").read_text().partition("## Differences")[2]
+        for ours, theirs in (HogwildClassifier(), SGDClassifier()), (HogwildRegressor(), SGDRegressor()):
+            self.assertEqual([name for name in names(theirs) - names(ours) if f"`{name}`" not in differences], [])
 
     def test_a_refusal_is_an_exception_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
