@@ -22,6 +22,7 @@ except ImportError:  # scikit-learn before 1.6
 
 _FEW_ROWS = 10_000
 _MOST_PASSES = 1000  # that the program chooses
+_SEARCH_WORK = 5_000_000  # nonzeros × classes × passes of one model: 20 of them cost about one default fit
 _NO_WEIGHT = 1e-12  # the program takes only class weights above 0
 _parameters = dataclass(repr=False, eq=False)  # makes only __init__
 
@@ -72,6 +73,10 @@ class _LinearModel(BaseEstimator):
         has_weight = weights != 0
         return (X, y, weights) if has_weight.all() else (X[has_weight], y[has_weight], weights[has_weight])
 
+    def _epochs(self, default=None):
+        """The passes of a fit. None lets the program choose."""
+        return default if self.max_iter is None or (self.tol is not None and self.max_iter >= _MOST_PASSES) else self.max_iter
+
     def _run(self, X, labels, weights, alphas, epochs, start=None, options=(), folds=None):
         """Trains on checked rows, whose labels are numbers. Returns the report."""
         l1_shares = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
@@ -89,7 +94,7 @@ class _LinearModel(BaseEstimator):
             f"--threads={effective_n_jobs(self.n_jobs)}",
             f"--seed={check_random_state(self.random_state).randint(2**31)}",
         ]
-        if epochs is not None and (self.tol is None or epochs < _MOST_PASSES):
+        if epochs is not None:
             options.append(f"--epochs={epochs}")
         if X.shape[0] <= _FEW_ROWS:
             X, labels, weights = _merge_equal(X, labels, weights)
@@ -208,7 +213,7 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
             raise ValueError(f"warm_start: the classes were {self.classes_}, and are {np.unique(y)}")
         # These may be the same rows once more, so the model only counts as a few others.
         options = [f"--forget={1 + X.shape[0] // 10}"] if start is not None else []
-        self._train(X, y, weights, [self.alpha], self.max_iter, start, options)
+        self._train(X, y, weights, [self.alpha], self._epochs(), start, options)
         return self
 
     def partial_fit(self, X, y, classes=None, sample_weight=None):
@@ -228,7 +233,7 @@ class HogwildClassifierCV(_LinearClassifier):
     """HogwildClassifier with the best of several alphas: that of the smallest mean loss in a cross-validation.
 
     All models are trained on one copy of the rows, `n_jobs` at a time. The last one, of all rows, has the alpha `alpha_`.
-    `scores_` holds the accuracies, with a row per alpha and a column per fold.
+    `scores_` holds the accuracies, with a row per alpha and a column per fold. max_iter=None is 5 to 20 passes.
     """
 
     _: KW_ONLY
@@ -239,7 +244,8 @@ class HogwildClassifierCV(_LinearClassifier):
     def fit(self, X, y, sample_weight=None):
         X, y, weights = self._check_rows(X, y, sample_weight)
         self._find_classes(y)
-        report = self._train(X, y, weights, self.alphas, self.max_iter, folds=self.folds)
+        epochs = self._epochs(np.clip(_SEARCH_WORK // (1 + X.nnz * len(self.classes_)), 5, 20))
+        report = self._train(X, y, weights, self.alphas, epochs, folds=self.folds)
         self.alpha_ = report["lambda"]
         self.scores_ = np.array([setting["accuracies"] for setting in report["search"]["settings"]])
         return self
@@ -260,7 +266,7 @@ class HogwildRegressor(RegressorMixin, _OneAlpha):
         return self
 
     def fit(self, X, y, sample_weight=None):
-        return self._train(X, y, sample_weight, self.max_iter)
+        return self._train(X, y, sample_weight, self._epochs())
 
     def partial_fit(self, X, y, sample_weight=None):
         return self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])

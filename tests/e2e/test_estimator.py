@@ -95,6 +95,7 @@ class Estimator(SwarmTest):
     def test_chooses_alpha(self):
         model = HogwildClassifierCV(alphas=[1e-4, 1e-2, 10], n_jobs=2, folds=4).fit(self.X, self.y)
         self.assertIn(model.alpha_, [1e-4, 1e-2])
+        self.assertLessEqual(model.n_iter_, 20)
         self.assertEqual(model.scores_.shape, (3, 4))
         self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[2])
 
