@@ -1,10 +1,12 @@
 from dataclasses import KW_ONLY, dataclass
+from numbers import Integral
 
 import numpy as np
 from joblib import effective_n_jobs
 from scipy import sparse
 from scipy.special import expit, softmax
 from sklearn.base import BaseEstimator, ClassifierMixin, RegressorMixin
+from sklearn.model_selection import GridSearchCV
 from sklearn.utils import check_random_state, compute_class_weight
 from sklearn.utils.metaestimators import available_if
 from sklearn.utils.multiclass import check_classification_targets
@@ -230,24 +232,34 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
 
 @_parameters
 class HogwildClassifierCV(_LinearClassifier):
-    """HogwildClassifier with the best of several alphas: that of the smallest mean loss in a cross-validation.
+    """HogwildClassifier with the best of several alphas: that of the highest mean accuracy in a cross-validation.
 
-    All models are trained on one copy of the rows, `n_jobs` at a time. The last one, of all rows, has the alpha `alpha_`.
-    `scores_` holds the accuracies, with a row per alpha and a column per fold. max_iter=None is 5 to 20 passes.
+    cv : a number of folds. All models then train on one copy of the rows, `n_jobs` at a time. A splitter is slower.
+    max_iter : None is 5 to 20 passes.
+
+    `alpha_` is the best alpha. `scores_` holds the accuracies, with a row per alpha and a column per fold.
     """
 
     _: KW_ONLY
     alphas: tuple = (1e-6, 1e-5, 1e-4, 1e-3)
-    folds: int = 5
+    cv: object = 5
     penalty, l1_ratio, join, key_file = "l2", 0, None, None
 
     def fit(self, X, y, sample_weight=None):
-        X, y, weights = self._check_rows(X, y, sample_weight)
-        self._find_classes(y)
-        epochs = self._epochs(np.clip(_SEARCH_WORK // (1 + X.nnz * len(self.classes_)), 5, 20))
-        report = self._train(X, y, weights, self.alphas, epochs, folds=self.folds)
-        self.alpha_ = report["lambda"]
-        self.scores_ = np.array([setting["accuracies"] for setting in report["search"]["settings"]])
+        rows, labels, weights = self._check_rows(X, y, sample_weight)
+        self._find_classes(labels)
+        epochs = self._epochs(np.clip(_SEARCH_WORK // (1 + rows.nnz * len(self.classes_)), 5, 20))
+        if isinstance(self.cv, Integral):
+            report = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)
+            self.scores_ = np.array([setting["accuracies"] for setting in report["search"]["settings"]])
+        else:  # the program knows only its own folds
+            shared = {name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")}
+            one = HogwildClassifier(**shared).set_params(max_iter=epochs)
+            grid = GridSearchCV(one, {"alpha": self.alphas}, cv=self.cv, refit=False, error_score="raise")
+            results = grid.fit(X, y, sample_weight=sample_weight).cv_results_
+            self.scores_ = np.column_stack([results[f"split{fold}_test_score"] for fold in range(grid.n_splits_)])
+        self.alpha_ = self.alphas[self.scores_.mean(axis=1).argmax()]
+        self._train(rows, labels, weights, [self.alpha_], epochs)
         return self
 
 

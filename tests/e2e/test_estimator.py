@@ -92,12 +92,15 @@ class Estimator(SwarmTest):
         theirs = SGDClassifier(alpha=1e-3, random_state=0).fit(self.X, self.y)
         self.assertGreater(ours.score(self.X, self.y), theirs.score(self.X, self.y) - 0.01)
 
-    def test_chooses_alpha(self):
-        model = HogwildClassifierCV(alphas=[1e-4, 1e-2, 10], n_jobs=2, folds=4).fit(self.X, self.y)
-        self.assertIn(model.alpha_, [1e-4, 1e-2])
-        self.assertLessEqual(model.n_iter_, 20)
-        self.assertEqual(model.scores_.shape, (3, 4))
-        self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[2])
+    def test_chooses_the_alpha_with_the_best_accuracy(self):
+        from sklearn.model_selection import KFold
+        alphas = [10, 1e-2, 1e-6]
+        for cv, folds in (4, 4), (KFold(2), 2):
+            model = HogwildClassifierCV(alphas=alphas, n_jobs=2, cv=cv, random_state=0).fit(self.X, self.y)
+            self.assertEqual(model.scores_.shape, (3, folds))
+            self.assertEqual(model.alpha_, alphas[model.scores_.mean(axis=1).argmax()])
+            self.assertLessEqual(model.n_iter_, 20)
+            self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[0])
 
     def test_parts_are_as_good_as_all_rows(self):
         at_once = HogwildClassifier("log_loss", random_state=0).fit(self.X, self.y)
