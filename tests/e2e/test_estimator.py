@@ -69,7 +69,7 @@ class Estimator(SwarmTest):
         self.assertGreater(ours, theirs - 0.01)
 
     def test_replaces_the_classifier_of_a_text_pipeline(self):
-        from joblib.externals.loky import get_reusable_executor
+        from joblib import parallel_backend
         from sklearn.feature_extraction.text import TfidfVectorizer
         from sklearn.model_selection import GridSearchCV, cross_val_score
         from sklearn.pipeline import make_pipeline
@@ -82,8 +82,9 @@ class Estimator(SwarmTest):
         self.assertGreater(ours, 0.8)
         self.assertGreater(ours, theirs - 0.01)
         pipeline = make_pipeline(TfidfVectorizer(), HogwildClassifier("log_loss", random_state=1))
-        self.addCleanup(lambda: get_reusable_executor().shutdown())  # else this process waits for its idle workers
-        search = GridSearchCV(pipeline, {"hogwildclassifier__alpha": [1e-4, 1]}, n_jobs=2, error_score="raise").fit(texts, labels)
+        search = GridSearchCV(pipeline, {"hogwildclassifier__alpha": [1e-4, 1]}, cv=2, n_jobs=2, error_score="raise")
+        with parallel_backend("multiprocessing"):  # forked workers need not import scikit-learn again
+            search.fit(texts, labels)
         again = pickle.loads(pickle.dumps(search))
         np.testing.assert_array_equal(again.predict_proba(texts), search.predict_proba(texts))
 
