@@ -1,4 +1,4 @@
-# docs/operations.md says for each alert what to look at.
+# docs/operations.md explains the metrics that these alerts use.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -33,6 +33,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: '{{ $labels.instance }} is in training and nothing is learned anywhere'
+            description: '`hogwild status` shows what the run waits for.'
         - alert: HogwildReplicaBehind
           expr: hogwild_replica_divergence > 1000
           for: 1m
@@ -65,8 +66,10 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: '{{ $value }} elections in ten minutes'
+            description: 'If no node was lost, the coordinator is too busy. Give the nodes more CPU.'
         - alert: HogwildUploadFailed
-          expr: increase(hogwild_uploads_total{result="failure"}[15m]) > 0
+          # The series begins with the first failure, so increase() would never see one.
+          expr: hogwild_uploads_total{result="failure"} > 0
           labels: {severity: warning}
           annotations:
             summary: '{{ $labels.instance }} could not upload'
