@@ -255,11 +255,16 @@ check_data() {
 
 # ---- Starting -------------------------------------------------------------------------------------------------------
 
-# Prints why the pods will never start. Prints nothing if they still can.
-why_never() {
+# Sets $pods to one line per pod.
+read_pods() {
   status='.status.containerStatuses[0]'
   pods=$(kube get pods --selector=app.kubernetes.io/name=hogwild --output="jsonpath={range .items[*]}{.metadata.name}|{$status.state.waiting.reason}\
-|{$status.state.terminated.exitCode},{$status.lastState.terminated.exitCode}|{$status..terminated.reason}|{$status.state.waiting.message}{'\n'}{end}")
+|{$status.state.terminated.exitCode},{$status.lastState.terminated.exitCode}|{$status..terminated.reason}|{$status.state.waiting.message}\
+{.status.conditions[?(@.reason=='Unschedulable')].message}{'\n'}{end}" 2>/dev/null) || pods=
+}
+
+# Prints why the pods will never start. Prints nothing if they still can.
+why_never() {
   if [ "$(say "$pods" | grep -c '|')" -lt "$replicas" ]; then
     id=$(kube get statefulset hogwild --output='jsonpath={.metadata.uid}')
     kube get events --field-selector="involvedObject.uid=$id,reason=FailedCreate" --output='jsonpath={range .items[*]}{.message}{"\n"}{end}' |
@@ -278,14 +283,25 @@ why_never() {
 }
 
 die_if_never() {
+  read_pods
   reason=$(why_never 2>/dev/null | head -n 1)
   [ -z "$reason" ] || die 1 "$reason ($down_command takes away what was deployed)"
+}
+
+# A pod that fits on no machine is not an error, because an autoscaler may add one. Each new reason is shown once.
+show_why_unscheduled() {
+  reason=$(say "$pods" | sed -n 's/^[^|]*||,||\(..*\)/\1/p' | sed 's/\. .*//' | head -n 1)
+  [ -n "$reason" ] && [ "$reason" != "${shown_reason:-}" ] || return 0
+  shown_reason=$reason
+  say "A pod fits on no machine: $reason"
+  say "Waiting up to ${ROLLOUT_TIMEOUT:-10m} for that to change. To give up, press Ctrl-C and run: $down_command"
 }
 
 await_pods() {
   start_kube rollout status statefulset/hogwild --timeout="${ROLLOUT_TIMEOUT:-10m}"
   while kill -0 "$child" 2>/dev/null; do
     die_if_never
+    show_why_unscheduled
     sleep 1
   done
   if ! await_child; then
