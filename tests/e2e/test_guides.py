@@ -26,7 +26,7 @@ NOT_RUN = {
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
 }
 TESTED_ELSEWHERE = {"kubernetes": "test_cluster.py"}
-OPTIONS_OF_OTHERS = {"--data-binary", "--dry-run", "--from-file", "--now"}  # curl, kubectl, systemctl
+OPTIONS_OF_OTHERS = {"--ignore-errors", "--tail", "--data-binary", "--dry-run", "--from-file", "--now"}  # curl, kubectl, systemctl
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # of the table of evaluations
 # Programs that run on, and what they show when the next command can be typed.
