@@ -2,11 +2,14 @@
 
 import concurrent.futures
 import contextlib
+import json
 import os
+import pathlib
 import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 
@@ -16,8 +19,8 @@ LAB = REPOSITORY.parent / "shared" / "kubelab" / "kubelab"
 GUIDE = (REPOSITORY / "docs" / "kubernetes.md").read_text()
 IMAGE = re.search(r"IMAGE=(\S+)", GUIDE).group(1)
 FORMS = ["async", "sync", "job", "secure", "monitoring"]
-# A run of a minute on two busy cores, which the tests end earlier.
-SETTINGS = {"HOGWILD_TRAIN": "synth:rcv1?n=4000", "HOGWILD_TEST": "synth:rcv1?n=500&part=test", "HOGWILD_RATE": "500",
+# A run of ten minutes that needs little CPU. The tests end it earlier.
+SETTINGS = {"HOGWILD_TRAIN": "synth:rcv1?n=4000", "HOGWILD_TEST": "synth:rcv1?n=500&part=test", "HOGWILD_RATE": "200",
             "HOGWILD_MAX_TIME": "10m"}
 # The kinds of the Prometheus operator, which itself would take minutes to install.
 OPERATOR = "\n---\n".join(f"""
@@ -32,6 +35,8 @@ spec:
     - {{name: v1, served: true, storage: true, schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}
 """ for kind in ["PodMonitor", "PrometheusRule"])
 STOP = re.search(r"`(kubectl exec .* stop)`", GUIDE).group(1)
+PATIENCE_SECONDS = 240  # only a test that fails waits so long
+WAIT = f"kubectl wait --timeout={PATIENCE_SECONDS}s"
 
 
 def section(heading):
@@ -42,6 +47,9 @@ def commands(heading, port=7421):
     """The indented lines below a heading of the guide, with another local port."""
     lines = re.findall(r"(?m)^    (\S.*)$", section(heading))
     return [line.replace(" 7421:", f" {port}:").replace("localhost:7421", f"localhost:{port}") for line in lines]
+
+
+APPLY, STATUS, WATCH = commands("Deploy it yourself")[-3:]
 
 
 def kustomization(form, pods, *additions):
@@ -59,8 +67,8 @@ def kustomization(form, pods, *additions):
     return re.sub(r"\b8\b", str(pods), text)
 
 
-def side_by_side(action, cases):
-    with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
+def side_by_side(action, cases, at_once=None):
+    with concurrent.futures.ThreadPoolExecutor(at_once or len(cases)) as pool:
         list(pool.map(action, cases))
 
 
@@ -102,7 +110,7 @@ class Cluster(SwarmTest):
     def shell(self, environment, lines, code=0, directory=REPOSITORY):
         """What the lines print."""
         ended = subprocess.run(["sh", "-ec", lines], env=environment, cwd=directory, capture_output=True, text=True, check=False,
-                               timeout=120, stdin=subprocess.DEVNULL)
+                               timeout=PATIENCE_SECONDS, stdin=subprocess.DEVNULL)
         self.assertEqual(ended.returncode, code, f"{lines}\n{ended.stdout}{ended.stderr}")
         return ended.stdout + ended.stderr
 
@@ -118,9 +126,19 @@ class Cluster(SwarmTest):
         self.addCleanup(end)
         return process
 
-    def test_every_form_is_valid_and_restricted(self):
+    def test_stories(self):
+        """Each has its own namespace and mostly waits. The longest begin first.
+
+        During the drain, the pods that stay must fit on one machine of two CPUs. That is eight: 2 + 3 + 2 + 1.
+        """
+        stories = [self.job_replaces_evicted_pods_and_ends_with_a_result, self.followed_run_outlives_restart_scaling_and_drain,
+                   self.one_pod_grows_and_a_bad_update_stops_at_the_first, self.volumes_outlive_their_pods,
+                   self.a_start_that_cannot_succeed_shows_the_reason, self.every_form_is_valid_and_restricted]
+        side_by_side(lambda story: story(), stories, at_once=4)
+
+    def every_form_is_valid_and_restricted(self):
         environment = self.namespace("forms")
-        self.shell(environment, "kubectl wait --for=condition=established --timeout=30s customresourcedefinition --all")
+        self.shell(environment, f"{WAIT} --for=condition=established customresourcedefinition --all")
 
         def check(form):
             said = self.shell(environment, f"kubectl apply --dry-run=server --validate=strict -k manifests/{form}")
@@ -128,9 +146,13 @@ class Cluster(SwarmTest):
             self.assertNotIn("Warning", said, form)
 
         side_by_side(check, FORMS)
+        patched = self.folder("job", 2, "A Job", "Your own data", "Disk space", "Files of a Job")
+        job = self.shell(environment, f"{APPLY} --dry-run=server --validate=strict -o yaml", directory=patched)
+        for patch in ["claimName: data", "ephemeral-storage: 50Gi", "claimName: work"]:
+            self.assertIn(patch, job)
 
-    def test_a_start_that_cannot_succeed_ends_with_the_reason(self):
-        few = "kubectl create quota few --hard=pods=1"
+    def a_start_that_cannot_succeed_shows_the_reason(self):
+        few = "kubectl create quota few --hard=pods=0"
         cases = {"image": ("IMAGE=registry.example/hogwild:none", 1, "registry.example/hogwild:none cannot be pulled: "),
                  "option": ("HOGWILD_LAMBDA=x", 1, "ended: hogwild: HOGWILD_LAMBDA 'x'"),
                  "data": ("TRAIN=synth:rcv1?n=x", 1, "ended: .* event=data_unusable reason="),
@@ -145,76 +167,128 @@ class Cluster(SwarmTest):
         empty = self.namespace("empty")
 
         def start(name):
+            if name == "no-room":  # an autoscaler could help, so run.sh shows the reason and waits
+                waiting, output = self.start_run(self.namespace(name), f"HOGWILD_THREADS=9999 {commands('Try it')[0]}", until="Waiting up to")
+                waiting.terminate()
+                self.assertRegex(output.read_text(), "A pod fits on no machine: .* Insufficient cpu")
+                return
             setting, code, reason = cases[name]
             place = self.namespace(name) if name in ["image", "option", "data", "quota"] else empty  # the others deploy nothing
-            said = self.shell({"IMAGE": IMAGE, "TARGET": "kubernetes", **place}, f"{setting} sh run.sh async 2 1", code)
+            said = self.shell({"IMAGE": IMAGE, "TARGET": "kubernetes", **place}, f"{setting} sh run.sh async 1 1", code)
             self.assertRegex(said.splitlines()[-1], f"^run.sh: .*{reason}")
+            if place is not empty:
+                self.shell(place, "kubectl delete statefulset hogwild --wait=false")  # makes room for the drain
 
-        side_by_side(start, cases)
+        side_by_side(start, [*cases, "no-room"])
 
-    def deploy(self, environment, form, *more):
-        """As the guide says, from a folder beside manifests/."""
-        folder = self.directory / "checkout" / form
-        if not folder.parent.exists():
-            shutil.copytree(REPOSITORY / "manifests", folder.parent / "manifests")
-        folder.mkdir()
-        (folder / "kustomization.yaml").write_text(kustomization(form, *more))
-        self.shell(environment, commands("Deploy it yourself")[-3], directory=folder)
+    def folder(self, form, *more):
+        """With the kustomization of the guide, beside manifests/."""
+        checkout = pathlib.Path(tempfile.mkdtemp(dir=self.directory))
+        shutil.copytree(REPOSITORY / "manifests", checkout / "manifests")
+        (checkout / "mine").mkdir()
+        (checkout / "mine" / "kustomization.yaml").write_text(kustomization(form, *more))
+        return checkout / "mine"
 
-    def test_runs_outlive_pods_that_are_deleted_scaled_and_drained(self):
-        port = free_port()
-        start, _, _, forward, *questions, down = commands("Try it", port)
-        status, watch = commands("Deploy it yourself")[-2:]
-        home, job, kept = self.namespace("run"), self.namespace("job"), self.namespace("volumes")
-        follower, output = self.start_run(home, start)
-        killed = self.namespace("killed")
-        killed_follower, killed_output = self.start_run(killed, start.replace("async 4", "async 1"))
-        self.shell(job, "\n".join(commands("The Secret")[:2]), directory=self.directory)
-        self.deploy(job, "job", 2, "A Job")
-        self.make_volumes(kept)
-        self.deploy(kept, "async", 1, "Your own data", "Checkpoints and results")
-        self.shell(kept, f"{status}\nkubectl scale statefulset hogwild --replicas=0")
+    def followed_run_outlives_restart_scaling_and_drain(self):
+        start, _, _, forward, *questions, down = commands("Try it", free_port())
+        place = self.namespace("run")
+        follower, output = self.start_run(place, start, until="accuracy")
+        self.assertIn("sh run.sh down takes away", self.shell(place, start, 1))  # one at a time
 
-        wait_until(lambda: "accuracy" in killed_output.read_text() or killed_follower.poll(), "the run is followed", limit=120)
-        killed_follower.terminate()
-        self.assertEqual(killed_follower.wait(2), 143, killed_output.read_text())
-        self.start_line(killed, down, stdout=subprocess.DEVNULL)
+        # The container ends, perhaps before the command does, and is restarted.
+        self.shell(place, f"""kubectl exec hogwild-0 -- /hogwild leave || :
+            kubectl scale statefulset hogwild --replicas=3
+            kubectl delete pod hogwild-1
+            {WAIT} --for=create pod/hogwild-1
+            {WAIT} --for=delete pod/hogwild-3
+            {WAIT} '--for=jsonpath={{.status.containerStatuses[0].restartCount}}=1' pod/hogwild-0""")
+        # The label spares the pods of the other stories.
+        machine = self.shell(place, "kubectl get pod hogwild-2 -o jsonpath={.spec.nodeName}")
+        self.addCleanup(self.shell, place, f"kubectl uncordon {machine}")
+        self.shell(place, f"""{STATUS}
+            kubectl label pods --all drained=yes
+            kubectl drain {machine} --pod-selector=drained=yes --delete-emptydir-data""")
+        self.assertNotIn(machine, self.shell(place, "kubectl get pods -o wide"))
+        self.shell(place, f"kubectl uncordon {machine}\n{STATUS}")
 
-        wait_until(lambda: "accuracy" in output.read_text() or follower.poll(), "the run is followed", limit=120)
-        self.shell(home, """kubectl delete pod hogwild-1 --wait=false
-            kubectl scale statefulset hogwild --replicas=5""")
-        self.addCleanup(self.shell, home, "kubectl uncordon node2")
-        self.shell(home, "kubectl drain node2 --delete-emptydir-data --timeout=60s")
-        self.assertNotIn("node2", self.shell(home, "kubectl get pods -o wide"))
-        self.shell(home, "kubectl uncordon node2")
-        self.assertIn("sh run.sh down takes away", self.shell(home, start, 1))  # one at a time
-
-        self.shell(kept, f"kubectl scale statefulset hogwild --replicas=1\n{status}\n{STOP}")
-        self.assertIn("model on 1 node", self.shell(kept, watch))
-        self.assertIn("event=run_resumed", self.shell(kept, "kubectl logs hogwild-0"))
-
-        self.shell(home, status)
-        forwarder = self.start_line(home, forward.removesuffix(" &"), stdout=subprocess.PIPE)
+        forwarder = self.start_line(place, forward.removesuffix(" &"), stdout=subprocess.PIPE)
         self.assertIn("Forwarding", forwarder.stdout.readline())
-        self.assertIn("hogwild-", self.shell(home, "\n".join(questions), directory=self.directory))
+        self.assertIn("hogwild-", self.shell(place, "\n".join(questions), directory=self.directory))
         self.assertIn("solver_type", (self.directory / "model.liblinear").read_text())
-        self.shell(home, STOP)
-        self.assertEqual(follower.wait(60), 0, output.read_text())
-        self.assertIn("model identical on all 5 nodes", output.read_text())
+        self.shell(place, STOP)
+        self.assertEqual(follower.wait(PATIENCE_SECONDS), 0, output.read_text())
+        self.assertIn("model identical on all 3 nodes", output.read_text())
         self.assertEqual(output.read_text().count("\naccuracy "), 1, output.read_text())
-        self.shell(home, down)
-        self.assertEqual(self.shell(home, "kubectl get statefulset,service,configmap,secret -l hogwild.deployed-by -o name"), "")
+        self.shell(place, down)
+        self.assertEqual(self.shell(place, "kubectl get statefulset,service,configmap,secret -l hogwild.deployed-by -o name"), "")
 
-        self.shell(job, "kubectl wait --for=jsonpath={.status.ready}=2 job/hogwild --timeout=60s")
-        self.shell(job, STOP.replace("statefulset", "job"))
-        self.shell(job, "kubectl wait --for=condition=complete job/hogwild --timeout=60s")
-        self.assertIn("event=result", self.shell(job, "kubectl logs -l app.kubernetes.io/name=hogwild --tail=-1"))
+    def job_replaces_evicted_pods_and_ends_with_a_result(self):
+        place = self.namespace("job")
+        self.shell(place, "\n".join([*commands("The Secret")[:2], APPLY]), directory=self.folder("job", 2, "A Job"))
 
-    def start_run(self, environment, line):
-        """run.sh, and the file that it prints to."""
+        def training_pods():
+            self.shell(place, f"{WAIT} --for=jsonpath={{.status.ready}}=2 job/hogwild")
+            pods = self.shell(place, "kubectl get pods -o jsonpath={.items[*].metadata.name}").split()
+            self.await_log(place, pods[-1], "event=evaluation")
+            return pods
+
+        def evict(*pods):  # as a drain does, so a disruption budget could refuse it
+            for pod in pods:
+                eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}})
+                self.shell(place, f"echo '{eviction}' | kubectl create -f - --raw /api/v1/namespaces/job-{os.getpid()}/pods/{pod}/eviction")
+
+        first = training_pods()
+        evict(*first)
+        self.shell(place, f"{WAIT} --for=delete pod {' '.join(first)}")
+        self.assertEqual(self.shell(place, "kubectl get job hogwild -o jsonpath={.status.succeeded}"), "")
+        second = training_pods()
+        self.assertFalse(set(first) & set(second))
+        evict(second[0])  # so late that its replacement would find no run
+        self.shell(place, f"while kubectl get pod {second[0]} -o jsonpath={{.status.phase}} | grep -q Running; do sleep 1; done")
+        self.shell(place, f"{STOP.replace('statefulset', 'job')}\n{WAIT} --for=condition=complete job/hogwild")
+        self.shell(place, re.search(r"`(kubectl logs .*)` shows the result", GUIDE).group(1))
+
+    def one_pod_grows_and_a_bad_update_stops_at_the_first(self):
+        place = self.namespace("grows")
+        follower, output = self.start_run(place, commands("Try it")[0].replace("async 4", "sync 1"), until="accuracy")
+        follower.terminate()
+        self.assertEqual(follower.wait(PATIENCE_SECONDS), 143, output.read_text())
+        self.shell(place, f"kubectl scale statefulset hogwild --replicas=2\n{STATUS}")
+        self.assertIn("hogwild-0", self.shell(place, "kubectl exec hogwild-1 -- /hogwild members"))
+
+        self.shell(place, "kubectl set env statefulset/hogwild HOGWILD_CLUSTER=typo")
+        self.await_log(place, "hogwild-1", "cluster=typo")
+        self.shell(place, f"{WAIT} '--for=jsonpath={{.status.containerStatuses[0].started}}=true' pod/hogwild-1")
+        ask = f"kubectl get --raw /api/v1/namespaces/grows-{os.getpid()}/pods/hogwild-1:7421/proxy"
+        self.shell(place, f"{ask}/livez")
+        self.assertIn("ServiceUnavailable", self.shell(place, f"{ask}/readyz", 1))
+        self.assertIn("\naccuracy ", self.shell(place, f"{STOP}\n{WATCH}".replace("statefulset/hogwild", "hogwild-0")))
+
+    def volumes_outlive_their_pods(self):
+        place = self.namespace("volumes")
+        self.make_volumes(place)
+        self.shell(place, APPLY, directory=self.folder("async", 1, "Your own data", "Checkpoints and results"))
+        self.await_log(place, "hogwild-0", "event=evaluation")
+        self.shell(place, f"""kubectl scale statefulset hogwild --replicas=0
+            {WAIT} --for=delete pod/hogwild-0
+            kubectl scale statefulset hogwild --replicas=1
+            {STATUS}
+            {STOP}""")
+        self.assertIn("model on 1 node", self.shell(place, WATCH))
+        self.assertIn("event=run_resumed", self.shell(place, "kubectl logs hogwild-0"))
+
+    def await_log(self, environment, pod, text):
+        """The pod may not be there yet, or be replaced meanwhile."""
+        self.shell(environment, f"until kubectl logs {pod} 2>&1 | grep -q {text}; do sleep 1; done")
+
+    def start_run(self, environment, line, until):
+        """run.sh, once it has printed `until`, and the file that it prints to."""
         output = self.directory / f"output-{time.monotonic_ns()}"
         with output.open("w") as file:
-            return self.start_line({**environment, **SETTINGS}, line, stdout=file, stderr=file), output
+            process = self.start_line({**environment, **SETTINGS}, line, stdout=file, stderr=file)
+        wait_until(lambda: until in output.read_text() or process.poll() is not None, f"run.sh prints {until}", limit=PATIENCE_SECONDS)
+        self.assertIsNone(process.poll(), output.read_text())
+        return process, output
 
     def make_volumes(self, environment):
         """One with data, and one that pods write to, as their user."""
