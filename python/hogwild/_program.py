@@ -13,8 +13,6 @@ import numpy as np
 
 # The program reads any option from HOGWILD_*. These two help to reach a swarm, and cannot change a model.
 _PASSED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
-# Removes the directory if Python is killed. Its input ends when both Python and the program have ended.
-_GUARD = 'read -r line; rm -rf -- "$0"'
 
 
 def find_program():
@@ -79,10 +77,6 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
     """Trains on this machine, or with the nodes that `join` leads to. Returns the model's bytes and the report."""
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hogwild-")))
-        guard = stack.enter_context(
-            subprocess.Popen(["/bin/sh", "-c", _GUARD, directory], stdin=subprocess.PIPE, start_new_session=True)
-        )
-        stack.callback(guard.kill)
         file = stack.enter_context(open(os.memfd_create("rows"), "wb"))
         write_rows(file, rows, labels, weights)
         options = [*options, f"--train=/dev/fd/{file.fileno()}", f"--log-level={int(verbose)}", "--exit-with-parent"]
@@ -97,7 +91,7 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
         environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
         process = stack.enter_context(
             subprocess.Popen(
-                [find_program(), *command, *options], env=environment, pass_fds=[file.fileno(), guard.stdin.fileno()],
+                [find_program(), *command, *options], env=environment, pass_fds=[file.fileno()],
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
             )
         )  # fmt: skip

@@ -4,14 +4,12 @@ import inspect
 import os
 import pathlib
 import pickle
-import signal
 import subprocess
 import sys
-import tempfile
 import unittest
 from unittest import mock
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run, wait_until
+from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
 
 sys.path.insert(0, str(REPOSITORY / "python"))
 os.environ["PATH"] = f"{pathlib.Path(HOGWILD).parent}:{os.environ['PATH']}"
@@ -207,25 +205,6 @@ class Estimator(SwarmTest):
             model.partial_fit(self.X[self.y == label][:20], [label] * 20)
         self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
         self.assertGreater(model.score(self.X[self.y != "a"], self.y[self.y != "a"]), 0.7)
-
-    def test_a_killed_python_leaves_no_directory(self):
-        temporary, log = self.directory / "temporary", self.directory / "log"
-        temporary.mkdir()
-        log.touch()
-        if (child := os.fork()) == 0:  # a new Python would take a second to import scikit-learn
-            try:
-                tempfile.tempdir = str(temporary)
-                sys.stdout = log.open("w")
-                HogwildClassifier(max_iter=100_000, verbose=1).fit(self.X, self.y)
-            finally:
-                os._exit(1)
-        try:
-            wait_until(log.read_text, "the program has started")
-            self.assertTrue(any(temporary.iterdir()))
-        finally:
-            os.kill(child, signal.SIGKILL)
-            os.waitpid(child, 0)
-        wait_until(lambda: not any(temporary.iterdir()), "the directory is gone")
 
     def test_the_guide_lists_each_name_of_scikit_learn_that_is_missing(self):
         from sklearn.linear_model import SGDRegressor
