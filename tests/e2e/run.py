@@ -15,6 +15,7 @@ import os
 import pathlib
 import re
 import resource
+import signal
 import sys
 import time
 import unittest
@@ -101,6 +102,7 @@ def main():
     parser.add_argument("-j", type=int, default=3 * (os.cpu_count() or 1), metavar="PROCESSES")
     parser.add_argument("tests", nargs="*", metavar="TEST")
     options = parser.parse_args()
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # in a background job, all daemons would inherit that it is ignored
     here = pathlib.Path(__file__).parent
     sys.path.insert(0, str(here))
     began = time.monotonic()
