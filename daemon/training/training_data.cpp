@@ -66,6 +66,18 @@ std::expected<sgd::Dataset, DataFailure> read_test_as(const LearnOptions& learn,
                                 {.room = std::move(*room)});
   if (!dataset) return bad_source(dataset.error(), *source);
   note_left_out(learn.test, raw);
+  // Later, only the numbers of the classes are known.
+  if (source->is_raw() && raw.recipe->classes.size() == 2) {
+    const auto& classes = raw.recipe->classes;
+    const auto row = static_cast<std::uint64_t>(std::ranges::find(dataset->label, 3.0F) -
+                                                dataset->label.begin());
+    if (row < dataset->row_count()) {
+      return bad_data(
+          {learn.test, dataset->lines.line_of(row), 1,
+           fmt::format("a third class; expected {} or {}, the classes of the training data",
+                       classes[0], classes[1])});
+    }
+  }
   return std::move(*dataset);
 }
 
@@ -429,17 +441,17 @@ ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& s
   } else if (settings.is_sharded) {
     obstacle = "no member of --shard knows the columns of the others";
   }
-  // What is not centred is as large as it is.
   sgd::Standardization columns =
-      sgd::standardization_of(train, settings.bias && obstacle.empty(), !settings.init.empty());
+      sgd::standardization_of(train, settings.bias, !settings.init.empty());
   if (!obstacle.empty()) {
-    if (columns.overbearing.empty()) return {};
-    const std::size_t others = columns.overbearing.size() - 1;
-    return {.warning = fmt::format(
-                "feature {}{} is so large that others hardly learn, and stays so, since {}; scale "
-                "it down",
-                train.order.feature_of(columns.overbearing.front()) + 1,
-                others > 0 ? fmt::format(" (and {} more)", others) : "", obstacle)};
+    if (columns.unlike.empty()) return {};
+    const std::size_t others = columns.unlike.size() - 1;
+    return {.warning =
+                fmt::format("feature {}{} is far from zero or of another size than the rest, so "
+                            "the model may be poor; centre and "
+                            "scale it yourself, since {}",
+                            train.order.feature_of(columns.unlike.front()) + 1,
+                            others > 0 ? fmt::format(" (and {} more)", others) : "", obstacle)};
   }
   ColumnPlan plan{.columns = std::move(columns)};
   if (const auto feature = sgd::feature_with_outlier(train.rows)) {
@@ -488,7 +500,7 @@ sgd::RunConstants run_constants(const TrainingData& data) {
   constants.labels = train.labels;
   if (train.labels.is_numeric()) {
     constants.positives = {0};
-    constants.numbers = sgd::range_of(train.rows.signs());
+    constants.numbers = sgd::range_of(train.rows);
   } else {
     constants.positives = sgd::count_positives(train.rows.labels());
   }

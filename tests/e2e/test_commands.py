@@ -121,7 +121,7 @@ class ExitCodes(SwarmTest):
             for threads in ["1", "2"]:
                 with self.subTest(value=value, threads=threads):
                     # With --l1 columns stay as they are.
-                    self.assert_refused(1, [str(rows), "feature 3 is so large", "norms up to"], "train", "--train", rows,
+                    self.assert_refused(1, [str(rows), "of another size than the rest", "norms up to"], "train", "--train", rows,
                                         "--threads", threads, "--l1", "1e-9")
                     self.assertEqual(run("train", "--train", rows, "--threads", threads).returncode, 0)
 

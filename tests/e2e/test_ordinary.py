@@ -26,7 +26,7 @@ def mean(values):
 class Ordinary(SwarmTest):
     splits = range(6)
     swarm_splits = range(3)
-    swarm_sets = ["wine", "years", "census", "blobs"]
+    swarm_sets = ["durations", "years", "census", "blobs"]
     is_full = False
     # In points of accuracy. A mean of few splits moves by more than one point when one row changes sides.
     shortfall = 2.0
@@ -113,9 +113,28 @@ class Ordinary(SwarmTest):
                 print(f"{name:15}{count} nodes: RMSE {ours:.5g}, least squares {theirs:.5g}", file=sys.stderr)
                 self.assertLess(ours, 1.01 * theirs, f"{name}, {count} nodes")
 
-    def error(self, name, seed, count):
+    def test_wrong_labels_do_little_harm_with_the_huber_loss(self):
+        """Each twentieth training label is ten times too large. Least squares has the right labels."""
+        for name, count in [("prices", 1), ("precise", 1), ("far from 0", 1), ("precise", 4)]:
+            self.rows[name] = sets.NUMBERS[name]()
+            splits = self.splits if self.is_full else range(2 if count == 1 else 1)
+            ours = mean([self.error(name, seed, count, "huber") for seed in splits])
+            theirs = mean([PEERS[f"{name}, numbers"]["rmse"][seed] for seed in splits])
+            print(f"{name:15}{count} nodes, wrong labels: RMSE {ours:.5g}, least squares {theirs:.5g}", file=sys.stderr)
+            self.assertLess(ours, 1.1 * theirs, f"{name}, {count} nodes")
+
+    def test_columns_that_stay_as_they_are_get_a_warning(self):
+        for name, is_reported in [("places", True), ("alike", False)]:
+            said = run("train", self.write(name, 0)[0], "--l1", "1e-4", "--epochs", 1).stderr
+            self.assertEqual("is far from zero or of another size" in said, is_reported, said)
+
+    def error(self, name, seed, count, loss="squared"):
         train, test = self.write(name, seed)
-        options = ["--loss", "squared", "--log-level", "0"]
+        if loss == "huber":
+            rows = [line.partition(" ") for line in train.read_text().splitlines()]
+            train = self.directory / "wrong.svm"
+            train.write_text("".join(f"{float(y) * (1 if i % 20 else 10)} {x}\n" for i, (y, _, x) in enumerate(rows)))
+        options = ["--loss", loss, "--log-level", "0"]
         model = self.directory / "model"
         if count == 1:
             ended = run("train", "--train", train, *options, "--seed", seed + 1, "--model", model)

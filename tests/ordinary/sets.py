@@ -110,6 +110,18 @@ def tails(random_):
     return [math.exp(1.5 * value) for value in x], x[0] + x[1] - x[2]
 
 
+def places(random_):
+    """Latitude and longitude in one town, and an area: most columns vary very little."""
+    x = normals(random_, 3)
+    return [48.14 + 0.02 * x[0], 11.58 + 0.03 * x[1], 80 + 25 * x[2]], 2 * x[0] - x[1] + x[2]
+
+
+def durations(random_):
+    """A start and an end, of which only the difference matters."""
+    start, duration = random_.uniform(0, 1000), random_.gauss(0, 1)
+    return [start, start + 100 + 25 * duration, *normals(random_, 2)], 2 * duration
+
+
 def wide(random_):
     """More columns than rows; the few that matter are larger."""
     x = normals(random_, 200)
@@ -140,6 +152,8 @@ SETS = {
     "few rows": lambda: made("few", kelvin, rows=120, noise=0.5),
     "wide": lambda: made("wide", wide, rows=150),
     "blobs": blobs,
+    "places": lambda: made("places", places),
+    "durations": lambda: made("durations", durations),
 }
 
 NUMBERS = {
@@ -153,6 +167,8 @@ NUMBERS = {
     "alike": lambda: measured("alike", alike, -7, 0.1),
     "tails": lambda: measured("tails", tails, 100, 30),
     "timestamps": lambda: measured("timestamps", timestamps, 1e-6, 1e-6),
+    "places": lambda: measured("places", places, 500, 100),
+    "precise": lambda: measured("precise", scales, 100, 10, noise=0.03),
 }
 
 

@@ -14,7 +14,7 @@ BOOST_AUTO_TEST_CASE(a_range_has_mean_and_median_with_their_deviations) {
              boost::test_tools::tolerance(1e-12));
   BOOST_TEST(range.median == 3.0);
   BOOST_TEST(range.median_deviation == 1.0);
-  BOOST_TEST((range_of({}) == NumberRange{}));
+  BOOST_TEST((range_of(std::vector<float>{}) == NumberRange{}));
 }
 
 BOOST_AUTO_TEST_CASE(wrong_labels_do_not_decide_for_the_huber_loss) {
