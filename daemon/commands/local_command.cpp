@@ -252,6 +252,7 @@ class LocalSwarm {
 
   int load_rows(int train_file, int test_file, int recipe_file) const {
     const LearnOptions& learn = options_.learn;
+    const auto watch = watch_memory();
     LoadDisplay display;
     LearnOptions named = learn;
     const auto initial = load_initial_model(named);

@@ -18,6 +18,7 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/exit_code.hpp"
+#include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/options/options.hpp"
 
@@ -72,9 +73,18 @@ int run(const PrintedText& answer) {
   return kDone;
 }
 int run(const NodeOptions& options) { return run_node(options); }
-int run(const TrainOptions& options) { return run_train(options); }
-int run(const PredictOptions& options) { return run_predict(options); }
-int run(const DataOptions& options) { return run_data(options); }
+int run(const TrainOptions& options) {
+  const auto watch = watch_memory();
+  return run_train(options);
+}
+int run(const PredictOptions& options) {
+  const auto watch = watch_memory();
+  return run_predict(options);
+}
+int run(const DataOptions& options) {
+  const auto watch = watch_memory();
+  return run_data(options);
+}
 int run(const ClientOptions& options) { return run_client(options); }
 int run(const WatchOptions& options) { return run_watch(options); }
 int run(const LocalOptions& options) { return run_local(options); }

@@ -20,6 +20,7 @@
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
+#include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "daemon/node/node.hpp"
@@ -114,7 +115,7 @@ class RunView {
       options.log.is_watched = true;
       options.on_start = [](const NodeOptions& started) {
         show_start(started);
-        say(stdout, "hogwild watch follows the run\n");
+        say(stdout, "To follow the run: hogwild watch\n");
       };
       return;
     }
@@ -193,6 +194,7 @@ int run_node(const NodeOptions& given) {
   ::sigemptyset(&hang_up);
   ::sigaddset(&hang_up, SIGHUP);
   ::pthread_sigmask(SIG_BLOCK, &hang_up, nullptr);
+  const auto watch = watch_memory();
   NodeOptions options = given;
   if (options.learn.exits_with_parent) end_with_parent();
   RunView view(options);

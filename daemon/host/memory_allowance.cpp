@@ -1,18 +1,25 @@
 #include "daemon/host/memory_allowance.hpp"
 
 #include <fmt/format.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <condition_variable>
 #include <cstdlib>
 #include <fstream>
 #include <limits>
+#include <mutex>
 #include <optional>
 #include <system_error>
 #include <utility>
 
 #include "daemon/host/control_groups.hpp"
+#include "daemon/host/exit_code.hpp"
+#include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "sgd/data/source.hpp"
 
@@ -63,6 +70,24 @@ std::filesystem::path or_temporary(std::filesystem::path directory) {
   return temporary == nullptr || *temporary == '\0' ? "/var/tmp" : temporary;
 }
 
+/// The memory of this process, without the files that it has mapped.
+std::uint64_t own_bytes() {
+  std::uint64_t size = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t shared = 0;
+  std::ifstream("/proc/self/statm") >> size >> resident >> shared;
+  return (resident - std::min(resident, shared)) * static_cast<std::uint64_t>(::getpagesize());
+}
+
+/// Free bytes in a directory, whose files may be in memory (tmpfs). Nothing if that cannot be
+/// known.
+std::optional<std::uint64_t> disk_bytes(const std::filesystem::path& directory) {
+  struct statfs system {};
+  if (::statfs(directory.c_str(), &system) != 0) return std::nullopt;
+  const std::uint64_t free = system.f_bavail * static_cast<std::uint64_t>(system.f_bsize);
+  return system.f_type == TMPFS_MAGIC ? std::min(free, available_bytes()) : free;
+}
+
 }  // namespace
 
 std::uint64_t available_bytes(const std::filesystem::path& root) {
@@ -94,14 +119,13 @@ std::expected<sgd::RowRoom, std::string> room_for_rows(const sgd::DataSource& so
   const std::uint64_t rows = sgd::estimated_bytes(source, room.memory);
   room.expected = rows;
   const std::uint64_t on_disk = 2 * rows;  // they wait there, and are then laid out
-  std::error_code error;
-  const auto space = std::filesystem::space(directory, error);
-  if (rows <= room.memory || error || on_disk <= space.available) return room;
+  const std::uint64_t free = disk_bytes(directory).value_or(kUnlimited);
+  if (rows <= room.memory || on_disk <= free) return room;
   return std::unexpected(fmt::format(
       "the rows of {} take about {} MiB, and {} MiB of memory are available for them; on disk they "
       "take {} MiB for a while, and {} has {} MiB; expected more room, see TMPDIR",
       source.text, rows >> 20U, room.memory >> 20U, on_disk >> 20U, directory.string(),
-      space.available >> 20U));
+      free >> 20U));
 }
 
 std::string disk_complaint(const std::string& what, std::uint64_t needed) {
@@ -110,9 +134,7 @@ std::string disk_complaint(const std::string& what, std::uint64_t needed) {
     return fmt::format("{} is kept in {}, which cannot be written; see TMPDIR", what,
                        directory.string());
   }
-  std::error_code error;
-  const auto space = std::filesystem::space(directory, error);
-  const std::uint64_t available = error ? 0 : space.available;
+  const std::uint64_t available = disk_bytes(directory).value_or(0);
   if (needed <= available) return "";
   return fmt::format("{} takes {} MiB on disk, and {} has {} MiB; expected more room, see TMPDIR",
                      what, (needed >> 20U) + 1, directory.string(), available >> 20U);
@@ -125,6 +147,32 @@ std::string memory_complaint(const std::string& purpose, std::uint64_t needed,
   return fmt::format("{} needs {:.0f} MiB of memory, and {:.0f} MiB are available", purpose,
                      static_cast<double>(needed) / kMebibyte,
                      static_cast<double>(available) / kMebibyte);
+}
+
+std::jthread watch_memory() {
+  const std::uint64_t most = own_bytes() + std::min(available_bytes(), kUnlimited / 2);
+  return std::jthread([most](const std::stop_token& stop) {
+    constexpr std::uint64_t kFastestBytesPerMs = 8U << 20U;
+    const std::uint64_t reserve = (4U << 20U) + most / 200;
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any never;
+    while (!stop.stop_requested()) {
+      const std::uint64_t own = own_bytes();
+      std::uint64_t left = most - std::min(most, own);
+      if (left < reserve) left = available_bytes();  // other processes may have given some back
+      if (left < reserve) {
+        say(stderr,
+            "hogwild: out of memory: the data need more than {} MiB, and {} MiB are available; "
+            "expected more memory, or fewer features or threads\n",
+            own >> 20U, (own + left) >> 20U);
+        ::_exit(kFailed);
+      }
+      const std::chrono::microseconds pause(
+          std::min<std::uint64_t>(left / (kFastestBytesPerMs / 1000), 60'000'000));
+      never.wait_for(lock, stop, pause, [] { return false; });
+    }
+  });
 }
 
 }  // namespace hogwild::daemon

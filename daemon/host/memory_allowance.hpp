@@ -4,6 +4,7 @@
 #include <expected>
 #include <filesystem>
 #include <string>
+#include <thread>
 
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/row_room.hpp"
@@ -31,5 +32,10 @@ namespace hogwild::daemon {
 /// Why `needed` bytes for `purpose` are too many; empty where they are not.
 [[nodiscard]] std::string memory_complaint(const std::string& purpose, std::uint64_t needed,
                                            std::uint64_t available);
+
+/// Starts a thread that ends the process with a message and exit code 1 shortly before the memory
+/// runs out: the kernel would kill it without a word. This covers what cannot be known in advance,
+/// such as the number of features in a text. The thread ends with the result.
+[[nodiscard]] std::jthread watch_memory();
 
 }  // namespace hogwild::daemon

@@ -43,6 +43,14 @@ class LargerThanTheMemory(SwarmTest):
                 self.assertEqual(cache.read_bytes(), expected.read_bytes())
                 self.assertEqual(sorted(os.listdir(self.directory)), ["expected.hwd", "small.hwd"])
 
+    def test_too_many_features_end_with_a_message_instead_of_a_kill(self):
+        wide = self.directory / "wide.svm"
+        wide.write_text("".join(f"{row % 2} {' '.join(f'{id}:1' for id in range(row + 1, 2_500_000, 25_000))}\n" for row in range(25_000)))
+        for command in [["train", wide], ["data", "convert", wide, self.directory / "wide.hwd"]]:
+            ended = self.run_small(*command)
+            self.assertEqual(ended.returncode, 1, ended.stderr)
+            self.assertRegex(ended.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
+
     def test_training_gives_the_same_model_as_with_enough_memory(self):
         for test in ["10%", "synth:rcv1?n=1000", self.data + "part-1.svm.gz"]:
             with self.subTest(test=test):
