@@ -41,13 +41,24 @@ std::expected<void, std::string> write_text(const sgd::Dataset& dataset, OutputF
 /// Writes the weights of rows beside their text, where they are found again.
 std::expected<void, std::string> write_weights(const sgd::Dataset& dataset,
                                                const std::filesystem::path& text) {
-  if (text.empty() || text == "-") {
+  const bool is_named = !text.empty() && text != "-";
+  const std::string path = text.string() + ".weight";
+  if (dataset.weight.empty()) {  // those of the file that was replaced would count for these rows
+    std::error_code error;
+    if (is_named && std::filesystem::is_regular_file(path, error) &&
+        !std::filesystem::remove(path, error)) {
+      return std::unexpected(path +
+                             ": cannot remove the weights of the old rows: " + error.message());
+    }
+    return {};
+  }
+  if (!is_named) {
     say(stderr, "the rows' weights are not written; name a file to have them beside it\n");
     return {};
   }
   std::string lines;
   for (const float weight : dataset.weight) lines += fmt::format("{}\n", weight);
-  return write_file(text.string() + ".weight", lines);
+  return write_file(path, lines);
 }
 
 /// REQUIRES: labels, and where each row begins; the rows' entries are not looked at.
@@ -212,7 +223,7 @@ int run_data(const DataOptions& options) {
   }
   if (!writes) return print_info(*dataset, options.json);
   auto written = write_text(*dataset, **output);
-  if (written && !dataset->weight.empty()) written = write_weights(*dataset, options.output);
+  if (written) written = write_weights(*dataset, options.output);
   return written ? kDone : complain("data", written.error(), kFailed);
 }
 

@@ -293,6 +293,14 @@ class Caches(SwarmTest):
         self.assertEqual(ended.returncode, 3)
         self.assertIn(b"cache", ended.stderr)
 
+    def test_a_conversion_removes_the_weights_of_the_rows_that_it_replaces(self):
+        source, target = self.directory / "source.svm", self.directory / "target.svm"
+        source.write_text("1 1:1\n-1 2:1\n")
+        weights = self.directory / "target.svm.weight"
+        weights.write_text("1\n9\n")
+        self.assertEqual(run("data", "convert", source, target).returncode, 0)
+        self.assertFalse(weights.exists())
+
     def test_a_failed_conversion_leaves_the_old_file(self):
         bad = self.directory / "bad.svm"
         bad.write_text("+1 1:1\n+1 1:x\n")
