@@ -170,6 +170,8 @@ class Bench:
         times = {name: [] for name in self.trainers}
         for _ in range(self.options.runs):
             for name, (command, _, overhead) in self.trainers.items():
+                if self.options.warm:
+                    run(command, self.log)
                 times[name].append([spent - other for spent, other in zip(run(command, self.log), overhead)])
         peaks = {name: peak_of(command, self.log) for name, (command, _, _) in self.trainers.items()}
         walls, cpus = ({name: [both[i] for both in each] for name, each in times.items()} for i in (0, 1))
@@ -194,6 +196,8 @@ def main():
     parser.add_argument("--train", help="svmlight text to train on in place of synth:rcv1")
     parser.add_argument("--bits", type=int, default=18, help="of Vowpal Wabbit's table of weights")
     parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--warm", action="store_true", help="run each trainer twice and time the second run: a virtual "
+                        "machine may give free memory back to its host, and the first run then waits for it")
     parser.add_argument("--vw", help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'")
     parser.add_argument("--python", default=sys.executable, help="a Python that has scikit-learn")
     parser.add_argument("--work", default="bench.work", help="where data and models go")

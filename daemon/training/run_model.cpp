@@ -73,15 +73,24 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
     constexpr std::size_t kAhead = 32;  // features whose weights are on their way from memory
     const auto ranks = features.ranks_of(part, kParts);
     sgd::LinearModel piece;  // not in `parts`, where threads would write to the same cache lines
-    std::vector<double> weight(columns);
+    piece.feature.resize(ranks.size());
+    piece.weight.resize(ranks.size() * columns);
+    std::size_t count = 0;
     for (std::size_t i = 0; i < ranks.size(); ++i) {
       const std::size_t soon = ranks[std::min(i + kAhead, ranks.size() - 1)].second;
       __builtin_prefetch(&weights.w[soon * columns]);
       const auto [feature, rank] = ranks[i];
       const double factor = rank < first_alike ? constants.unit_of(rank) : unit;
-      for (std::size_t c = 0; c < columns; ++c) weight[c] = weights.w[rank * columns + c] * factor;
-      piece.add_feature(feature, weight);
+      bool is_used = false;
+      for (std::size_t c = 0; c < columns; ++c) {
+        is_used |=
+            (piece.weight[count * columns + c] = weights.w[rank * columns + c] * factor) != 0;
+      }
+      piece.feature[count] = feature;
+      count += is_used ? 1U : 0U;  // no branch: weights are 0 at random
     }
+    piece.feature.resize(count);
+    piece.weight.resize(count * columns);
     parts[part] = std::move(piece);
   });
   std::size_t size = 0;

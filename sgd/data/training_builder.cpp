@@ -198,13 +198,15 @@ class TrainingBuilder::Layout {
     const auto known = static_cast<std::uint32_t>(lane.size());
     lane.push_back(0);  // takes the squares of entries that wait
     std::uint64_t* const sums = lane.data();
-    std::vector<Waiting> waiting;
     const std::size_t size = features.size();
+    Array<Waiting> waiting(size + 1);  // only the pages of those that wait are touched
+    std::size_t count = 0;
     for (std::size_t i = 0; i < size + 2 * kAhead; ++i) {
       if (i < size) numbering_.prefetch(features[i]);
       if (const std::size_t at = i - kAhead; at < size) {
         const std::uint32_t rank = std::min(numbering_.find(features[at]), known);
-        if (rank == known) waiting.push_back({at, features[at], values[at]});
+        waiting[count] = {at, features[at], values[at]};
+        count += rank == known ? 1U : 0U;  // no branch: new features come at random
         features[at] = rank;
         __builtin_prefetch(sums + rank, 1);
       }
@@ -213,6 +215,7 @@ class TrainingBuilder::Layout {
       }
     }
     lane.pop_back();
+    waiting.truncate(count);
 
     if (!turn.await()) return;
     std::uint32_t ranks = known;
@@ -223,7 +226,7 @@ class TrainingBuilder::Layout {
     }
     turn.pass();
     lane.resize(ranks, 0);
-    for (const auto& [entry, rank, value] : waiting) {
+    for (const auto& [entry, rank, value] : waiting.span()) {
       features[entry] = rank;
       lane[rank] += squares.square(value);
     }
