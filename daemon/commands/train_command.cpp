@@ -41,28 +41,10 @@
 namespace hogwild::daemon {
 namespace {
 
-/// The figure that a model is judged by, in a line for programs.
-LogField judged_field(const std::optional<sgd::Evaluation>& test) {
-  if (test && test->regression) return {"test_rmse", test->regression->rmse};
-  return {"test_accuracy", test ? test->accuracy() : std::nan("")};
-}
+using Step = std::expected<void, DataFailure>;
 
-void print_row(const LocalProgress& progress, const std::optional<sgd::Evaluation>& test,
-               std::uint64_t rows, bool is_first) {
-  boost::json::object row = {
-      {"t_seconds", progress.train_s},
-      {"epoch", static_cast<double>(progress.updates) / static_cast<double>(rows)},
-      {"updates", progress.updates},
-      {"nonzeros_per_second", static_cast<double>(progress.nonzeros) / progress.train_s},
-      {"train_loss", progress.train_loss}};
-  if (test) {
-    row["test_loss"] = test->mean_loss;
-    row["test_accuracy"] = test->accuracy();
-    if (test->regression) row["test_rmse"] = test->regression->rmse;
-    if (test->f1) row["micro_f1"] = test->f1->micro;
-  }
-  say(stdout, "{}", evaluation_text(row, is_first));
-  std::fflush(stdout);
+std::unexpected<DataFailure> failure(int exit_code, std::string message) {
+  return std::unexpected(DataFailure{exit_code, std::move(message)});
 }
 
 /// The first Ctrl-C ends training with the model so far, if there can be one, and the second one
@@ -96,20 +78,132 @@ class Interruption {
   static inline std::atomic<bool> is_wanted_ = false;
 };
 
-struct Found {
-  double lambda = 0;
-  boost::json::object report;
+/// What standard output gets. It gets nothing if a file is written there.
+enum class Shown : std::uint8_t { kNothing, kText, kJson };
+
+Shown shown_for(const TrainOptions& options) {
+  if (options.log.level == 0 || options.model == "-" || options.weights == "-" ||
+      options.report == "-") {
+    return Shown::kNothing;
+  }
+  return options.log.format == LogFormat::kJson ? Shown::kJson : Shown::kText;
+}
+
+// ── Before training ──
+
+/// The files that a user asked for; null if not.
+struct Outputs {
+  std::unique_ptr<OutputFile> model;
+  std::unique_ptr<OutputFile> weights;
+  std::unique_ptr<OutputFile> report;
 };
 
-/// Chooses lambda, and shows what it was chosen by.
-std::expected<Found, DataFailure> search_lambda(const LearnOptions& learn, const SearchPlan& plan,
-                                                const TrainingData& data, const sgd::RunInfo& info,
-                                                bool is_verbose) {
-  const sgd::TrainingRows& rows = data.train->rows;
+/// Everything that is known before the first update.
+struct Job {
+  const TrainOptions& options;
+  Shown shown = shown_for(options);
+  LearnOptions learn = options.learn;  ///< completed by the model of --init
+  Outputs outputs{};
+  std::shared_ptr<const InitialModel> initial{};
+  TrainingData data{};
+  sgd::RunInfo info{};
+  LocalLimits limits{};
+  boost::json::value search{};  ///< for the report; null if lambda was given
+
+  [[nodiscard]] bool has_binary_model() const { return options.model.extension() == ".bin"; }
+  [[nodiscard]] double epochs_of(std::uint64_t updates) const {
+    return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
+  }
+};
+
+Step open_outputs(Job& job) {
+  for (const auto& [path, file] : {std::pair(&job.options.model, &job.outputs.model),
+                                   std::pair(&job.options.weights, &job.outputs.weights),
+                                   std::pair(&job.options.report, &job.outputs.report)}) {
+    if (path->empty()) continue;
+    auto opened = OutputFile::open(*path);
+    if (!opened) return failure(kFailed, opened.error());
+    *file = std::move(*opened);
+  }
+  return {};
+}
+
+Step load_data(Job& job) {
+  LearnOptions& learn = job.learn;
+  auto initial = load_initial_model(learn);
+  if (!initial) return std::unexpected(initial.error());
+  job.initial = std::move(*initial);
+  learn.lambda.resize(1);  // several are tried one by one, each in a state of its own
+  sgd::RunSettings& settings = job.info.settings;
+  settings = {.loss = learn.loss,
+              .lambda = learn.lambda,
+              .l1 = learn.l1,
+              .bias = learn.bias,
+              .probabilities = learn.probabilities,
+              .class_weight = learn.class_weight,
+              .init = job.initial ? job.initial->start : "",
+              .keeps_state = learn.keep_state,
+              .seed = learn.seed.value_or(std::random_device{}())};
+  LoadDisplay display;
+  auto data = load_all_training_data(learn, display.progress());
+  if (!data) return std::unexpected(data.error());
+  job.data = std::move(*data);
+  change_columns_in_place(settings, learn.threads, job.data);
+  return job.initial ? add_initial(*job.initial, settings, job.data) : Step();
+}
+
+Step describe_run(Job& job) {
+  TrainingData& data = job.data;
+  sgd::TrainingSet& train = *data.train;
+  if (!data.column_warning.text.empty()) {
+    say(stderr, "hogwild train: {}: {}\n", job.learn.train, data.column_warning.text);
+  }
+  for (const DataText& note : data.notes) {
+    if (job.shown == Shown::kText) say(stdout, "{}\n", note.text);
+  }
+  if (job.outputs.model && !job.has_binary_model()) {
+    const auto why = sgd::liblinear_complaint(train.order.id_count(), train.labels.column_count());
+    if (!why.empty()) return failure(kBadData, job.options.model.string() + ": " + why);
+  }
+  if (const auto why = held_back_complaint(job.learn, train.rows.row_count()); !why.empty()) {
+    return failure(kBadData, job.learn.train + ": " + why);
+  }
+  job.info.constants = run_constants(data);
+  train.mean_square = {};  // training uses this memory again
+  job.info.recipe = std::move(data.recipe);
+  job.info.names = std::move(train.names);
+  return {};
+}
+
+Step choose_limits(Job& job) {
+  const StopOptions& stop = job.options.stop;
+  const sgd::TrainingRows& rows = job.data.train->rows;
+  sgd::RunSettings& settings = job.info.settings;
+  settings.epochs = stop.epochs.value_or(0);
+  settings.updates = stop.updates.value_or(0);
+  const double max_time_s =
+      stop.max_time ? std::chrono::duration<double>(*stop.max_time).count() : 0.0;
+  if (!settings.has_limit() && max_time_s == 0) {
+    settings.choose_missing(
+        {}, job.info.with_old_rows(std::max<std::uint64_t>(1, rows.nonzero_count())),
+        rows.column_count());
+  }
+  job.limits = {settings.epochs, settings.updates, max_time_s};
+  return {};
+}
+
+/// Chooses one of several values of lambda, and shows what it was chosen by.
+Step search_lambda(Job& job) {
+  const SearchPlan plan{.lambdas = job.options.learn.lambda,
+                        .folds = job.options.folds,
+                        .limits = job.limits,
+                        .threads = job.learn.threads};
+  if (plan.folds == 0 && plan.lambdas.size() == 1) return {};
+  const sgd::TrainingRows& rows = job.data.train->rows;
   if (rows.row_count() < plan.folds) {
-    return std::unexpected(DataFailure{
-        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as parts",
-                              learn.train, rows.row_count(), plan.folds)});
+    return failure(kBadData,
+                   fmt::format("{}: {} rows for --cv {}; expected at least as many rows as parts",
+                               job.learn.train, rows.row_count(), plan.folds));
   }
   const std::uint64_t models = plan.lambdas.size() * std::max(1U, plan.folds);
   const std::uint64_t at_a_time = std::min<std::uint64_t>(models, plan.threads);
@@ -118,20 +212,302 @@ std::expected<Found, DataFailure> search_lambda(const LearnOptions& learn, const
   if (auto complaint = memory_complaint(fmt::format("training {} models at a time", at_a_time),
                                         needed, available_bytes());
       !complaint.empty()) {
-    return std::unexpected(DataFailure{kFailed, complaint + "; expected fewer --threads"});
+    return failure(kFailed, complaint + "; expected fewer --threads");
   }
-  const auto results = search(data, info, sgd::kernels_of(learn.instructions), plan);
+  const auto results = search(job.data, job.info, sgd::kernels_of(job.learn.instructions), plan);
   const SearchResult* const best = best_of(results);
-  if (is_verbose) {
+  if (job.shown == Shown::kText) {
     say(stdout, "{} models, measured on {}\n{}", models,
         plan.folds > 0 ? fmt::format("{} parts of the training rows", plan.folds) : "the test rows",
         search_text(results, best));
   }
   if (best == nullptr) {
-    return std::unexpected(DataFailure{
-        kFailed, learn.train + ": no lambda gave a finite loss: values of the rows are too large"});
+    return failure(kFailed, job.learn.train +
+                                ": no lambda gave a finite loss: values of the rows are too large");
   }
-  return Found{best->lambda, search_json(results, best, plan.folds)};
+  job.info.settings.lambda = {best->lambda};
+  job.search = search_json(results, best, plan.folds);
+  return {};
+}
+
+void print_start(const Job& job) {
+  const sgd::TrainingSet& train = *job.data.train;
+  say(stdout, "{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}\n",
+      train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
+      job.data.load_s, job.info.settings.seed,
+      plural(workers_for(train.rows, job.learn.threads), "thread"));
+  if (const auto rows = held_back(job.info).count(); rows > 0) {
+    say(stdout, "{} rows are used to calibrate the probabilities\n", rows);
+  }
+  if (train.labels.column_count() > 1) {
+    say(stdout, "{} {}\n", train.labels.labels.size(),
+        train.labels.is_multilabel ? "labels" : "classes");
+  }
+  if (job.data.unknown_test_labels > 0) {
+    say(stdout, "{} labels of test rows are in no training row and count as wrong\n",
+        job.data.unknown_test_labels);
+  }
+  if (!job.initial) return;
+  const auto before = job.info.settings.rows_before();
+  say(stdout, "starts from {}, {} weights that are not 0{}\n", job.initial->path,
+      job.initial->model.nonzero_weights(),
+      before ? fmt::format("; it counts as {} rows", *before) : "");
+  constexpr std::uint64_t kFewRows = 100'000;
+  if (before && job.info.rows_learned() < kFewRows && !job.learn.forget) {
+    say(stdout, "with so few rows, training on all files at once gives a better model\n");
+  }
+}
+
+// ── Training ──
+
+/// The weights that training ends with, and how they came about.
+struct Trained {
+  LocalProgress progress{};
+  sgd::Weights weights{};
+  std::optional<sgd::Evaluation> test{};  ///< of these weights
+  sgd::LastLosses losses{};
+  /// Of the training rows. Only its loss is known if no user or report sees it.
+  sgd::Evaluation fit{};
+  double objective = 0;
+
+  [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }
+  [[nodiscard]] double test_accuracy() const { return test ? test->accuracy() : sgd::kUnknown; }
+  /// The figure that a model is judged by, in a line for programs.
+  [[nodiscard]] LogField judged_field() const {
+    if (test && test->regression) return {"test_rmse", test->regression->rmse};
+    return {"test_accuracy", test_accuracy()};
+  }
+};
+
+void print_evaluation(const Job& job, const Trained& now, bool is_first) {
+  const LocalProgress& progress = now.progress;
+  if (job.shown == Shown::kJson) {
+    say_event(stdout, LogLevel::kEvaluations, "evaluation",
+              {{"t_seconds", progress.train_s},
+               {"epoch", job.epochs_of(progress.updates)},
+               {"updates", progress.updates},
+               {"train_loss", progress.train_loss},
+               {"test_loss", now.test_loss()},
+               now.judged_field()});
+  }
+  if (job.shown != Shown::kText) return;
+  boost::json::object row = {
+      {"t_seconds", progress.train_s},
+      {"epoch", job.epochs_of(progress.updates)},
+      {"updates", progress.updates},
+      {"nonzeros_per_second", static_cast<double>(progress.nonzeros) / progress.train_s},
+      {"train_loss", progress.train_loss}};
+  if (const auto& test = now.test) {
+    row["test_loss"] = test->mean_loss;
+    row["test_accuracy"] = test->accuracy();
+    if (test->regression) row["test_rmse"] = test->regression->rmse;
+    if (test->f1) row["micro_f1"] = test->f1->micro;
+  }
+  say(stdout, "{}", evaluation_text(row, is_first));
+  std::fflush(stdout);
+}
+
+/// Trains to the limits. With early stopping, returns the weights of the best test loss.
+std::expected<Trained, DataFailure> train_and_evaluate(const Job& job, LocalTrainer& trainer) {
+  const std::uint64_t rows = job.info.trained_rows();
+  const std::uint64_t patience = job.data.test ? job.info.settings.early_stopping : 0;
+  Trained now;
+  std::vector<sgd::HistoryPoint> history;
+  sgd::Improvement improvement;
+  std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
+  do {
+    const bool is_first = now.progress.updates == 0;
+    now.progress = trainer.train_on();
+    now.weights = sgd::weights_of(trainer.image(), trainer.rule());
+    if (job.data.test) {
+      now.test = sgd::evaluate(now.weights, *job.data.test, job.learn.loss, job.learn.threads,
+                               trainer.rule().class_weight);
+    }
+    now.losses.add(now.progress.train_loss, now.test_loss());
+    print_evaluation(job, now, is_first);
+    if (now.progress.has_fault) {
+      return failure(kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
+                                          "after {} updates); scale the columns to a similar size",
+                                          job.learn.train, job.data.train->scale.largest_norm,
+                                          now.progress.updates));
+    }
+    if (patience == 0) continue;
+    history.push_back({.updates = now.progress.updates, .test_loss = now.test_loss()});
+    improvement = sgd::improvement_of(history, rows);
+    if (improvement.best_row == history.size() - 1) best = {std::move(now.weights), now.test};
+    if (improvement.epochs_since >= patience) break;
+  } while (!now.progress.is_over);
+  if (now.progress.updates == 0) return failure(kInterrupted, "interrupted: nothing was saved");
+  if (improvement.best_row) std::tie(now.weights, now.test) = std::move(best);
+  if (job.shown == Shown::kText && improvement.epochs_since > 0) {
+    say(stdout, "keeping the model of epoch {}, which has the best test loss\n",
+        history[*improvement.best_row].updates / rows);
+  }
+  return now;
+}
+
+std::expected<Trained, DataFailure> train(Job& job) {
+  const LearnOptions& learn = job.learn;
+  const sgd::TrainingRows& rows = job.data.train->rows;
+  std::optional<sgd::SumsImage> start;
+  if (job.data.initial) {
+    job.info.old_metric = job.data.initial->metric;
+    start = sgd::image_of(*job.data.initial, job.info.rule());
+    if (!start) return failure(kBadData, "--init: its weights are too large to continue training");
+  }
+  job.limits.is_interrupted = Interruption::begin_training();
+  LocalTrainer trainer(rows, held_back(job.info), job.info.rule(), job.limits,
+                       job.info.settings.seed, sgd::kernels_of(learn.instructions),
+                       workers_for(rows, learn.threads), learn.pin, start ? &*start : nullptr);
+  auto trained = train_and_evaluate(job, trainer);
+  if (!trained) return trained;
+  trained->fit.mean_loss = trained->progress.train_loss;
+  if (job.shown != Shown::kNothing || job.outputs.report) {
+    trained->fit = sgd::evaluate(trained->weights, rows, {0, job.info.trained_rows()}, learn.loss,
+                                 learn.threads, trainer.rule().class_weight);
+  }
+  trained->objective = sgd::objective(trained->weights, trainer.rule(), trained->fit.mean_loss);
+  if (std::isfinite(trained->objective)) return trained;
+  return failure(
+      kFailed,
+      "the model is not finite, because values of the rows are too large; scale them down");
+}
+
+// ── After training ──
+
+/// The model as users get it.
+struct Result {
+  sgd::LinearModel model;
+  sgd::FeatureNotes notes;
+  sgd::Measures measures;  ///< of the test rows, if there are any
+};
+
+Result result_of(const Job& job, const Trained& trained) {
+  const sgd::TrainingSet& train = *job.data.train;
+  const sgd::Weights& weights = trained.weights;
+  sgd::Sigmoids sigmoids;
+  if (const sgd::RowSpan rows = held_back(job.info); rows.count() > 0) {
+    sigmoids = sgd::fit_sigmoids(weights, train.rows, rows);
+  }
+  Result result;
+  if (trained.test && trained.test->regression) {
+    result.measures = {.rows = trained.test->rows, .regression = *trained.test->regression};
+  } else if (trained.test) {
+    result.measures = sgd::measure(
+        weights, *job.data.test, sgd::sigmoids_of(job.learn.loss, sigmoids, weights.column_count()),
+        job.learn.threads);
+  }
+  result.model = linear_model(weights, job.info, sigmoids, &train.order, job.learn.threads);
+  result.notes = feature_notes(result.model, job.info);
+  return result;
+}
+
+void print_result(const Job& job, const Trained& trained, const Result& result) {
+  const auto& [progress, weights, test, losses, fit, objective] = trained;
+  if (job.shown == Shown::kJson) {
+    say_event(stdout, LogLevel::kEvaluations, "result",
+              {{"objective", objective},
+               {"train_accuracy", fit.accuracy()},
+               trained.judged_field(),
+               {"t_seconds", progress.train_s}});
+  }
+  if (job.shown != Shown::kText) return;
+  if (fit.regression) {
+    say(stdout, "objective {}, train RMSE {}", http::rounded_text(objective),
+        http::rounded_text(fit.regression->rmse));
+  } else {
+    say(stdout, "objective {:.6f}, train accuracy {:.2f}%", objective, 100 * fit.accuracy());
+    if (test) say(stdout, ", test accuracy {:.2f}%", 100 * test->accuracy());
+  }
+  if (test && test->f1) {
+    say(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
+  }
+  if (job.learn.l1 > 0) {
+    say(stdout, ", {} of {} weights are not 0", result.model.nonzero_weights(), weights.w.size());
+  }
+  say(stdout, "; trained in {:.4f} s\n", progress.train_s);
+  if (!test && job.options.folds == 0) {
+    say(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
+        fit.regression ? "the error" : "the accuracy");
+  }
+  const std::string search =
+      job.search.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
+  if (const auto advice = sgd::advice_of(losses, search); !advice.empty()) {
+    say(stdout, "{}\n", advice);
+  }
+  const auto& labels = job.data.train->labels.labels;
+  if (test) say(stdout, "{}", measures_text(result.measures, labels, result.notes.classes));
+  say(stdout, "{}",
+      sgd::effects_text(sgd::main_effects(result.model, result.notes),
+                        result.measures.errors_left()));
+}
+
+boost::json::object report_of(const Job& job, const Trained& trained, const Result& result) {
+  const LearnOptions& learn = job.learn;
+  const sgd::TrainingSet& train = *job.data.train;
+  const auto& test = trained.test;
+  boost::json::object report = {
+      {"version", std::string(version())},
+      {"train", learn.train},
+      {"test", learn.test},
+      {"loss", sgd::to_string(learn.loss)},
+      {"lambda", job.info.settings.lambda.front()},
+      {"l1", learn.l1},
+      {"class_weight", learn.class_weight.text()},
+      {"init", learn.init.string()},
+      {"bias", learn.bias},
+      {"seed", std::to_string(job.info.settings.seed)},
+      {"threads", learn.threads},
+      {"instructions", sgd::to_string(learn.instructions)},
+      {"rows", train.rows.row_count()},
+      {"calibration_rows", held_back(job.info).count()},
+      {"features", train.rows.feature_count()},
+      {"labels", train.labels.labels.size()},
+      {"multilabel", train.labels.is_multilabel},
+      {"load_s", job.data.load_s},
+      {"train_s", trained.progress.train_s},
+      {"updates", trained.progress.updates},
+      {"epochs", job.epochs_of(trained.progress.updates)},
+      {"nonzeros", trained.progress.nonzeros},
+      {"train_accuracy", json_number(trained.fit.accuracy())},
+      {"train_loss", trained.fit.mean_loss},
+      {"test_accuracy", json_number(trained.test_accuracy())},
+      {"test_loss", json_number(trained.test_loss())},
+      {"objective", trained.objective},
+      {"nonzero_weights", result.model.nonzero_weights()},
+      {"search", job.search},
+      {"measures", nullptr},
+  };
+  if (test) report["measures"] = measures_json(result.measures, train.labels.labels);
+  if (trained.fit.regression) report["train_rmse"] = trained.fit.regression->rmse;
+  if (train.labels.is_multilabel) {
+    report["micro_f1"] = json_number(test ? test->f1->micro : sgd::kUnknown);
+    report["macro_f1"] = json_number(test ? test->f1->macro : sgd::kUnknown);
+    report["unknown_test_labels"] = job.data.unknown_test_labels;
+  }
+  return report;
+}
+
+/// Writes the files, and returns the exit code. A file that cannot be written costs no other one.
+int save(Job& job, const Trained& trained, const Result& result) {
+  const auto& [model, weights, report] = job.outputs;
+  int code = kDone;
+  const auto check = [&](const std::expected<void, std::string>& written) {
+    if (!written) code = complain("train", written.error(), kFailed);
+  };
+  if (model) check(write_model(*model, result.model, job.has_binary_model(), job.learn.threads));
+  if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
+  if (report) check(report->commit(http::json_text(report_of(job, trained, result)) + "\n"));
+  if (code != kDone) return code;
+  if (Interruption::is_wanted()) {
+    const std::string saved = model ? job.options.model.string() + " has the model so far"
+                                    : "the model was not saved, see --model";
+    return complain("train", "interrupted: " + saved, kInterrupted);
+  }
+  if (job.shown == Shown::kText && !model && !weights && !report) {
+    say(stdout, "the model was not saved; --model FILE saves it\n");
+  }
+  return kDone;
 }
 
 }  // namespace
@@ -143,303 +519,20 @@ int run_train(const TrainOptions& options) {
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);
   Interruption::await();
-  LearnOptions learn = options.learn;
-  if (learn.exits_with_parent) end_with_parent();
-  const bool is_watched = options.log.level > 0 && options.model != "-" && options.weights != "-" &&
-                          options.report != "-";
-  const bool prints_json = is_watched && options.log.format == LogFormat::kJson;
-  const bool is_verbose = is_watched && !prints_json;
-  std::unique_ptr<OutputFile> model_file;
-  std::unique_ptr<OutputFile> weights_file;
-  std::unique_ptr<OutputFile> report_file;
-  for (const auto& [path, file] :
-       {std::pair(&options.model, &model_file), std::pair(&options.weights, &weights_file),
-        std::pair(&options.report, &report_file)}) {
-    if (path->empty()) continue;
-    auto opened = OutputFile::open(*path);
-    if (!opened) return complain("train", opened.error(), kFailed);
-    *file = std::move(*opened);
-  }
-  const auto initial = load_initial_model(learn);
-  if (!initial) return complain("train", initial.error().message, initial.error().exit_code);
-  const std::uint64_t seed = learn.seed.value_or(std::random_device{}());
-  sgd::RunInfo info;
-  info.settings.loss = learn.loss;
-  // Several are tried one by one, each in a state of its own.
-  const std::vector<double> lambdas = learn.lambda;
-  info.settings.lambda = learn.lambda = {lambdas.front()};
-  info.settings.l1 = learn.l1;
-  info.settings.class_weight = learn.class_weight;
-  info.settings.bias = learn.bias;
-  info.settings.keeps_state = learn.keep_state;
-  info.settings.probabilities = learn.probabilities;
-  info.settings.seed = seed;
-  if (*initial != nullptr) info.settings.init = (*initial)->start;
-  auto data = [&learn, &info, &initial] {
-    LoadDisplay display;
-    auto loaded = load_all_training_data(learn, display.progress());
-    if (!loaded) return loaded;
-    change_columns_in_place(info.settings, learn.threads, *loaded);
-    if (*initial == nullptr) return loaded;
-    const auto added = add_initial(**initial, info.settings, *loaded);
-    return added ? std::move(loaded) : std::unexpected(added.error());
-  }();
-  if (!data) return complain("train", data.error().message, data.error().exit_code);
-  if (!data->column_warning.text.empty()) {
-    say(stderr, "hogwild train: {}: {}\n", learn.train, data->column_warning.text);
-  }
-  for (const DataText& note : data->notes) {
-    if (is_verbose) say(stdout, "{}\n", note.text);
-  }
-  const sgd::TrainingSet& train = *data->train;
-  const bool is_binary = options.model.extension() == ".bin";
-  if (!options.model.empty() && !is_binary) {
-    const std::string complaint =
-        sgd::liblinear_complaint(train.order.id_count(), train.labels.column_count());
-    if (!complaint.empty()) {
-      return complain("train", options.model.string() + ": " + complaint, kBadData);
-    }
-  }
-  info.constants = run_constants(*data);
-  data->train->mean_square = {};  // training uses this memory again
-  info.recipe = std::move(data->recipe);
-  info.names = std::move(data->train->names);
-  const std::uint64_t rows = info.trained_rows();
-  const sgd::RowSpan calibrating = held_back(info);
-  if (auto complaint = held_back_complaint(learn, train.rows.row_count()); !complaint.empty()) {
-    return complain("train", learn.train + ": " + complaint, kBadData);
-  }
-  const double max_time_s =
-      options.stop.max_time ? std::chrono::duration<double>(*options.stop.max_time).count() : 0.0;
-  LocalLimits limits{options.stop.epochs.value_or(0), options.stop.updates.value_or(0), max_time_s};
-  if (limits.epochs == 0 && limits.updates == 0 && limits.max_time_s == 0) {
-    info.settings.choose_missing(
-        {}, info.with_old_rows(std::max<std::uint64_t>(1, train.rows.nonzero_count())),
-        train.rows.column_count());
-    limits.epochs = info.settings.epochs;
-  }
-  info.settings.epochs = limits.epochs;
-  info.settings.updates = limits.updates;
-  boost::json::value searched = nullptr;
-  if (options.folds > 0 || lambdas.size() > 1) {
-    const SearchPlan plan{
-        .lambdas = lambdas, .folds = options.folds, .limits = limits, .threads = learn.threads};
-    const auto found = search_lambda(learn, plan, *data, info, is_verbose);
-    if (!found) return complain("train", found.error().message, found.error().exit_code);
-    info.settings.lambda = {found->lambda};
-    searched = found->report;
-  }
-
-  const unsigned workers = workers_for(train.rows, learn.threads);
-  const bool is_multilabel = train.labels.is_multilabel;
-  if (is_verbose) {
-    say(stdout, "{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {} threads\n",
-        train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
-        data->load_s, seed, workers);
-    if (calibrating.count() > 0) {
-      say(stdout, "{} rows are used to calibrate the probabilities\n", calibrating.count());
-    }
-    if (train.labels.column_count() > 1) {
-      say(stdout, "{} {}\n", train.labels.labels.size(), is_multilabel ? "labels" : "classes");
-    }
-    if (data->unknown_test_labels > 0) {
-      say(stdout, "{} labels of test rows are in no training row and count as wrong\n",
-          data->unknown_test_labels);
-    }
-    if (*initial != nullptr) {
-      say(stdout, "starts from {}, {} weights that are not 0", (*initial)->path,
-          (*initial)->model.nonzero_weights());
-      if (const auto before = info.settings.rows_before()) {
-        say(stdout, "; it counts as {} rows", *before);
-        constexpr std::uint64_t kFewRows = 100'000;
-        if (info.rows_learned() < kFewRows && !learn.forget) {
-          say(stdout, "\nwith so few rows, training on all files at once gives a better model");
-        }
-      }
-      say(stdout, "\n");
-    }
-  }
-  std::optional<sgd::SumsImage> start;
-  if (data->initial) {
-    info.old_metric = data->initial->metric;
-    start = sgd::image_of(*data->initial, info.rule());
-    if (!start) {
-      return complain("train", "--init: its weights are too large to continue training", kBadData);
-    }
-  }
-  limits.is_interrupted = Interruption::begin_training();
-  LocalTrainer trainer(train.rows, calibrating, info.rule(), limits, seed,
-                       sgd::kernels_of(learn.instructions), workers, learn.pin,
-                       start ? &*start : nullptr);
-  LocalProgress progress;
-  std::optional<sgd::Evaluation> test;
-  sgd::Weights weights;
-  sgd::LastLosses losses;
-  std::vector<sgd::HistoryPoint> history;  // empty without early stopping
-  sgd::Improvement improvement;
-  std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
-  do {
-    const bool is_first = progress.updates == 0;
-    progress = trainer.train_on();
-    weights = sgd::weights_of(trainer.image(), trainer.rule());
-    if (data->test) {
-      test = sgd::evaluate(weights, *data->test, learn.loss, learn.threads,
-                           trainer.rule().class_weight);
-    }
-    losses.add(progress.train_loss, test ? test->mean_loss : std::nan(""));
-    if (is_verbose) print_row(progress, test, rows, is_first);
-    if (prints_json) {
-      say_event(stdout, LogLevel::kEvaluations, "evaluation",
-                {{"t_seconds", progress.train_s},
-                 {"epoch", static_cast<double>(progress.updates) / static_cast<double>(rows)},
-                 {"updates", progress.updates},
-                 {"train_loss", progress.train_loss},
-                 {"test_loss", test ? test->mean_loss : std::nan("")},
-                 judged_field(test)});
-    }
-    if (progress.has_fault) {
-      return complain("train",
-                      fmt::format("{}: values are too large (rows have norms up to {:.3g}, after "
-                                  "{} updates); scale the columns to a similar size\n",
-                                  learn.train, train.scale.largest_norm, progress.updates),
-                      kFailed);
-    }
-    if (test && info.settings.early_stopping > 0) {
-      history.push_back({.updates = progress.updates, .test_loss = test->mean_loss});
-      improvement = sgd::improvement_of(history, rows);
-      if (improvement.best_row == history.size() - 1) best = {std::exchange(weights, {}), test};
-      if (improvement.epochs_since >= info.settings.early_stopping) break;
-    }
-  } while (!progress.is_over);
-  if (improvement.best_row) std::tie(weights, test) = std::move(best);
-  if (is_verbose && improvement.epochs_since > 0) {
-    say(stdout, "keeping the model of epoch {}, which has the best test loss\n",
-        history[*improvement.best_row].updates / rows);
-  }
-  if (progress.updates == 0) {
-    return complain("train", "interrupted: nothing was saved", kInterrupted);
-  }
-
-  // A pass over all rows, for those who see it.
-  sgd::Evaluation fit{.mean_loss = progress.train_loss};
-  double train_rmse = 0;
-  if (is_watched || report_file) {
-    fit = sgd::evaluate(weights, train.rows, {0, rows}, learn.loss, learn.threads,
-                        trainer.rule().class_weight);
-    if (fit.regression) train_rmse = fit.regression->rmse;
-  }
-  const double objective = sgd::objective(weights, trainer.rule(), fit.mean_loss);
-  if (!std::isfinite(objective)) {
-    return complain(
-        "train",
-        "the model is not finite, because values of the rows are too large; scale them down",
-        kFailed);
-  }
-  sgd::Sigmoids sigmoids;
-  if (calibrating.count() > 0) sigmoids = sgd::fit_sigmoids(weights, train.rows, calibrating);
-  sgd::Measures measures;
-  if (test && test->regression) {
-    measures = {.rows = test->rows, .regression = *test->regression};
-  } else if (data->test) {
-    measures =
-        sgd::measure(weights, *data->test,
-                     sgd::sigmoids_of(learn.loss, sigmoids, weights.column_count()), learn.threads);
-  }
-  const sgd::LinearModel model = linear_model(weights, info, sigmoids, &train.order, learn.threads);
-  const sgd::FeatureNotes notes = feature_notes(model, info);
-  if (is_verbose) {
-    if (fit.regression) {
-      say(stdout, "objective {}, train RMSE {}", http::rounded_text(objective),
-          http::rounded_text(train_rmse));
-    } else {
-      say(stdout, "objective {:.6f}, train accuracy {:.2f}%", objective, 100 * fit.accuracy());
-      if (test) say(stdout, ", test accuracy {:.2f}%", 100 * test->accuracy());
-    }
-    if (test && test->f1) {
-      say(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
-    }
-    if (learn.l1 > 0) {
-      say(stdout, ", {} of {} weights are not 0", model.nonzero_weights(), weights.w.size());
-    }
-    say(stdout, "; trained in {:.4f} s\n", progress.train_s);
-    if (!test && options.folds == 0) {
-      say(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
-          fit.regression ? "the error" : "the accuracy");
-    }
-    const std::string search =
-        searched.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
-    if (const auto advice = sgd::advice_of(losses, search); !advice.empty()) {
-      say(stdout, "{}\n", advice);
-    }
-    if (data->test) say(stdout, "{}", measures_text(measures, train.labels.labels, notes.classes));
-    say(stdout, "{}", sgd::effects_text(sgd::main_effects(model, notes), measures.errors_left()));
-  }
-  if (prints_json) {
-    say_event(stdout, LogLevel::kEvaluations, "result",
-              {{"objective", objective},
-               {"train_accuracy", fit.accuracy()},
-               judged_field(test),
-               {"t_seconds", progress.train_s}});
-  }
-  boost::json::object report = {
-      {"version", std::string(version())},
-      {"train", learn.train},
-      {"test", learn.test},
-      {"loss", sgd::to_string(learn.loss)},
-      {"lambda", info.settings.lambda.front()},
-      {"l1", learn.l1},
-      {"class_weight", learn.class_weight.text()},
-      {"init", learn.init.string()},
-      {"bias", learn.bias},
-      {"seed", std::to_string(seed)},
-      {"threads", learn.threads},
-      {"instructions", sgd::to_string(learn.instructions)},
-      {"rows", train.rows.row_count()},
-      {"calibration_rows", calibrating.count()},
-      {"features", train.rows.feature_count()},
-      {"labels", train.labels.labels.size()},
-      {"multilabel", is_multilabel},
-      {"load_s", data->load_s},
-      {"train_s", progress.train_s},
-      {"updates", progress.updates},
-      {"epochs", static_cast<double>(progress.updates) / static_cast<double>(rows)},
-      {"nonzeros", progress.nonzeros},
-      {"train_accuracy", json_number(fit.accuracy())},
-      {"train_loss", fit.mean_loss},
-      {"test_accuracy", test ? json_number(test->accuracy()) : boost::json::value(nullptr)},
-      {"test_loss", test ? json_number(test->mean_loss) : boost::json::value(nullptr)},
-      {"objective", objective},
-      {"nonzero_weights", model.nonzero_weights()},
-      {"search", std::move(searched)},
-      {"measures", data->test ? boost::json::value(measures_json(measures, train.labels.labels))
-                              : boost::json::value(nullptr)},
+  if (options.learn.exits_with_parent) end_with_parent();
+  const auto fail = [](const DataFailure& why) {
+    return complain("train", why.message, why.exit_code);
   };
-  if (train.labels.is_numeric()) {
-    report["train_rmse"] = train_rmse;
+  Job job{options};
+  for (const auto step : {open_outputs, load_data, describe_run, choose_limits, search_lambda}) {
+    if (const Step done = step(job); !done) return fail(done.error());
   }
-  if (is_multilabel) {
-    report["micro_f1"] = test ? json_number(test->f1->micro) : boost::json::value(nullptr);
-    report["macro_f1"] = test ? json_number(test->f1->macro) : boost::json::value(nullptr);
-    report["unknown_test_labels"] = data->unknown_test_labels;
-  }
-  // A model that cannot be written must not cost the report.
-  int code = kDone;
-  const auto check = [&](const std::expected<void, std::string>& written) {
-    if (!written) code = complain("train", written.error(), kFailed);
-  };
-  if (model_file) check(write_model(*model_file, model, is_binary, learn.threads));
-  if (weights_file) check(weights_file->commit(sgd::to_weights_csv(model, notes)));
-  if (report_file) check(report_file->commit(http::json_text(report) + "\n"));
-  if (code != kDone) return code;
-  if (Interruption::is_wanted()) {
-    const std::string saved = model_file ? options.model.string() + " has the model so far"
-                                         : "the model was not saved, see --model";
-    return complain("train", "interrupted: " + saved, kInterrupted);
-  }
-  if (is_verbose && !model_file && !weights_file && !report_file) {
-    say(stdout, "the model was not saved; --model FILE saves it\n");
-  }
-  return code;
+  if (job.shown == Shown::kText) print_start(job);
+  const auto trained = train(job);
+  if (!trained) return fail(trained.error());
+  const Result result = result_of(job, *trained);
+  print_result(job, *trained, result);
+  return save(job, *trained, result);
 }
 
 }  // namespace hogwild::daemon
