@@ -78,7 +78,7 @@ Predicted unusable(const sgd::DataError& error) {
 }
 
 /// Files of svmlight text are predicted as they are read; other sources are loaded first.
-Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw,
+Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw, bool is_table,
                   const sgd::Predictor& predictor, unsigned threads, const sgd::WriteLines& write) {
   const auto* const file = std::get_if<sgd::FileSource>(&source.where);
   if (file != nullptr && !file->raw && !sgd::is_cache_file(file->path) &&
@@ -97,7 +97,7 @@ Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw,
   const auto dataset = sgd::load_data(source, sgd::DataPart::kTest, threads, nullptr, &raw,
                                       {.room = std::move(*room)});
   if (!dataset) return unusable(dataset.error());
-  if (!raw.text) return sgd::predict_dataset(*dataset, predictor, threads, write);
+  if (!is_table) return sgd::predict_dataset(*dataset, predictor, threads, write);
   sgd::PredictionTable table(predictor, *raw.recipe, *raw.text);
   return sgd::predict_dataset(*dataset, predictor, threads,
                               [&](std::string_view lines) { return write(table.join(lines)); });
@@ -144,7 +144,7 @@ int run_predict(const PredictOptions& options) {
   if (source->is_raw() && raw.recipe) {
     classes = raw.recipe->classes;
     is_table = writes_table(options, *source, *model, *raw.recipe);
-    if (is_table) raw.text.emplace();
+    raw.text.emplace();
   } else if (source->is_raw()) {
     return complain("predict",
                     options.model.string() +
@@ -163,7 +163,7 @@ int run_predict(const PredictOptions& options) {
   if (is_table && sgd::mappable_beginning(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
-  auto tally = predict(*source, raw, predictor, options.threads, write);
+  auto tally = predict(*source, raw, is_table, predictor, options.threads, write);
   if (!tally) {
     const bool may_be_raw = tally.error().is_of_data && !source->is_raw() && raw.recipe;
     return complain(
@@ -174,6 +174,11 @@ int run_predict(const PredictOptions& options) {
   }
   if (const auto written = (*output)->commit(); !written) {
     return complain("predict", written.error(), kFailed);
+  }
+  if (raw.text) {
+    for (const auto& warning : sgd::unknown_categories(*model, *raw.recipe, *raw.text)) {
+      say(stderr, "{}\n", warning);
+    }
   }
   boost::json::object facts = {{"version", std::string(version())},
                                {"model", options.model.string()},

@@ -140,6 +140,8 @@ std::vector<FoundColumn> RawRecords::columns() const {
 std::optional<float> raw_label(std::string_view text, char mark) {
   // "5 %" and "$5" are names of classes.
   if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return std::nullopt;
+  // So is "02134": as a number it would lose its zero.
+  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') return std::nullopt;
   const auto number = raw_number(text, mark);
   if (!number || std::abs(*number) >= 0x1p24) return std::nullopt;
   return static_cast<float>(*number);

@@ -69,7 +69,9 @@ void SeenColumn::add(const std::string& value, TextPlace place) {
   if (!point && !comma) {
     month_first = raw_date(value, DateOrder::kMonthFirst);
     day_first = raw_date(value, DateOrder::kDayFirst);
-    if (unit_.empty() && !month_first && !day_first) unit_ = unit_of(value);
+    // Behind plain numbers, "12o" is a typo.
+    const bool is_first = unit_.empty() && with_point_.count == 0 && with_comma_.count == 0;
+    if (is_first && !month_first && !day_first) unit_ = unit_of(value);
     const std::string_view number = without_unit(value, unit_);
     if (number.size() < value.size()) {
       point = raw_number(number, '.');

@@ -4,6 +4,8 @@
 #include <charconv>
 
 #include "sgd/data/csv.hpp"
+#include "sgd/data/raw_values.hpp"
+#include "sgd/data/terms.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -68,6 +70,37 @@ std::string PredictionTable::join(std::string_view lines) {
     out += '\n';
   }
   return out;
+}
+
+std::vector<std::string> unknown_categories(const LinearModel& model, const Recipe& recipe,
+                                            const Text& text) {
+  struct Unknown {
+    FoundColumn found;
+    std::uint64_t count = 0;
+    std::string first{};
+  };
+  RawRecords records(recipe, text);
+  std::vector<Unknown> columns;
+  for (const FoundColumn& found : records.columns()) {
+    if (found.column.kind == ColumnKind::kCategorical) columns.push_back({found});
+  }
+  std::uint64_t rows = 0;
+  for (RawRecord record; !columns.empty() && records.next(record); ++rows) {
+    for (auto& [found, count, first] : columns) {
+      const std::string& value = record.fields[found.field];
+      const auto feature = hashed_feature(found.column.name + '=' + value, recipe.hash_bits);
+      if (std::ranges::binary_search(model.feature, feature) || count++ > 0) continue;
+      first = shown(value) + " in line " + std::to_string(record.places[found.field].line);
+    }
+  }
+  std::vector<std::string> warnings;
+  for (const auto& [found, count, first] : columns) {
+    if (count == 0) continue;
+    warnings.push_back("column \"" + found.column.name + "\": the model has no weight for " +
+                       std::to_string(count) + " of " + std::to_string(rows) + " values, such as " +
+                       first);
+  }
+  return warnings;
 }
 
 }  // namespace hogwild::sgd

@@ -38,4 +38,9 @@ class PredictionTable {
   std::string header_;  ///< until it is written
 };
 
+/// One warning for each categorical column of the table `text` with values that `model` has no
+/// weight for. Cost: one pass over the table. REQUIRES: `recipe` has read `text`.
+[[nodiscard]] std::vector<std::string> unknown_categories(const LinearModel& model,
+                                                          const Recipe& recipe, const Text& text);
+
 }  // namespace hogwild::sgd
