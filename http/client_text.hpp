@@ -19,6 +19,10 @@ namespace hogwild::http {
 
 /// Shown in place of an accuracy.
 inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
+/// What a model of this loss is judged by: "RMSE" or "accuracy".
+[[nodiscard]] constexpr std::string_view measure_of(std::string_view loss) {
+  return loss == "squared" || loss == "huber" ? "RMSE" : "accuracy";
+}
 
 /// Seconds since the instant that `text` (UTC, ISO 8601) names.
 [[nodiscard]] std::optional<double> age_of(const boost::json::value& text, WallTime now);

@@ -74,7 +74,9 @@ struct NodeClient {
     if (!answer) {
       auto [text, is_gone] = answer.error();
       if (is_gone)
-        text += "; no node answers there (event=started in a node's log has its address)";
+        text +=
+            "; no node answers there (give the address of its --http, which it prints at its "
+            "start)";
       return std::unexpected(Failure{std::move(text), kFailed, is_gone});
     }
     if (answer->status >= 300) return std::unexpected(refusal(options, *answer));

@@ -75,12 +75,13 @@ void show(const RunDirectory& run) {
   say(stdout, "result    {}, test loss {}, objective {}\n",
       rmse ? "RMSE " + http::rounded_text(*rmse)
       : http::part(report, {"run", "test_fingerprint"}).is_null()
-          ? "accuracy " + std::string(http::kNoTestData)
+          ? fmt::format("{} {}", http::measure_of(http::word(report, {"settings", "loss"})),
+                        http::kNoTestData)
           : "accuracy " + http::percent(report, {"result", "test_accuracy"}),
       http::decimals(report, {"result", "test_loss"}, 5),
       http::decimals(report, {"result", "objective"}, 5));
-  say(stdout, "updates   {} = {} epochs in {}, until: {}\n", word(report, {"result", "updates"}),
-      http::decimals(report, {"result", "epochs"}, 2),
+  say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n",
+      word(report, {"result", "updates"}), http::decimals(report, {"result", "epochs"}, 2),
       seconds ? http::short_duration(*seconds) : "-", word(report, {"result", "stop_reason"}));
   say(stdout, "digest    {}\n", word(report, {"result", "state_digest"}));
   say(stdout, "files     {}\n", run.path.string());

@@ -303,7 +303,7 @@ void print_evaluation(const Job& job, const Trained& now, bool is_first) {
     if (test->regression) row["test_rmse"] = test->regression->rmse;
     if (test->f1) row["micro_f1"] = test->f1->micro;
   }
-  say(stdout, "{}", evaluation_text(row, is_first));
+  say(stdout, "{}", evaluation_text(row, sgd::is_numeric(job.learn.loss), is_first));
   std::fflush(stdout);
 }
 
@@ -432,7 +432,7 @@ void print_result(const Job& job, const Trained& trained, const Result& result) 
   }
   const std::string search =
       job.search.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
-  if (const auto advice = sgd::advice_of(losses, search); !advice.empty()) {
+  if (const auto advice = sgd::advice_of(losses, result.measures, search); !advice.empty()) {
     say(stdout, "{}\n", advice);
   }
   const auto& labels = job.data.train->labels.labels;

@@ -46,7 +46,8 @@ void show_measures(const json::value& result) {
   const auto balanced = number(result, {"balanced_accuracy"});
   if (!balanced) return;
   const auto area = number(result, {"roc_auc"});
-  say(stdout, "measures   balanced accuracy {}{}; always predicting the largest class gives {}\n",
+  say(stdout,
+      "measures   balanced accuracy {}{}\nbaseline   {} by always predicting the largest class\n",
       http::percent(result, {"balanced_accuracy"}),
       area ? ", ROC AUC " + http::decimals(area, 4) : "",
       http::percent(result, {"majority_accuracy"}));
@@ -71,7 +72,8 @@ void show_result(const HostPort& from, const json::value& status, const json::va
                  std::optional<double> seconds) {
   const std::string objective = http::decimals(status, {"result", "objective"}, 5);
   if (part(status, {"training", "test_loss"}).is_null()) {
-    say(stdout, "\naccuracy   {}   (objective {})\n", http::kNoTestData, objective);
+    say(stdout, "\n{:11}{}   (objective {})\n", http::measure_of(word(status, {"run", "loss"})),
+        http::kNoTestData, objective);
   } else if (const auto rmse = number(status, {"result", "rmse"})) {
     const auto mean_rmse = number(status, {"result", "mean_rmse"}).value_or(std::nan(""));
     say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
@@ -84,7 +86,10 @@ void show_result(const HostPort& from, const json::value& status, const json::va
         http::decimals(status, {"training", "test_loss"}, 5), objective);
   }
   show_measures(part(status, {"result"}));
-  say(stdout, "updates    {} = {} epochs in {} s, until: {}\n",
+  if (part(status, {"result", "advice"}).is_string()) {
+    say(stdout, "advice     {}\n", word(status, {"result", "advice"}));
+  }
+  say(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n",
       word(status, {"training", "updates_total"}), http::decimals(status, {"training", "epoch"}, 2),
       http::decimals(seconds, 3), word(status, {"training", "stop_reason"}));
   show_holders(status);
@@ -226,7 +231,7 @@ class RunWatch {
     }
     const json::value history = ask(node, "/v1/training/history");
     if (is_first) tell_old_run(ask(node, "/v1/status"), http::elements(history, {"points"}));
-    for (const auto& row : http::elements(history, {"points"})) tell_row(row);
+    for (const auto& row : http::elements(history, {"points"})) tell_row(node, row);
   }
 
   /// Nodes that serve their result may be forgotten ones, of another run than the user means.
@@ -245,7 +250,7 @@ class RunWatch {
   }
 
   void tell(const HostPort& node, std::string_view type, const json::value& event) {
-    if (type == "evaluation") return tell_row(event);
+    if (type == "evaluation") return tell_row(node, event);
     if (type == "member") return tell_member(event, true);
     if (type == "finished")
       return tell_result(node, part(event, {"status"}), part(event, {"report"}));
@@ -265,10 +270,15 @@ class RunWatch {
     say(stdout, "{} waits for {}\n", word(event, {"node", "name"}), waits);
   }
 
-  void tell_row(const json::value& row) {
+  void tell_row(const HostPort& node, const json::value& row) {
     const double updates = number(row, {"updates"}).value_or(0);
     if (updates <= told_updates_) return;
-    if (options_.log_level > 0) say(stdout, "{}", evaluation_text(row, told_updates_ == 0));
+    const bool is_first = told_updates_ == 0;
+    const bool is_numeric =
+        number(row, {"test_rmse"}) ||
+        (is_first && !number(row, {"test_loss"}) &&
+         http::measure_of(word(ask(node, "/v1/status"), {"run", "loss"})) == "RMSE");
+    if (options_.log_level > 0) say(stdout, "{}", evaluation_text(row, is_numeric, is_first));
     told_updates_ = updates;
     seconds_ = number(row, {"t_seconds"});
   }

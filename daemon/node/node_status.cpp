@@ -11,6 +11,7 @@
 #include "daemon/host/version.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
+#include "daemon/report/run_files.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -346,6 +347,7 @@ http::NodeStatus NodeBackend::status() const {
     if (run.final_record()) {
       status.result->objective = known(run.final_record()->result.objective);
       tell_measures(run.final_record()->result.measures, *run.info(), *status.result);
+      status.result->advice = advice_for(*run.info(), *run.final_record());
     }
   }
   return status;

@@ -291,15 +291,8 @@ void RunResults::print_result() {
     node_.log.event(LogLevel::kEvaluations, "advice",
                     {{"hint", fmt::format("{} is {}", judged_by, http::kNoTestData)}});
   }
-  const bool met_limit = record.stop.reason == "epochs" || record.stop.reason == "updates" ||
-                         record.stop.reason == "max_time";
-  sgd::LastLosses losses;
-  for (const auto& point : run.history()) losses.add(point.train_loss, point.test_loss);
-  const bool has_searched = run.info()->settings.lambda.size() > 1;
-  const auto advice =
-      sgd::advice_of(losses, has_searched ? std::string_view() : sgd::kStrengthsToSearch);
-  if (met_limit && !advice.empty()) {
-    node_.log.event(LogLevel::kMinimal, "advice", {{"hint", advice}});
+  if (const auto advice = advice_for(*run.info(), record)) {
+    node_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
   }
   for (std::size_t i = 0; i < record.result.candidates.size(); ++i) {
     node_.log.event(LogLevel::kMinimal, "candidate",

@@ -60,7 +60,10 @@ std::string Waiting::why_alone() const {
     return refusal_text(refused_by.back().reason, refused_by.back().version);
   }
   const std::string problem = seeds_ == nullptr ? "" : seeds_->problem();
-  return problem.empty() ? "no answer" : problem;
+  if (!problem.empty()) return problem;
+  if (node_.options.join.front().port != kDefaultHttpPort) return "no answer";
+  return fmt::format("no answer, but this is the usual port of HTTP, and --join takes {}",
+                     kDefaultGossipPort);
 }
 
 std::optional<std::string> Waiting::text() const {
@@ -76,7 +79,7 @@ std::optional<std::string> Waiting::text() const {
     return percent.empty() ? "its data" : "its data, of which " + percent + " % are read";
   }
   if (is_joining()) {
-    return fmt::format("a node to join; {}: {}", options.join.front().text(), why_alone());
+    return fmt::format("a node that it can join; {}: {}", options.join.front().text(), why_alone());
   }
   const std::size_t live = node_.members().counts().live();
   if (live < options.expect) {

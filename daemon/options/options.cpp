@@ -197,7 +197,7 @@ void check_files(const std::vector<NamedFile>& files, Violations& violations) {
                       : are_read || !is_same_file(file->path, other->path)) {
         continue;
       }
-      violations.push_back(fmt::format("{} and {} name the same file, '{}'; expected two",
+      violations.push_back(fmt::format("{} and {} name the same file, '{}'; expected two files",
                                        other->flag, file->flag, shown(file->path.string())));
     }
   }

@@ -44,7 +44,7 @@ h1 { font-size: 1.5rem; margin: 0; } h2 { font-size: 1rem; margin: 1.2rem 0 .4re
 p { margin: 0; overflow-wrap: anywhere; } .soft, th { color: var(--soft); font-weight: normal; }
 .tiles, .charts { display: grid; gap: 12px; margin: 12px 0;
                   grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); }
-.charts { grid-template-columns: repeat(auto-fit, minmax(min(100%, 26rem), 1fr)); }
+.charts { grid-template-columns: repeat(auto-fill, minmax(min(100%, 26rem), 1fr)); }
 .tiles div, svg { background: var(--card); border: 1px solid var(--line); border-radius: 10px; }
 .tiles div { padding: 10px 14px; }
 .tiles b { font-size: clamp(1.1rem, 3vw, 1.5rem); display: block; }
@@ -68,18 +68,23 @@ summary { cursor: pointer; font-weight: 600; margin-top: 1.2rem; } a { color: va
 
 /// Columns of val_stats.csv and train_stats.csv, which have a row for each evaluation.
 enum Column : std::size_t { kSeconds, kUpdates, kLoss, kAccuracy, kRmse, kColumns };
+constexpr std::array<std::string_view, kColumns> kColumnNames{"t_seconds", "updates", "loss",
+                                                              "accuracy", "rmse"};
 using Rows = std::vector<std::array<double, kColumns>>;
 
-/// NaN if there is no number.
+/// NaN if the file lacks a column, or a field is not a number.
 Rows read_csv(std::string_view text) {
   Rows rows;
-  static_cast<void>(http::take_until(text, '\n'));  // the names of the columns
+  const std::string_view header = http::take_until(text, '\n');
   while (!text.empty()) {
-    auto line = http::take_until(text, '\n');
-    for (double& value : rows.emplace_back()) {
+    auto& row = rows.emplace_back();
+    row.fill(std::nan(""));
+    for (auto names = header, line = http::take_until(text, '\n'); !names.empty();) {
+      const auto name = std::ranges::find(kColumnNames, http::take_until(names, ','));
       const auto field = http::take_until(line, ',');
-      value = std::nan("");
-      std::from_chars(field.data(), field.data() + field.size(), value);
+      if (name == kColumnNames.end()) continue;
+      std::from_chars(field.data(), field.data() + field.size(),
+                      row[static_cast<std::size_t>(name - kColumnNames.begin())]);
     }
   }
   return rows;
@@ -110,17 +115,19 @@ std::string tiles(const json::value& report, const Rows& test) {
   const auto rmse = number(report, {"result", "measures", "rmse"});
   const bool is_tested = part(report, {"run", "test_fingerprint"}).is_string();
   return "<div class=\"tiles\">\n" +
-         (!is_tested ? tile("Test accuracy", "-", std::string(http::kNoTestData))
-          : rmse     ? tile("Test RMSE", http::rounded_text(*rmse),
-                            "always predicting the mean: " +
-                                word(report, {"result", "measures", "mean_rmse"}) +
-                                "; MAE of the model: " + word(report, {"result", "measures", "mae"}))
-                     : tile("Test accuracy",
+         (!is_tested
+              ? tile(fmt::format("Test {}", http::measure_of(word(report, {"settings", "loss"}))),
+                     "-", std::string(http::kNoTestData))
+          : rmse ? tile("Test RMSE", http::rounded_text(*rmse),
+                        "always predicting the mean: " +
+                            word(report, {"result", "measures", "mean_rmse"}) +
+                            "; MAE of the model: " + word(report, {"result", "measures", "mae"}))
+                 : tile("Test accuracy",
                         has_left ? decimals(known(100 * test.back()[kAccuracy]), 2) + " %"
-                                     : percent(report, {"result", "test_accuracy"}),
+                                 : percent(report, {"result", "test_accuracy"}),
                         has_left          ? "when it was measured last"
-                            : majority == "-" ? ""
-                                              : "always predicting the largest class: " + majority)) +
+                        : majority == "-" ? ""
+                                          : "always predicting the largest class: " + majority)) +
          tile(rmse ? "Explained variance" : "Test loss",
               rmse       ? percent(report, {"result", "measures", "r2"})
               : has_left ? decimals(known(test.back()[kLoss]), 5)
@@ -131,8 +138,7 @@ std::string tiles(const json::value& report, const Rows& test) {
          tile("Speed", seconds > 0 ? http::short_number(updates / seconds) + " rows/s" : "-",
               http::short_number(updates) + " rows in " + http::short_duration(seconds)) +
          tile("Nodes", fmt::format("{} of {}", nodes.size() - dead, nodes.size()),
-              has_left ? "this one left before the end"
-                       : "stop reason: " + word(report, {"result", "stop_reason"})) +
+              has_left ? "this one left before the end" : "") +
          "</div>\n";
 }
 
@@ -153,7 +159,10 @@ std::vector<ChartEvent> member_events(const json::value& report) {
   return events;
 }
 
-std::string charts(const json::value& report, const Rows& test, const Rows& train) {
+std::string charts(const json::value& report, const Rows& test, Rows train) {
+  if (word(report, {"settings", "loss"}) == "squared") {  // which is half the mean square
+    for (auto& row : train) row[kRmse] = std::sqrt(2 * row[kLoss]);
+  }
   const auto curves = [&](Column y, double factor) {
     std::vector<Series> series = {{"train", {}}, {"test", {}}, {"saved", {}}};
     double before = 0;
@@ -289,13 +298,17 @@ std::string html_report(const json::value& report, std::string_view val_stats,
       rmse              ? ": RMSE " + http::rounded_text(*rmse)
       : accuracy == "-" ? ""
                         : ": " + accuracy + " accuracy");
-  text +=
-      fmt::format("<p class=\"soft\">run {}, seen from {}; {} loss, lambda {}</p>\n",
-                  html_text(word(report, {"run", "id"})), html_text(word(report, {"node", "name"})),
-                  html_text(word(report, {"settings", "loss"})),
-                  html_text(word(report, {"settings", "lambda"})));
+  text += fmt::format(
+      "<p class=\"soft\">run {}, seen from {}; stop reason: {}; {} loss, lambda {}</p>\n",
+      html_text(word(report, {"run", "id"})), html_text(word(report, {"node", "name"})),
+      html_text(word(report, {"result", "stop_reason"})),
+      html_text(word(report, {"settings", "loss"})),
+      html_text(word(report, {"settings", "lambda"})));
   if (part(report, {"result", "partial"}) == json::value(true)) {
     text += "<p><strong>Partial: not every node confirmed this model.</strong></p>\n";
+  }
+  if (part(report, {"result", "advice"}).is_string()) {
+    text += "<p><strong>Note: " + html_text(word(report, {"result", "advice"})) + "</strong></p>\n";
   }
   text += tiles(report, test) + charts(report, test, read_csv(train_stats));
   text +=

@@ -162,15 +162,15 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
   return text + "\n";
 }
 
-std::string evaluation_text(const json::value& row, bool is_first) {
+std::string evaluation_text(const json::value& row, bool is_numeric, bool is_first) {
   using http::decimals;
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
   std::string_view judged_by = "accuracy";
   std::string judged = decimals(row, {"test_accuracy"}, 2, 100);
   if (judged != "-") judged += '%';
-  if (const auto rmse = http::number(row, {"test_rmse"})) {
+  if (is_numeric) {
     judged_by = "test_rmse";
-    judged = http::rounded_text(*rmse);
+    if (const auto rmse = http::number(row, {"test_rmse"})) judged = http::rounded_text(*rmse);
   } else if (const auto f1 = http::number(row, {"micro_f1"})) {
     judged_by = "micro_f1";
     judged = decimals(f1, 4);

@@ -14,7 +14,8 @@ namespace hogwild::daemon {
 
 /// A line of the table that train, node and watch print, below the heading if it `is_first`.
 /// `row` is a point of /v1/training/history, and may also have `micro_f1`.
-[[nodiscard]] std::string evaluation_text(const boost::json::value& row, bool is_first);
+[[nodiscard]] std::string evaluation_text(const boost::json::value& row, bool is_numeric,
+                                          bool is_first);
 
 /// Measures as report.json has them; what is unknown is null. `of_model` are the model's labels,
 /// ascending.

@@ -115,6 +115,8 @@ json::value result_of(const RunReportFacts& facts) {
   result["best_row"] = record == nullptr || record->history.empty()
                            ? json::value()
                            : json::value(record->model_row());
+  const auto advice = record == nullptr ? std::nullopt : advice_for(*facts.run, *record);
+  result["advice"] = advice ? json::value(*advice) : json::value();
   result["sampling"] = sampling_of(facts.tally);
   result["partial"] = !facts.unreached.empty();
   result["unreached"] = json::value_from(facts.unreached);
@@ -186,6 +188,17 @@ std::string report_json(const RunReportFacts& facts) {
 bool is_uploaded(std::string_view name, bool with_model) {
   return with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt" ||
          name.starts_with("report.");
+}
+
+std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalRecord& record) {
+  sgd::LastLosses losses;
+  const std::string& reason = record.stop.reason;
+  if (reason == "epochs" || reason == "updates" || reason == "max_time") {
+    for (const auto& point : record.history) losses.add(point.train_loss, point.test_loss);
+  }
+  std::string advice = sgd::advice_of(losses, record.result.measures,
+                                      run.candidate_count() > 1 ? "" : sgd::kStrengthsToSearch);
+  return advice.empty() ? std::nullopt : std::optional(std::move(advice));
 }
 
 std::string val_stats_csv(const std::vector<sgd::HistoryPoint>& history) {

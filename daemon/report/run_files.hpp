@@ -34,6 +34,10 @@ inline constexpr std::array<const char*, 9> kRunFiles{
 /// Whether a file is uploaded: statistics and logs are, and the rest where the user wants it.
 [[nodiscard]] bool is_uploaded(std::string_view name, bool with_model);
 
+/// sgd::advice_of() for a run that is over.
+[[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
+                                                    const sgd::FinalRecord& record);
+
 /// A member as report.json lists it.
 struct ReportedNode {
   std::string id;

@@ -131,6 +131,7 @@ function problems({node, run, training, result}, {members, refused_by: refusals}
   if (run.rows_missing) list.push(`${count(run.rows_missing)} training rows are missing, because their nodes are gone.`);
   if (training.waiting_ratio > 0.2) list.push("The workers wait for the network. More nodes will not help.");
   if (result?.partial) list.push(`These nodes did not confirm the final model: ${result.unreached.join(", ")}.`);
+  if (result?.advice) list.push(`Note: ${result.advice}.`);
   return list;
 }
 
@@ -175,7 +176,7 @@ function showStatus(status, points, isSealed) {
   const judged = isNumeric ? "test_rmse" : "test_loss";
   const judge = isNumeric ? figure : loss;
   const savedNote = saved && (isOver ? `the saved model, from epoch ${saved.epoch.toFixed(1)}`
-                                     : `best ${judge(saved[judged])} (epoch ${saved.epoch.toFixed(1)}); this model will be saved`);
+                                     : `the best so far is ${judge(saved[judged])} (epoch ${saved.epoch.toFixed(1)}), and will be saved`);
   for (const [id, title] of [["judged-by", isNumeric ? "Test RMSE" : "Test accuracy"], ["first-curve", isNumeric ? "RMSE" : "Loss"],
                              ["second-curve", isNumeric ? "Explained variance" : "Test accuracy"]]) show(id, title);
   show("accuracy", isNumeric ? figure(training.test_rmse) : percent(training.test_accuracy));
@@ -190,7 +191,7 @@ function showStatus(status, points, isSealed) {
   show("speed-note", `${count(training.updates_total)} rows in ${span(elapsed)}`);
   const {alive, suspect, dead} = cluster.members;
   show("nodes", isOver ? `${result.nodes}` : `${alive} of ${alive + suspect + dead}`);
-  show("nodes-note", isOver ? (result.nodes > 1 ? "hold the same model" : "") : replica.divergence ? "catching up" : alive > 1 ? "all in sync" : "");
+  show("nodes-note", isOver ? (result.nodes > 1 ? "hold the same model" : "") : replica.divergence ? "catching up" : alive > 1 ? `${alive} in sync` : "");
 
   const line = (key, shownAs = (y) => y, isShown = () => true) => points.filter((each, at) => isKnown(each[key]) && isShown(each, at))
     .map((each) => ({x: each.t_seconds, y: shownAs(each[key])}));

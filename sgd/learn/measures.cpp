@@ -148,6 +148,11 @@ double Measures::errors_left() const {
   return is_numeric() ? 1.0 - regression.r2 : (1.0 - accuracy()) / (1.0 - majority_accuracy());
 }
 
+bool Measures::is_no_better_than_guessing() const {
+  if (rows == 0 || is_multilabel || !(errors_left() >= 1.0)) return false;
+  return is_numeric() || balanced_accuracy() < 1.2 / static_cast<double>(labels.size());
+}
+
 double Measures::macro_precision() const { return mean_over_labels(*this, precision_of); }
 
 double Measures::macro_recall() const { return mean_over_labels(*this, recall_of); }

@@ -62,6 +62,9 @@ struct Measures {
   [[nodiscard]] double accuracy() const;
   /// How much is left of the errors (of numbers: of their squares) of always saying the same.
   [[nodiscard]] double errors_left() const;
+  /// Whether always giving the same answer is as good. A model that finds a rare class is better,
+  /// although its accuracy may be lower.
+  [[nodiscard]] bool is_no_better_than_guessing() const;
   /// Unweighted means over all labels. Classes that are neither actual nor predicted do not count.
   [[nodiscard]] double macro_precision() const;
   [[nodiscard]] double macro_recall() const;

@@ -118,6 +118,15 @@ class Effects {
 
 }  // namespace
 
+std::vector<double> effects_of(const LinearModel& model, const FeatureNotes& notes) {
+  const Effects all(model, notes);
+  std::vector<double> effects;
+  for (std::size_t i = 0; i < notes.name.size(); ++i) {
+    for (std::size_t c = 0; c < model.column_count(); ++c) effects.push_back(all.of(i, c));
+  }
+  return effects;
+}
+
 std::vector<MainEffect> main_effects(const LinearModel& model, const FeatureNotes& notes) {
   const std::size_t columns = model.column_count();
   const std::size_t labels = model.is_numeric() ? 2 : model.labels.size();
@@ -153,7 +162,8 @@ std::string effects_text(std::span<const MainEffect> effects, double errors_left
   for (const MainEffect& effect : effects) {
     if (label == nullptr || effect.label != *label) {
       label = &effect.label;
-      text += label->empty() ? "what matters most:\n" : "what speaks for " + *label + ":\n";
+      text += label->empty() ? "what matters most:\n"
+                             : "what predicts \"" + *label + "\" (weight times spread):\n";
     }
     char number[32];
     std::snprintf(number, sizeof number, label->empty() ? "%7.0f %%  " : form,

@@ -19,10 +19,12 @@ struct MainEffect {
   friend bool operator==(const MainEffect&, const MainEffect&) = default;
 };
 
-/// The columns of a table that matter most. Then the features that speak most for each label, the
-/// strongest first: 10 of each of two labels, fewer if there are more labels. A category is
-/// compared with the average of its column: otherwise all of them could speak for one label.
+/// The effect of each weight, in the order of LinearModel::weight: weight times spread. A category
+/// is compared with the average of its column; otherwise all of them could predict one label.
 /// Nothing without names.
+[[nodiscard]] std::vector<double> effects_of(const LinearModel& model, const FeatureNotes& notes);
+/// The columns of a table that matter most. Then the features with the largest effects on each
+/// label: 10 for each of two labels, fewer if there are more labels. Nothing without names.
 [[nodiscard]] std::vector<MainEffect> main_effects(const LinearModel& model,
                                                    const FeatureNotes& notes);
 /// The same as a table for people; nothing if there are none. `errors_left` is the share of the

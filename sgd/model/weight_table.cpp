@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "sgd/data/csv.hpp"
+#include "sgd/model/main_effects.hpp"
 
 namespace hogwild::sgd {
 
@@ -21,7 +22,7 @@ std::string to_weights_csv(const LinearModel& model, const FeatureNotes& notes) 
                     : columns == 1 ? "id,weight\n"
                                    : "id,weight,label\n";
   const auto append_lines = [&](std::size_t id, const double* weight, std::string_view name,
-                                double spread) {
+                                const double* effect) {
     for (std::size_t c = 0; c < columns; ++c) {
       if (weight[c] == 0.0) continue;
       out += std::to_string(id) + ',';
@@ -36,25 +37,26 @@ std::string to_weights_csv(const LinearModel& model, const FeatureNotes& notes) 
       }
       if (is_named) {
         out += ',';
-        if (id != 0) append_number(weight[c] * spread, out);
+        if (effect != nullptr) append_number(effect[c], out);
       }
       out += '\n';
     }
   };
-  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, 0.0);
+  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr);
   std::vector<std::size_t> order(model.feature.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
-  const auto effect = [&](std::size_t i) {  // on the label that it speaks most for or against
+  const std::vector<double> effects = effects_of(model, notes);
+  const auto largest_effect = [&](std::size_t i) {
     double most = 0.0;
-    for (std::size_t c = 0; c < columns; ++c) {
-      most = std::max(most, std::abs(model.weight[i * columns + c]));
-    }
-    return most * notes.spread[i];
+    for (std::size_t c = 0; c < columns; ++c)
+      most = std::max(most, std::abs(effects[i * columns + c]));
+    return most;
   };
-  if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), effect);
+  if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), largest_effect);
   for (const std::size_t i : order) {
     append_lines(std::size_t{model.feature[i]} + 1, &model.weight[i * columns],
-                 is_named ? notes.name[i] : std::string_view(), is_named ? notes.spread[i] : 0.0);
+                 is_named ? notes.name[i] : std::string_view(),
+                 is_named ? &effects[i * columns] : nullptr);
   }
   return out;
 }

@@ -135,7 +135,7 @@ class OnATerminal(SwarmTest):
             terminal.await_text(r"\x1b\[Ktraining  epoch")
             terminal.process.send_signal(SIGINT)
             self.assertEqual(terminal.end(), 130)
-            self.assertRegex(terminal.read(), rf"until: interrupted(?s:.*)files +{out}")
+            self.assertRegex(terminal.read(), rf"stop reason: interrupted(?s:.*)files +{out}")
         self.assertTrue((out / "model.liblinear").exists())
 
     def test_a_node_that_is_interrupted_among_others_says_what_it_leaves(self):

@@ -207,7 +207,17 @@ class Watch(SwarmTest):
             ended = run(command, f"127.0.0.1:{free_port()}", node.http)
             self.assertEqual(ended.returncode, 0, ended.stderr)
             self.assertRegex(ended.stdout, ROW)
-            self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, until: epochs")
+            self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs")
+
+    def test_a_model_that_only_guesses_is_named_wherever_the_result_is_shown(self):
+        rows = self.directory / "rows.svm"
+        rows.write_text("".join(f"{int(i % 5 < 2)} 1:{i % 7 + 1}\n" for i in range(700)))  # the column has no information
+        advice = "the model is no better than always predicting the largest class"
+        self.assertIn(advice, run("train", rows, "--test", rows, "--epochs", 20).stdout)
+        node = self.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")
+        self.assertIn(advice, run("watch", node.http).stdout)
+        self.assertIn(advice, run("status", node.http).stdout)
+        self.assertIn(advice, (node.out / "report.html").read_text())
 
     def test_nobody_there_is_an_error_at_once(self):
         port = free_port()

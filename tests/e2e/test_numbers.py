@@ -39,7 +39,7 @@ class Numbers(SwarmTest):
             measures = json.loads(report.read_text())["measures"]
             self.assert_right(measures["rmse"])
             self.assertGreater(measures["r2"], 0.99)
-            self.assertRegex(shown, "what speaks for more:\n.* area\n")
+            self.assertRegex(shown, 'what predicts "more".*\n.* area\n')
             self.assertIn(f"RMSE {measures['rmse']:.6g}, MAE {measures['mae']:.6g}", shown)
         new = self.directory / "new.csv"
         new.write_text("year,area\n1980,100\n2000,100\n")

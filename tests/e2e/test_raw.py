@@ -166,7 +166,7 @@ class Raw(SwarmTest):
         ended = self.hogwild("local", "async", "2", "--train", self.reviews(300), "--label", "sentiment", "--columns", "date=ignored",
                              "--test", "20%", "--epochs", "5", "--out", out)
         self.assertIn("text columns: review", ended.stdout)
-        self.assertRegex(ended.stdout, r"(?s)what speaks for positive:\n.*  review:good\n.*what speaks for negative:\n.*  review:slow\n")
+        self.assertRegex(ended.stdout, r'(?s)what predicts "positive".*  review:good\n.*what predicts "negative".*  review:slow\n')
         ended = self.hogwild("predict", "--model", out / "node-2" / "model.liblinear", "--data",
                              self.path("new.csv", "review,price\na good one,80\nslow and bad,\n"))
         self.assertEqual(ended.stdout, "positive\nnegative\n")

@@ -20,7 +20,8 @@ BOOST_AUTO_TEST_CASE(main_effects_compare_features_of_all_sizes_and_name_their_c
       (effects == std::vector<MainEffect>{
                       {"large", "yes", 10.0}, {"small", "yes", 0.2}, {"against", "no", 3.0}}));
   BOOST_TEST(effects_text(effects) ==
-             "what speaks for yes:\n  10.0000  large\n   0.2000  small\nwhat speaks for no:\n"
+             "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
+             "small\nwhat predicts \"no\" (weight times spread):\n"
              "   3.0000  against\n");
   const FeatureNotes three{.name = {"a", "b"}, .spread = {1.0, 1.0}};
   BOOST_TEST(
@@ -51,9 +52,9 @@ BOOST_AUTO_TEST_CASE(categories_speak_against_the_average_of_their_column) {
   BOOST_TEST(effects[3].effect == 1.5, boost::test_tools::tolerance(1e-12));
   BOOST_TEST(effects[4].name == "news=yes");
   BOOST_TEST(effects[4].label == "stays");
-  BOOST_TEST(
-      effects_text(effects).starts_with("what matters most:\n     75 %  age\n     25 %  news\n"
-                                        "what speaks for leaves:\n   3.0000  higher age\n"));
+  BOOST_TEST(effects_text(effects).starts_with(
+      "what matters most:\n     75 %  age\n     25 %  news\n"
+      "what predicts \"leaves\" (weight times spread):\n   3.0000  higher age\n"));
 }
 
 BOOST_AUTO_TEST_CASE(a_column_that_alone_gives_the_answer_is_named) {
