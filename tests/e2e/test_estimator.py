@@ -101,12 +101,12 @@ class Estimator(SwarmTest):
             self.assertLessEqual(model.n_iter_, 20)
             self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[0])
 
-    def test_parts_are_as_good_as_all_rows(self):
-        at_once = HogwildClassifier("log_loss", random_state=0).fit(self.X, self.y)
+    def test_parts_are_as_good_as_one_pass_over_all_rows(self):
+        at_once = HogwildClassifier("log_loss", max_iter=1, random_state=0).fit(self.X, self.y)
         model = HogwildClassifier("log_loss", random_state=0)
         for part in np.array_split(np.arange(2000), 10):
             model.partial_fit(self.X[part], self.y[part], classes=["a", "b", "c"])
-        self.assertGreater(model.score(self.X, self.y), at_once.score(self.X, self.y) - 0.02)
+        self.assertGreater(model.score(self.X, self.y), at_once.score(self.X, self.y) - 0.015)
         model.partial_fit(self.X[:1], self.y[:1])  # rows of one class
         with self.assertRaisesRegex(ValueError, "classes that the first call did not name"):
             model.partial_fit(self.X[:2], ["a", "d"])
