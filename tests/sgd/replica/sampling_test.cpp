@@ -5,6 +5,7 @@
 
 #include "sgd/data/source.hpp"
 #include "sgd/replica/block_plan.hpp"
+#include "tests/seeds.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 
 namespace hogwild::sgd {
@@ -105,6 +106,7 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
 BOOST_AUTO_TEST_CASE(slow_nodes_cost_little_of_the_model) {
   const TrainingSet set = *load_training(*parse_data_source("synth:rcv1?n=50000"), /*threads=*/2);
   for (const std::size_t slow : {0U, 2U, 4U, 7U}) {
+    if (slow != 4 && !is_thorough()) continue;
     LockstepOptions options{.rows_a_tick = std::vector<std::uint32_t>(8, 48)};
     for (std::size_t i = 0; i < slow; ++i) options.rows_a_tick[i * 8 / slow] = 12;
     const auto [best_one, best_two] = objectives(set, options, false);
