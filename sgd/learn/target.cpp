@@ -38,8 +38,8 @@ double residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
     if (round == kRounds || !(spread > 0)) return spread;
     const Eigen::VectorXd weight = (kEfficientWidth * spread / residual.array().abs()).min(1.0);
     const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
-    Eigen::MatrixXd gram = weighted.transpose() * x;
-    gram.diagonal() *= 1 + 1e-10;  // columns may depend on each other
+    Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
+    gram.diagonal() *= 1 + 1e-10;                                // columns may depend on each other
     residual = y - x * gram.ldlt().solve(weighted.transpose() * y);
   }
 }
