@@ -83,8 +83,16 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
 void Node::open_ports() {
   NodeOptions& options = base_.options;
   const auto first = options.http.port;
+  // A node without data leaves the port that it joins to the node that may start a moment later.
+  const auto is_own_seed = [&](const HostPort& seed) {
+    return seed.is_loopback() && seed.port == options.gossip.port &&
+           !options.given.contains("gossip") && options.learn.train.empty() &&
+           options.mode != NodeMode::kIdle;
+  };
   for (int left = kMostPortsTried;; --left) {
     try {
+      if (std::ranges::any_of(options.join, is_own_seed))
+        throw PortInUse("gossip", "no port is free");
       ports_.open();
       backend_->listen();
       break;

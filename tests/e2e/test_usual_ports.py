@@ -2,9 +2,10 @@
 
 import os
 import re
+import subprocess
 import unittest
 
-from swarm import HOGWILD, SIGINT, SIGKILL, TEST, TRAIN, SwarmTest, enter_own_network, needs_tool, run, wait_until
+from swarm import HOGWILD, SIGINT, SIGKILL, SwarmTest, TEST, TRAIN, clean_environment, enter_own_network, needs_tool, run, wait_until
 from terminal import Terminal
 
 SLOW = ["--max-time", "60s", "--rate", "5000", "--early-stopping", "0"]
@@ -22,6 +23,19 @@ class UsualPorts(SwarmTest):
         """A node at the usual ports, or the next ones."""
         gossip = f"127.0.0.1:{http - 1}"
         return self.start(name, "--gossip", gossip, "--http", f"127.0.0.1:{http}", "--train", TRAIN, "--test", TEST, *arguments)
+
+    def test_a_joiner_that_starts_first_leaves_the_usual_ports_to_its_seed(self):
+        def start(name, *arguments):
+            process = subprocess.Popen([HOGWILD, "node", "--name", name, "--out", self.directory / name, *arguments],
+                                       stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL, env=clean_environment())
+            self.addCleanup(process.wait)
+            self.addCleanup(process.kill)
+            return process
+
+        joiner = start("b", "--join", "localhost")
+        wait_until(lambda: run("status").returncode == 0, "the joiner has its ports")
+        seed = start("a", "--train", TRAIN, "--expect", "2", "--epochs", "1")
+        self.assertEqual([seed.wait(60), joiner.wait(60)], [0, 0])
 
     def test_any_node_of_this_machine_answers_when_the_first_one_is_gone(self):
         first = self.start_usual("node-1", 7421, "--expect", "3", *SLOW)
