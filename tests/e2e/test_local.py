@@ -211,13 +211,15 @@ class Watch(SwarmTest):
 
     def test_a_model_that_only_guesses_is_named_wherever_the_result_is_shown(self):
         rows = self.directory / "rows.svm"
-        rows.write_text("".join(f"{int(i % 5 < 2)} 1:{i % 7 + 1}\n" for i in range(700)))  # the column has no information
+        rows.write_text("".join(f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)))  # the column has no information
         advice = "the model is no better than always predicting the largest class"
         self.assertIn(advice, run("train", rows, "--test", rows, "--epochs", 20).stdout)
         node = self.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")
         self.assertIn(advice, run("watch", node.http).stdout)
         self.assertIn(advice, run("status", node.http).stdout)
         self.assertIn(advice, (node.out / "report.html").read_text())
+        train_accuracy = float((node.out / "train_stats.csv").read_text().splitlines()[-1].split(",")[3])
+        self.assertLess(train_accuracy, 0.55)  # of rows, not of four decisions per row
 
     def test_nobody_there_is_an_error_at_once(self):
         port = free_port()
