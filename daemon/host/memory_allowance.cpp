@@ -163,9 +163,9 @@ std::jthread watch_memory() {
       if (left < reserve) left = available_bytes();  // other processes may have given some back
       if (left < reserve) {
         say(stderr,
-            "hogwild: out of memory: the data need more than {} MiB, and {} MiB are available; "
-            "expected more memory, or fewer features or threads\n",
-            own >> 20U, (own + left) >> 20U);
+            "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
+            "MiB are available; expected more memory, or fewer features or threads\n",
+            own >> 20U, left >> 20U);
         ::_exit(kFailed);
       }
       const std::chrono::microseconds pause(
