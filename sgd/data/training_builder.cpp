@@ -199,7 +199,7 @@ class TrainingBuilder::Layout {
     lane.push_back(0);  // takes the squares of entries that wait
     std::uint64_t* const sums = lane.data();
     const std::size_t size = features.size();
-    Array<Waiting> waiting(size + 1);  // only the pages of those that wait are touched
+    Array<Waiting> waiting(size + 1);  // pages that stay unused cost no memory
     std::size_t count = 0;
     for (std::size_t i = 0; i < size + 2 * kAhead; ++i) {
       if (i < size) numbering_.prefetch(features[i]);

@@ -27,7 +27,7 @@ inline constexpr std::uint32_t kMostHalvings = 5;
 /// The same for the labels of `rows`, with the halvings. A wrong label pulls the model by the width
 /// of the loss, so the width must be near the residuals, however far the labels spread (Huber
 /// 1964). The residuals are those of a robust fit to the first 1,024 rows and 64 features.
-/// Cost: 20 ms more at most.
+/// Cost: also 12 least-squares fits of that size.
 [[nodiscard]] NumberRange range_of(const TrainingRows& rows);
 
 /// Training sees (y − centre) / unit in place of a number y, so that prices and shares are learned
