@@ -169,7 +169,7 @@ Step describe_run(Job& job) {
     return failure(kBadData, job.learn.train + ": " + why);
   }
   job.info.constants = run_constants(data);
-  train.mean_square = {};  // training uses this memory again
+  train.mean_square = std::vector<double>();  // training uses this memory again
   job.info.recipe = std::move(data.recipe);
   job.info.names = std::move(train.names);
   return {};

@@ -53,7 +53,8 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan left_out,
       published_({rule_.feature_count(), rows.column_count()}),
       own_(published_.layout()),
       queue_(queue_capacity(row_count_)),
-      pool_({rows, rule_, published_, own_, queue_, pace_, kernels, threads}, {},
+      pool_(std::in_place,
+            sgd::Workplace{rows, rule_, published_, own_, queue_, pace_, kernels, threads}, nullptr,
             cpus_to_keep(pinning, threads)) {
   if (rule_.last_example > 0) rule_.last_example = static_cast<double>(most_updates_);  // of a fold
   if (initial != nullptr) published_.install(*initial);
@@ -95,12 +96,12 @@ void LocalTrainer::run_workers() {
   const auto take_time = [&] {
     train_s_ = before_s + std::chrono::duration<double>(Clock::now() - start).count();
   };
-  pool_.start();
-  const auto ended = std::async(std::launch::async, [this] { pool_.join(); });
+  pool_->start();
+  const auto ended = std::async(std::launch::async, [this] { pool_->join(); });
   do {
     take_time();
     if (must_end()) {
-      pool_.stop();
+      pool_->stop();
       ended.wait();
     }
   } while (ended.wait_for(std::min(kLook, seconds_left())) != std::future_status::ready);
@@ -131,7 +132,7 @@ std::uint64_t LocalTrainer::next_look() const {
 
 LocalProgress LocalTrainer::train_on() {
   const std::uint64_t epoch = next_look();
-  const auto before = published_.image().scalars;
+  const auto before = published_.image_scalars();
   do {
     queue_.reopen();
     fill_queue(epoch);
@@ -140,7 +141,7 @@ LocalProgress LocalTrainer::train_on() {
   } while (!is_over() && published_.examples() / row_count_ < epoch);
 
   LocalProgress progress{
-      .train_s = train_s_, .updates = published_.examples(), .nonzeros = pool_.nonzeros()};
+      .train_s = train_s_, .updates = published_.examples(), .nonzeros = pool_->nonzeros()};
   const auto grown = [&](std::uint32_t cell) {
     return static_cast<double>(published_.scalar(cell) - before[cell]);
   };
@@ -154,6 +155,7 @@ LocalProgress LocalTrainer::train_on() {
   }
   progress.has_fault = pace_.has_fault.load();
   progress.is_over = is_over();
+  if (progress.is_over) pool_.reset();  // the model gets the memory of the replicas
   return progress;
 }
 

@@ -3,7 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
+#include <optional>
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/training/training_data.hpp"
@@ -45,7 +45,7 @@ class LocalTrainer {
                unsigned threads, Pinning pinning, const sgd::SumsImage* initial = nullptr);
 
   /// Trains to the next epoch that is worth a look, or to the limit: through one epoch, or, of
-  /// small sets, which need hundreds, to the next sgd::next_mark().
+  /// small sets, which need hundreds, to the next sgd::next_mark(). REQUIRES: it is not over.
   LocalProgress train_on();
   /// The state now. REQUIRES: train_on() is not running.
   [[nodiscard]] sgd::SumsImage image() const { return published_.image(); }
@@ -74,7 +74,7 @@ class LocalTrainer {
   sgd::Pace pace_;
   std::uint64_t pushed_updates_ = 0;
   double train_s_ = 0;
-  WorkerPool pool_;
+  std::optional<WorkerPool> pool_;  ///< until training is over
 };
 
 }  // namespace hogwild::daemon

@@ -68,11 +68,12 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
   std::size_t first_alike = factors.size();
   while (first_alike > 0 && factors[first_alike - 1] == factors.back()) --first_alike;
   const double unit = constants.unit_of(first_alike);
-  std::vector<sgd::LinearModel> parts(kParts);
-  sgd::for_each_part(kParts, threads, [&](std::size_t part) {
+  model.feature.reserve(features.size());  // pages that stay unused cost no memory
+  model.weight.reserve(features.size() * columns);
+  const auto add_part = [&](std::size_t part, std::size_t /*last*/, sgd::Turn& turn) {
     constexpr std::size_t kAhead = 32;  // features whose weights are on their way from memory
     const auto ranks = features.ranks_of(part, kParts);
-    sgd::LinearModel piece;  // not in `parts`, where threads would write to the same cache lines
+    sgd::LinearModel piece;
     piece.feature.resize(ranks.size());
     piece.weight.resize(ranks.size() * columns);
     std::size_t count = 0;
@@ -91,16 +92,13 @@ sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& i
     }
     piece.feature.resize(count);
     piece.weight.resize(count * columns);
-    parts[part] = std::move(piece);
-  });
-  std::size_t size = 0;
-  for (const sgd::LinearModel& part : parts) size += part.feature.size();
-  model.feature.reserve(size);
-  model.weight.reserve(size * columns);
-  for (const sgd::LinearModel& part : parts) {
-    model.feature.insert(model.feature.end(), part.feature.begin(), part.feature.end());
-    model.weight.insert(model.weight.end(), part.weight.begin(), part.weight.end());
-  }
+    if (turn.await()) {
+      model.feature.insert(model.feature.end(), piece.feature.begin(), piece.feature.end());
+      model.weight.insert(model.weight.end(), piece.weight.begin(), piece.weight.end());
+    }
+    return sgd::Checked();
+  };
+  sgd::for_each_range_in_turn(kParts, 1, threads, add_part).value();
   model.sigmoids = sigmoids;
   model.recipe = info.recipe;
   model.rows = info.rows_learned();

@@ -1,6 +1,7 @@
 #include "sgd/data/feature_order.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <numeric>
 #include <utility>
 
@@ -70,24 +71,66 @@ FeatureOrder::Numbering::Numbering(Parts sample, Parts all, std::uint32_t featur
   // The table counts the sample, downwards from kNoRank.
   std::vector<std::uint32_t> seen;
   std::size_t sampled = 0;
-  for (const Features row : sample) {
-    sampled += row.size();
-    for (const std::uint32_t feature : row) prefetch(feature);
-    for (const std::uint32_t feature : row) {
+  for (std::size_t row = 0; row < sample.size(); ++row) {
+    sampled += sample[row].size();
+    for (const std::uint32_t soon : sample[std::min(row + 1, sample.size() - 1)]) {
+      __builtin_prefetch(table.data() + soon, 1);
+    }
+    for (const std::uint32_t feature : sample[row]) {
       if (table[order_.slot_of(feature)]-- == kNoRank) seen.push_back(feature);
     }
   }
   std::vector<std::uint64_t> frequent;
-  for (const std::uint32_t feature : seen) {
+  for (std::size_t i = 0; i < seen.size(); ++i) {
+    if (i + kAhead < seen.size()) __builtin_prefetch(table.data() + seen[i + kAhead], 1);
+    const std::uint32_t feature = seen[i];
     const std::uint64_t rarity = std::exchange(table[order_.slot_of(feature)], kNoRank);
     if (rarity < kNoRank - 1) frequent.push_back(rarity << 32U | feature);
   }
   std::ranges::sort(frequent);
-  frequent_size_ = frequent.size();
   const std::size_t once = seen.size() - frequent.size();
   expected_size_ = std::min(table.size(), seen.size() + once * (entries / (sampled + 1)));
   order_.feature_of_rank_.reserve(expected_size_);
   for (const std::uint64_t key : frequent) add(static_cast<std::uint32_t>(key));
+}
+
+// Relaxed, here and in number(): a rank never changes once it is set.
+inline std::uint32_t FeatureOrder::Numbering::add(std::uint32_t feature) {
+  const std::atomic_ref rank(order_.rank_[order_.slot_of(feature)]);
+  if (rank.load(std::memory_order_relaxed) == kNoRank) {
+    rank.store(order_.size(), std::memory_order_relaxed);
+    order_.feature_of_rank_.push_back(feature);
+  }
+  return rank.load(std::memory_order_relaxed);
+}
+
+// Three short loops are faster than one: more reads of the table are under way at a time.
+std::optional<std::size_t> FeatureOrder::Numbering::number(std::span<std::uint32_t> features,
+                                                           Turn& turn) {
+  constexpr std::uint32_t kNew = 1U << 31U;  // above every feature and every rank
+  std::uint32_t* const table = order_.rank_.data();
+  const bool is_dense = order_.ids_.empty();
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    if (i + kAhead < features.size()) __builtin_prefetch(table + features[i + kAhead]);
+    const std::atomic_ref rank(table[is_dense ? features[i] : order_.find_slot(features[i])]);
+    features[i] = std::min(rank.load(std::memory_order_relaxed), features[i] + kNew);
+  }
+
+  Array<std::uint32_t*> waiting(features.size() + 1);  // pages that stay unused cost no memory
+  std::size_t count = 0;
+  for (std::uint32_t& feature : features) {
+    waiting[count] = &feature;
+    count += feature >= kNew ? 1U : 0U;  // no branch: new features come at random
+  }
+
+  if (!turn.await()) return std::nullopt;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (i + kAhead < count) __builtin_prefetch(table + (*waiting[i + kAhead] - kNew), 1);
+    *waiting[i] = add(*waiting[i] - kNew);
+  }
+  const std::size_t rank_count = order_.size();
+  turn.pass();
+  return rank_count;
 }
 
 FeatureOrder FeatureOrder::Numbering::finish() && {

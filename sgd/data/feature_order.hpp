@@ -1,7 +1,7 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -9,6 +9,8 @@
 #include "sgd/data/array.hpp"
 
 namespace hogwild::sgd {
+
+class Turn;
 
 /// The numbering of features that a run trains in: by descending frequency in the first rows that
 /// are trained, then by the first row that has them, then by id.
@@ -23,6 +25,9 @@ class FeatureOrder {
   /// Rows whose features are counted, about as many: the first ones. Smaller sets are counted
   /// whole.
   static constexpr std::uint32_t kSample = 8192;
+
+  /// How many entries ahead of their use the places of a large table are prefetched.
+  static constexpr std::size_t kAhead = 96;
 
   /// No features.
   FeatureOrder() = default;
@@ -58,8 +63,6 @@ class FeatureOrder {
   /// The features of part `part` of `parts`, ascending, each with its rank.
   [[nodiscard]] std::vector<std::pair<std::uint32_t, std::uint32_t>> ranks_of(
       std::size_t part, std::size_t parts) const;
-  /// Asks for what rank_of(feature) reads, where that is a table.
-  void prefetch(std::uint32_t feature) const { __builtin_prefetch(rank_.data() + feature); }
 
  private:
   /// Where the rank of a feature stands in rank_; past its end if it has none.
@@ -77,7 +80,7 @@ class FeatureOrder {
 
 /// Makes a FeatureOrder in one pass over the rows, in the order in which they are trained.
 ///
-/// Threads: add() from one at a time; const members from any, also meanwhile.
+/// Threads: number() from several.
 /// Cost: 4 bytes per feature id. If that were more than the rows themselves, 8 bytes per used id
 /// and a sort of all entries.
 class FeatureOrder::Numbering {
@@ -87,34 +90,21 @@ class FeatureOrder::Numbering {
   Numbering(std::span<const Features> sample, std::span<const Features> all,
             std::uint32_t feature_count, unsigned threads);
 
-  /// The number of features that got their ranks from the sample.
-  [[nodiscard]] std::size_t frequent_size() const { return frequent_size_; }
   /// A generous estimate of the number of features: new ones keep coming as at the end of the
   /// sample (Good 1953).
   [[nodiscard]] std::size_t expected_size() const { return expected_size_; }
-  void prefetch(std::uint32_t feature) const { order_.prefetch(feature); }
-  /// The rank of a feature of the rows, or kNoRank if it has none yet.
-  [[nodiscard]] std::uint32_t find(std::uint32_t feature) const {
-    return rank(feature).load(std::memory_order_relaxed);  // a rank never changes once it is set
-  }
-  /// The rank of a feature of the rows. If it has none yet, it gets the next one.
-  std::uint32_t add(std::uint32_t feature) {
-    if (const std::uint32_t known = find(feature); known != kNoRank) return known;
-    const std::uint32_t next = order_.size();
-    order_.feature_of_rank_.push_back(feature);
-    rank(feature).store(next, std::memory_order_relaxed);
-    return next;
-  }
+  /// Replaces the features of the next rows by their ranks. New features wait for the `turn`, so
+  /// any number of threads gives the same ranks. Returns the number of ranks so far, or nothing if
+  /// another piece has failed.
+  [[nodiscard]] std::optional<std::size_t> number(std::span<std::uint32_t> features, Turn& turn);
   /// REQUIRES: each feature of the rows has a rank.
   [[nodiscard]] FeatureOrder finish() &&;
 
  private:
-  [[nodiscard]] std::atomic_ref<std::uint32_t> rank(std::uint32_t feature) const {
-    return std::atomic_ref(order_.rank_[order_.slot_of(feature)]);
-  }
+  /// The rank of a feature of the rows. If it has none yet, it gets the next one.
+  std::uint32_t add(std::uint32_t feature);
 
-  mutable FeatureOrder order_;  ///< std::atomic_ref takes no const value
-  std::size_t frequent_size_ = 0;
+  FeatureOrder order_;
   std::size_t expected_size_ = 0;
 };
 

@@ -1,11 +1,14 @@
 #include "sgd/data/labels.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <iterator>
 #include <numeric>
 #include <utility>
+
+#include "sgd/data/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -35,14 +38,13 @@ Checked check_one_each(const Dataset& dataset, const std::string& wanted) {
   return {};
 }
 
-/// Gathers the different labels of a set. Labels come in runs, or only few are different: the one
-/// seen last is found at once, the others by a binary search.
+/// Gathers the different labels of a set. A small table finds most of them without a search.
 class LabelCollector {
  public:
   /// False where this is one label too many.
   bool add(float label) {
-    if (label == last_) return true;
-    last_ = label;
+    float& recent = recent_[mix64(std::bit_cast<std::uint32_t>(label)) % recent_.size()];
+    if (std::exchange(recent, label) == label) return true;
     const auto at = std::lower_bound(labels_.begin(), labels_.end(), label);
     if (at != labels_.end() && *at == label) return true;
     if (labels_.size() == kMostColumns) return false;
@@ -53,7 +55,7 @@ class LabelCollector {
 
  private:
   std::vector<float> labels_;
-  float last_ = kNoLabel;
+  std::vector<float> recent_ = std::vector(256, kNoLabel);
 };
 
 /// The other class of a set that has only `label`.
@@ -83,13 +85,14 @@ std::expected<EncodedLabels, DataError> encode_two_classes(const Dataset& datase
   std::vector<float> sign(dataset.label.size());
   for (std::size_t row = 0; row < sign.size(); ++row) {
     const float label = dataset.label[row];
-    if (label != positive && label != negative) {
+    // Classes come at random, so no branch depends on the class.
+    sign[row] = static_cast<float>(int{label == positive} - int{label == negative});
+    if (sign[row] == 0.0F) {
       return std::unexpected(error_at(dataset, row,
                                       "label " + label_text(label) + "; expected " +
                                           label_text(negative) + " or " + label_text(positive) +
                                           ", the classes of the training data"));
     }
-    sign[row] = label == positive ? 1.0F : -1.0F;
   }
   return EncodedLabels{.rows = RowLabels(std::move(sign))};
 }

@@ -24,6 +24,31 @@ const char* skip_blanks(const char* at) {
   return at;
 }
 
+/// Reads values, and knows the last one by its text. In normalised rows of zeros and ones all
+/// values are equal, and to compare a long one takes a fraction of the time to read it.
+class ValueReader {
+ public:
+  /// As read_decimal(), but a value that no blank or line end follows is kNotANumber.
+  [[gnu::always_inline]] Decimal read(const char* text, const char* end) {
+    // Two words cover a value of up to 15 bytes and the byte that ends it.
+    if (load_digits(text) == load_digits(last_) && size_ < 16) {
+      const std::size_t rest = std::max<std::size_t>(size_, 7) - 7;
+      if (load_digits(text + rest) == load_digits(last_ + rest)) return {text + size_, value_};
+    }
+    const Decimal number = read_decimal(text, end);
+    if (!ends_token(*number.end)) return {.state = DecimalState::kNotANumber};
+    last_ = text;
+    size_ = static_cast<std::size_t>(number.end - text);
+    value_ = number.value;
+    return number;
+  }
+
+ private:
+  const char* last_ = "no value";
+  std::size_t size_ = 16;
+  float value_ = 0.0F;
+};
+
 /// Reads the rows of a text; used once. It loads up to 24 bytes of the padding behind the text.
 ///
 /// Each step takes a place in the text. It returns the place behind what it has read, or null after
@@ -120,6 +145,7 @@ class SvmlightParser {
     std::uint32_t id_size = 1;  // digits of the last id: mostly of the next one, too
     std::uint32_t last_id = 0;
     std::uint32_t steps = 0;  // their top bit is set once an id is not above the one before it
+    ValueReader reader;
     for (const char* at = first_entry;; ++count) {
       std::uint32_t id = read_digits(at + 1, id_size);
       const char* colon = at + 1 + id_size;
@@ -136,10 +162,9 @@ class SvmlightParser {
         }
         id_size = static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(colon - at, 8));
       }
-      const Decimal number = read_decimal(colon + 1, end_);
-      if (number.state != DecimalState::kOk || !ends_token(*number.end)) [[unlikely]] {
+      const Decimal number = reader.read(colon + 1, end_);
+      if (number.state != DecimalState::kOk) [[unlikely]]
         return refuse_value(colon + 1, id);
-      }
       steps |= id - last_id - 1;
       last_id = id;
       features[count] = id - 1;

@@ -18,6 +18,8 @@
 namespace hogwild::sgd {
 namespace {
 
+constexpr std::size_t kAhead = FeatureOrder::kAhead;
+
 /// Asks for the entries of a row that is read soon: shuffled rows come from all over a bucket.
 void prefetch(std::span<const std::uint32_t> features, std::span<const float> values) {
   constexpr std::size_t kLine = 64 / sizeof(float);
@@ -46,28 +48,28 @@ double norm_of(std::span<const float> values) {
 /// Sums of squares by rank, as integers: they do not depend on who adds what, and when.
 class SquareSums {
  public:
-  /// The sums of one thread. It grows with the ranks that this thread meets.
-  using Lane = std::vector<std::uint64_t, HugeAllocator<std::uint64_t>>;
-
   /// REQUIRES: no row is longer than `largest_norm`.
-  SquareSums(std::uint64_t rows, double largest_norm, std::size_t lanes,
-             const FeatureOrder::Numbering& numbering)
+  SquareSums(std::uint64_t rows, double largest_norm, std::size_t lanes, std::size_t expected_ranks)
       : sums_(lanes) {
-    for (Lane& lane : sums_) {
-      lane.reserve(numbering.expected_size() + 1);
-      lane.resize(numbering.frequent_size(), 0);
-    }
+    for (Lane& lane : sums_) lane.reserve(expected_ranks);
     // The unit is so small that no sum passes 2^62.
     int exponent = 0;
     std::frexp(static_cast<double>(rows) * largest_norm * largest_norm, &exponent);
     units_ = std::ldexp(1.0, 61 - exponent);
   }
 
-  [[nodiscard]] Lane& lane(std::size_t index) { return sums_[index]; }
-  /// The square of a value, to the nearest unit.
-  [[nodiscard]] std::uint64_t square(float value) const {
-    const auto wide = static_cast<double>(value);
-    return static_cast<std::uint64_t>(static_cast<std::int64_t>(wide * wide * units_ + 0.5));
+  /// Adds the squares of `values`, each to the nearest unit. REQUIRES: all ranks < rank_count.
+  void add(std::size_t lane, std::span<const std::uint32_t> ranks, const float* values,
+           std::size_t rank_count) {
+    sums_[lane].resize(rank_count, 0);
+    std::uint64_t* const sums = sums_[lane].data();
+    const double units = units_;
+    for (std::size_t i = 0; i < ranks.size(); ++i) {
+      if (i + kAhead < ranks.size()) __builtin_prefetch(sums + ranks[i + kAhead], 1);
+      const auto value = static_cast<double>(values[i]);
+      sums[ranks[i]] +=
+          static_cast<std::uint64_t>(static_cast<std::int64_t>(value * value * units + 0.5));
+    }
   }
   /// Sums over all lanes, divided by `rows`.
   [[nodiscard]] std::vector<double> means(std::uint32_t ranks, std::uint64_t rows,
@@ -85,6 +87,9 @@ class SquareSums {
   }
 
  private:
+  /// The sums of one thread. It grows with the ranks that this thread meets.
+  using Lane = std::vector<std::uint64_t, HugeAllocator<std::uint64_t>>;
+
   double units_ = 1.0;
   std::vector<Lane> sums_;
 };
@@ -121,7 +126,7 @@ class TrainingBuilder::Layout {
 
   /// Puts the rows of bucket `index` into their places, and adds up their squares.
   void lay_out(std::size_t index, Bucket& bucket, SquareSums& squares, Turn& turn) {
-    constexpr std::size_t kAhead = 6;  // rows
+    constexpr std::size_t kRowsAhead = 6;
     for (GrowingMemory* memory : bucket.memories()) memory->bring_back();
     const std::vector<Taken> taken = in_order(bucket);
     const auto features_of = [&](const Taken& row) {
@@ -134,8 +139,8 @@ class TrainingBuilder::Layout {
     float* const values = rows_.value().data();
     std::uint64_t entry = places_[index].entry;
     for (std::size_t i = 0; i < taken.size(); ++i) {
-      if (i + kAhead < taken.size()) {
-        prefetch(features_of(taken[i + kAhead]), values_of(taken[i + kAhead]));
+      if (i + kRowsAhead < taken.size()) {
+        prefetch(features_of(taken[i + kRowsAhead]), values_of(taken[i + kRowsAhead]));
       }
       // Not std::ranges::copy: with GCC 12 it copies spans value by value.
       std::copy_n(features_of(taken[i]).data(), taken[i].entries, features + entry);
@@ -147,7 +152,10 @@ class TrainingBuilder::Layout {
     }
     const std::size_t first = places_[index].entry;
     if (factor_ != 1.0F) scale({values + first, entry - first});
-    number({features + first, entry - first}, values + first, squares, turn);
+    const std::span ranks(features + first, entry - first);
+    if (const auto rank_count = numbering_.number(ranks, turn)) {
+      squares.add(turn.thread(), ranks, values + first, *rank_count);
+    }
   }
 
   [[nodiscard]] std::uint64_t row_count() const { return source_.size(); }
@@ -170,13 +178,6 @@ class TrainingBuilder::Layout {
     std::uint64_t entries;
   };
 
-  /// An entry whose feature is new to its thread.
-  struct Waiting {
-    std::size_t entry;
-    std::uint32_t feature;  ///< later its rank
-    float value;
-  };
-
   void scale(std::span<float> values) {
     const float factor = factor_;
     // The factor is a power of two, so only the smallest numbers can lose digits.
@@ -186,50 +187,6 @@ class TrainingBuilder::Layout {
       value *= factor;
     }
     if (inexact != 0) is_exact_ = false;
-  }
-
-  /// Replaces features by their ranks. New features wait for the bucket's turn, so that any number
-  /// of threads gives the same ranks.
-  void number(std::span<std::uint32_t> features, const float* values, SquareSums& squares,
-              Turn& turn) {
-    // Entries between asking for a rank and using it, and again for a sum.
-    constexpr std::size_t kAhead = 48;
-    SquareSums::Lane& lane = squares.lane(turn.thread());
-    const auto known = static_cast<std::uint32_t>(lane.size());
-    lane.push_back(0);  // takes the squares of entries that wait
-    std::uint64_t* const sums = lane.data();
-    const std::size_t size = features.size();
-    Array<Waiting> waiting(size + 1);  // pages that stay unused cost no memory
-    std::size_t count = 0;
-    for (std::size_t i = 0; i < size + 2 * kAhead; ++i) {
-      if (i < size) numbering_.prefetch(features[i]);
-      if (const std::size_t at = i - kAhead; at < size) {
-        const std::uint32_t rank = std::min(numbering_.find(features[at]), known);
-        waiting[count] = {at, features[at], values[at]};
-        count += rank == known ? 1U : 0U;  // no branch: new features come at random
-        features[at] = rank;
-        __builtin_prefetch(sums + rank, 1);
-      }
-      if (const std::size_t at = i - 2 * kAhead; at < size) {
-        sums[features[at]] += squares.square(values[at]);
-      }
-    }
-    lane.pop_back();
-    waiting.truncate(count);
-
-    if (!turn.await()) return;
-    std::uint32_t ranks = known;
-    for (std::size_t i = 0; i < waiting.size(); ++i) {
-      if (i + kAhead < waiting.size()) numbering_.prefetch(waiting[i + kAhead].feature);
-      waiting[i].feature = numbering_.add(waiting[i].feature);
-      ranks = std::max(ranks, waiting[i].feature + 1);
-    }
-    turn.pass();
-    lane.resize(ranks, 0);
-    for (const auto& [entry, rank, value] : waiting.span()) {
-      features[entry] = rank;
-      lane[rank] += squares.square(value);
-    }
   }
 
   static std::vector<Taken> in_order(const Bucket& bucket) {
@@ -393,7 +350,7 @@ std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, 
       1, threads);
   SquareSums squares(layout.row_count(),
                      set.scale.largest_norm * static_cast<double>(set.scale.factor), lanes,
-                     numbering);
+                     numbering.expected_size());
   std::vector<Bucket*> used(lanes);  // by each thread, last
   const auto lay_out = [&](std::size_t i, std::size_t /*last*/,
                            Turn& turn) -> std::expected<void, DataError> {

@@ -1,6 +1,6 @@
 # The model's bits must not depend on the compiler's mind about fused multiply-add.
 sgd_weights_lib = static_library('hogwild_sgd_weights', ['model.cpp'],
-  include_directories: root_include, cpp_args: ['-ffp-contract=off'])
+  include_directories: root_include, cpp_args: ['-O3', '-ffp-contract=off'])
 # The kernels' loops become vectors only where no operation may set errno or trap.
 learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
 # Each compiles the same code for other instructions: never two in one unit.
