@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs all that daemon/packaging/release.sh made, each where nothing else is installed, and trains there.
 #
-#   sh tests/check_release.sh [DIRECTORY]      ./release by default; needs root, buildah and python3-venv
+#   sh tests/check_release.sh [DIRECTORY]      ./release by default; needs root, buildah and python3-venv; pip downloads scikit-learn
 set -eu
 
 tests=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
@@ -41,5 +41,14 @@ python3 -m venv "$work/python"
 "$work/python/bin/pip" --disable-pip-version-check install -q --no-index "$release"/hogwild-*.whl
 trains 'wheel' "$work/python/bin/hogwild"
 "$work/python/bin/python" -c 'import hogwild'
+
+# The end-to-end tests have Debian's scikit-learn 1.2. This is a recent one.
+"$work/python/bin/pip" --disable-pip-version-check install -q --no-compile 'scikit-learn==1.9.*'
+"$work/python/bin/python" -W ignore -c '
+from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
+from sklearn.utils.estimator_checks import check_estimator
+for estimator in HogwildClassifier, HogwildClassifierCV, HogwildRegressor:
+    check_estimator(estimator())'
+echo 'wheel: the estimators pass the checks of scikit-learn 1.9'
 
 sh "$tests/check_package.sh" "$(echo "$release"/hogwild_*.deb)"

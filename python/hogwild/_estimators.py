@@ -29,13 +29,18 @@ _NO_WEIGHT = 1e-12  # the program takes only class weights above 0
 _parameters = dataclass(repr=False, eq=False)  # makes only __init__
 
 
+def _mix(bits):
+    """A hash of each 64-bit number: the last step of SplitMix64."""
+    for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
+        bits = (bits ^ bits >> np.uint64(shift)) * np.uint64(factor)
+    return bits
+
+
 def _merge_equal(X, labels, weights):
-    """Equal rows as one that has their weights together, sorted: neither repetition nor order changes what is learned."""
-    ends = zip(X.indptr[:-1], X.indptr[1:])
-    keys = [(label, X.indices[a:b].tobytes(), X.data[a:b].tobytes()) for label, (a, b) in zip(labels.tolist(), ends)]
-    places = {key: place for place, key in enumerate(sorted(set(keys)))}
-    place_of_row = [places[key] for key in keys]
-    _, rows = np.unique(place_of_row, return_index=True)
+    """Equal rows as one that has their weights together, sorted by a hash: neither repetition nor order changes what is learned."""
+    entries = _mix((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
+    hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _mix(labels.view(np.uint32).astype(np.uint64))
+    _, rows, place_of_row = np.unique(hashes, return_index=True, return_inverse=True)
     return X[rows], labels[rows], np.bincount(place_of_row, weights)
 
 

@@ -137,6 +137,28 @@ class Estimator(SwarmTest):
         ours = objective(HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights))
         self.assertLess(ours, 1.001 * theirs)
 
+    def test_heavy_rows_count_like_repeated_ones(self):
+        from sklearn.linear_model import LogisticRegression, Ridge
+        draw = np.random.default_rng(0)
+
+        def excess(ours, theirs, X, y, loss):
+            weights = np.where(draw.random(len(y)) < 0.01, 100.0, 1.0)
+            models = ours.fit(X, y, weights), theirs(1e-4 * weights.sum()).fit(X, y, weights)
+            objectives = [5e-5 * np.sum(model.coef_**2) + np.average(loss(X @ model.coef_.ravel() + model.intercept_, y), weights=weights)
+                          for model in models]
+            return objectives[0] / objectives[1] - 1
+
+        def labels_of(X):
+            scores = X @ draw.normal(size=X.shape[1])
+            return np.sign(scores - np.median(scores) + draw.normal(0, scores.std() / 2, len(scores)))
+
+        table = (draw.random((20000, 100)) < draw.random(100) ** 4).astype(float)  # of frequent and rare categories
+        self.assertLess(excess(HogwildClassifier("log_loss", random_state=0), lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
+                               table, labels_of(table), lambda score, y: np.logaddexp(0, -score * y)), 0.002)
+        text = sparse.csr_matrix((np.full(240000, 20**-0.5), draw.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
+        self.assertLess(excess(HogwildRegressor(max_iter=5, random_state=0), lambda alpha: Ridge(alpha, tol=1e-8),
+                               text, labels_of(text), lambda score, y: (score - y) ** 2 / 2), 0.1)
+
     def test_trains_with_the_nodes_that_wait(self):
         first = self.start("node-1")
         others = [first, self.start("node-2", "--join", first.gossip)]
