@@ -13,6 +13,13 @@
 
 namespace hogwild::sgd {
 
+/// Writes w·x + b of each column of a row to `score`: in double, in the order of the entries.
+void scores_of(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
+               std::span<double> score);
+/// The columns in which a row of classes is positive, ascending. Two classes have one column.
+[[nodiscard]] std::span<const std::uint32_t> positives_of(const TrainingRows& rows,
+                                                          std::uint64_t row);
+
 /// How well the label sets of a multi-label set are found, over all labels that the training rows
 /// or these rows have. With tp, fp, fn counted over rows: F1 = 2·tp / (2·tp + fp + fn), and 0 where
 /// all three are 0, as scikit-learn has it with zero_division=0.
@@ -38,6 +45,8 @@ struct LabelCounts {
   }
 };
 
+/// 2·tp / (2·tp + fp + fn); 0 if all three are 0.
+[[nodiscard]] double f1_of(const LabelCounts& counts);
 /// The scores of labels counted one by one. REQUIRES: one label at least.
 [[nodiscard]] F1Scores f1_of(std::span<const LabelCounts> labels);
 

@@ -1,13 +1,11 @@
 #include "sgd/learn/measures.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <cassert>
 #include <cmath>
 #include <memory>
-#include <thread>
 
-#include "sgd/learn/row_scores.hpp"
+#include "sgd/data/parallel.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -40,85 +38,48 @@ void append(std::vector<double>& to, std::vector<double>&& from) {
   }
 }
 
-/// Measures rows. Threads: one.
-class RowMeasurer {
- public:
-  RowMeasurer(const Weights& weights, const TrainingRows& rows, const Sigmoids& sigmoids)
-      : weights_(weights),
-        rows_(rows),
-        sigmoids_(sigmoids),
-        score_(rows.column_count()),
-        tally_(rows.column_count() == 1 ? 2 : rows.column_count(), rows.labels().is_multilabel()) {}
-
-  void add(std::uint64_t row) {
-    if (score_.size() == 1) return add_of_two(row);
-    scores_of(weights_, rows_, row, score_);
-    if (rows_.labels().is_multilabel()) return add_set(rows_.positives(row));
-    add_class(rows_.positives(row));
+/// Adds a row with these scores, which it may change.
+void measure_row(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
+                 std::span<double> score, MeasureTally& tally) {
+  const auto positives = positives_of(rows, row);
+  const auto unseen = [&](std::uint32_t column) {
+    return rows.labels().unseen()[column - score.size()];
+  };
+  const auto add_probability = [&](std::size_t c, bool is_actual) {
+    if (sigmoids.empty()) return;
+    tally.add_probability((is_actual ? sigmoids[c] : sigmoids[c].opposite())(score[c]));
+  };
+  if (score.size() == 1) {
+    tally.add_decision(positives.empty() ? 0 : 1, score[0] > 0.0 ? 1 : 0);
+    tally.add_score(!positives.empty(), score[0]);
+    return add_probability(0, !positives.empty());
   }
-
-  [[nodiscard]] MeasureTally take() { return std::move(tally_); }
-
- private:
-  void add_of_two(std::uint64_t row) {
-    const double score = score_of(weights_, rows_, row);
-    const bool is_positive = rows_.sign(row) > 0.0F;
-    tally_.add_decision(is_positive ? 1 : 0, score > 0.0 ? 1 : 0);
-    tally_.add_score(is_positive, score);
-    if (sigmoids_.empty()) return;
-    const Sigmoid& positive = sigmoids_[0];
-    tally_.add_probability(is_positive ? positive(score) : positive.opposite()(score));
-  }
-
-  void add_class(std::span<const std::uint32_t> positives) {
-    assert(positives.size() == 1);
-    const std::uint32_t actual = positives[0];
-    const auto best =
-        static_cast<std::uint32_t>(std::max_element(score_.begin(), score_.end()) - score_.begin());
-    if (actual >= score_.size()) return tally_.add_unseen_class(unseen(actual), best);
-    tally_.add_decision(actual, best);
-    if (sigmoids_.empty()) return;
-    to_probabilities(sigmoids_, false, score_);
-    tally_.add_probability(score_[actual]);
-  }
-
-  [[nodiscard]] float unseen(std::uint32_t column) const {
-    return rows_.labels().unseen()[column - score_.size()];
-  }
-
-  void add_set(std::span<const std::uint32_t> positives) {
-    tally_.add_row();
+  if (rows.labels().is_multilabel()) {
+    tally.add_row();
     auto next = positives.begin();
-    for (std::size_t c = 0; c < score_.size(); ++c) {
+    for (std::size_t c = 0; c < score.size(); ++c) {
       const bool is_actual = next != positives.end() && *next == c;
       if (is_actual) ++next;
-      tally_.add_label(c, is_actual, score_[c] > 0.0);
-      if (sigmoids_.empty()) continue;
-      const Sigmoid& positive = sigmoids_[c];
-      tally_.add_probability(is_actual ? positive(score_[c]) : positive.opposite()(score_[c]));
+      tally.add_label(c, is_actual, score[c] > 0.0);
+      add_probability(c, is_actual);
     }
-    for (; next != positives.end(); ++next) tally_.add_unseen_label(unseen(*next));
+    for (; next != positives.end(); ++next) tally.add_unseen_label(unseen(*next));
+    return;
   }
-
-  // Fixed after construction.
-  const Weights& weights_;
-  const TrainingRows& rows_;
-  const Sigmoids& sigmoids_;
-  // Of the row at hand.
-  std::vector<double> score_;
-  // Gathered.
-  MeasureTally tally_;
-};
+  assert(positives.size() == 1);
+  const auto best = static_cast<std::uint32_t>(std::ranges::max_element(score) - score.begin());
+  if (positives[0] >= score.size()) return tally.add_unseen_class(unseen(positives[0]), best);
+  tally.add_decision(positives[0], best);
+  if (sigmoids.empty()) return;
+  to_probabilities(sigmoids, false, score);
+  tally.add_probability(score[positives[0]]);
+}
 
 }  // namespace
 
 double precision_of(const LabelCounts& counts) { return ratio(counts.both, counts.predicted); }
 
 double recall_of(const LabelCounts& counts) { return ratio(counts.both, counts.actual); }
-
-double f1_of(const LabelCounts& counts) {
-  return ratio(2 * counts.both, counts.actual + counts.predicted);  // 2·tp + fp + fn
-}
 
 double Measures::majority_accuracy() const {
   std::uint64_t most = 0;
@@ -261,28 +222,20 @@ Measures measure(const Weights& weights, const TrainingRows& rows, const Sigmoid
                  unsigned threads) {
   assert(weights.column_count() == rows.column_count());
   assert(sigmoids.empty() || sigmoids.size() == rows.column_count());
-  constexpr std::uint64_t kRowsAtOnce = 256;
-  std::atomic<std::uint64_t> next{0};
-  std::vector<MeasureTally> tallies(std::max(1U, threads));
-  const auto work = [&](MeasureTally& tally) {
-    RowMeasurer mine(weights, rows, sigmoids);
-    // Relaxed: which thread measures a row makes no difference.
-    for (auto first = next.fetch_add(kRowsAtOnce, std::memory_order_relaxed);
-         first < rows.row_count(); first = next.fetch_add(kRowsAtOnce, std::memory_order_relaxed)) {
-      const std::uint64_t last = std::min(rows.row_count(), first + kRowsAtOnce);
-      for (std::uint64_t row = first; row < last; ++row) mine.add(row);
+  const MeasureTally none(std::max(2U, rows.column_count()), rows.labels().is_multilabel());
+  MeasureTally all = none;
+  const auto add = [&](std::size_t first, std::size_t last, Turn& turn) {
+    MeasureTally tally = none;
+    std::vector<double> score(rows.column_count());
+    for (std::uint64_t row = first; row < last; ++row) {
+      scores_of(weights, rows, row, score);
+      measure_row(rows, row, sigmoids, score, tally);
     }
-    tally = mine.take();
+    if (turn.await()) all += std::move(tally);
+    return Checked();
   };
-  {
-    std::vector<std::jthread> helpers;
-    for (std::size_t i = 1; i < tallies.size(); ++i) {
-      helpers.emplace_back([&work, &tally = tallies[i]] { work(tally); });
-    }
-    work(tallies[0]);
-  }
-  for (std::size_t i = 1; i < tallies.size(); ++i) tallies[0] += std::move(tallies[i]);
-  return std::move(tallies[0]).finish();
+  for_each_range_in_turn(rows.row_count(), 1024, threads, add).value();
+  return std::move(all).finish();
 }
 
 Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan held_back) {
@@ -294,14 +247,9 @@ Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan 
   const auto is_positive = std::make_unique<bool[]>(count * columns);
   for (std::size_t i = 0; i < count; ++i) {
     const std::uint64_t row = held_back.first + i;
-    if (columns == 1) {
-      scores[i] = score_of(weights, rows, row);
-      is_positive[i] = rows.sign(row) > 0.0F;
-      continue;
-    }
     scores_of(weights, rows, row, score);
     for (std::size_t c = 0; c < columns; ++c) scores[c * count + i] = score[c];
-    for (const std::uint32_t c : rows.positives(row)) is_positive[c * count + i] = true;
+    for (const std::uint32_t c : positives_of(rows, row)) is_positive[c * count + i] = true;
   }
   Sigmoids sigmoids;
   for (std::size_t c = 0; c < columns; ++c) {

@@ -23,8 +23,6 @@ inline constexpr std::size_t kMostConfusedClasses = 64;
 [[nodiscard]] double precision_of(const LabelCounts& counts);
 /// tp / (tp + fn); 0 where no row has the label.
 [[nodiscard]] double recall_of(const LabelCounts& counts);
-/// 2·tp / (2·tp + fp + fn); 0 where all three are 0.
-[[nodiscard]] double f1_of(const LabelCounts& counts);
 
 /// What a model says of labelled rows, beyond how often it is right: what an accuracy of 97 % hides
 /// where 97 % of the rows are of one class.
