@@ -31,6 +31,7 @@ constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;  // the last one
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMostIds = 0x7fffffff;
+constexpr const char* kEndsEarly = "the file ends early";
 
 static_assert(sizeof(Sigmoid) == 2 * sizeof(double), "two numbers of the file");
 
@@ -44,11 +45,7 @@ struct Head {
   std::uint32_t largest_id = 0;
   std::uint32_t features = 0;
 
-  [[nodiscard]] bool is_multilabel() const { return (flags & kMultilabelFlag) != 0; }
-  [[nodiscard]] bool has_intercept() const { return (flags & kInterceptFlag) != 0; }
-  [[nodiscard]] bool has_sigmoids() const { return (flags & kSigmoidFlag) != 0; }
-  [[nodiscard]] bool has_recipe() const { return (flags & kRecipeFlag) != 0; }
-  [[nodiscard]] bool has_rows() const { return (flags & kRowsFlag) != 0; }
+  [[nodiscard]] bool has(std::uint32_t flag) const { return (flags & flag) != 0; }
   [[nodiscard]] std::uint64_t cells() const { return std::uint64_t{features} * columns; }
   [[nodiscard]] std::uint64_t words() const { return (cells() + 63) / 64; }
 };
@@ -74,37 +71,51 @@ void append_varint(std::uint32_t value, std::string& out) {
   out += static_cast<char>(value);
 }
 
-/// Takes values from the front of untrusted bytes.
+/// Takes values from the front of untrusted bytes. Remembers the first thing that is wrong; after
+/// that it takes nothing more.
 class Bytes {
  public:
   explicit Bytes(std::string_view bytes) : left_(bytes) {}
 
-  /// `count` values, or nothing where fewer are left: checked before anything is allocated.
+  /// Returns whether all is well so far.
+  bool require(bool holds, std::string_view complaint) {
+    if (!holds && complaint_.empty()) complaint_ = complaint;
+    return complaint_.empty();
+  }
+  [[nodiscard]] const std::string& complaint() const { return complaint_; }
+  [[nodiscard]] std::size_t left() const { return left_.size(); }
+
+  /// `count` values, or none. The count is checked before anything is allocated.
   template <class T>
-  std::optional<std::vector<T>> take(std::uint64_t count) {
-    if (count > left_.size() / sizeof(T)) return std::nullopt;
+  std::vector<T> take(std::uint64_t count) {
+    if (!require(count <= left_.size() / sizeof(T), kEndsEarly) || count == 0) return {};
     std::vector<T> values(count);
-    if (count > 0) std::memcpy(values.data(), left_.data(), count * sizeof(T));
+    std::memcpy(values.data(), left_.data(), count * sizeof(T));
     left_.remove_prefix(count * sizeof(T));
     return values;
   }
-  /// A number that was written in LEB128, in as few bytes as it takes.
-  std::optional<std::uint32_t> take_varint() {
+  /// A count, or 0.
+  std::uint64_t take_count() {
+    const auto count = take<std::uint64_t>(1);
+    return count.empty() ? 0 : count.front();
+  }
+  /// A number that was written in LEB128, in as few bytes as it takes; else 2³² or more.
+  std::uint64_t take_varint() {
     std::uint64_t value = 0;
     for (std::size_t i = 0; i < 5 && i < left_.size(); ++i) {
       const auto byte = static_cast<unsigned char>(left_[i]);
       value |= std::uint64_t{byte & 0x7fU} << (7 * i);
       if (byte >= 0x80) continue;
-      if (value > 0xffffffffU || (i > 0 && byte == 0)) return std::nullopt;
+      if (i > 0 && byte == 0) break;
       left_.remove_prefix(i + 1);
-      return static_cast<std::uint32_t>(value);
+      return value;
     }
-    return std::nullopt;
+    return std::uint64_t{1} << 32U;
   }
-  [[nodiscard]] std::size_t left() const { return left_.size(); }
 
  private:
   std::string_view left_;
+  std::string complaint_;
 };
 
 /// What is wrong with a header, or an empty text.
@@ -114,155 +125,109 @@ std::string complaint_of(const Head& head) {
   }
   if (head.flags >= 2 * kStateFlag) return "unknown flags";
   const bool is_numeric = head.loss != kNoLoss && sgd::is_numeric(static_cast<Loss>(head.loss));
-  if (is_numeric && head.labels == 0 && !head.is_multilabel() && head.columns == 1) return {};
+  if (is_numeric && head.labels == 0 && !head.has(kMultilabelFlag) && head.columns == 1) return {};
   if (is_numeric || head.labels < 2 || head.labels > kMostColumns) {
     return std::to_string(head.labels) + " labels; expected from 2 to " +
            std::to_string(kMostColumns);
   }
-  if (head.columns != (head.labels == 2 && !head.is_multilabel() ? 1 : head.labels)) {
+  if (head.columns != (head.labels == 2 && !head.has(kMultilabelFlag) ? 1 : head.labels)) {
     return std::to_string(head.columns) + " columns for " + std::to_string(head.labels) + " labels";
   }
   if (head.largest_id > kMostIds) return "more than " + std::to_string(kMostIds) + " ids";
   return {};
 }
 
-bool are_labels(const std::vector<float>& labels) {
-  std::vector<float> sorted = labels;
-  const bool are_numbers = std::all_of(labels.begin(), labels.end(), [](float label) {
-    return std::abs(label) < 0x1p24F;  // false for one that is not a number
-  });
-  if (!are_numbers) return false;
-  std::sort(sorted.begin(), sorted.end());
-  return std::adjacent_find(sorted.begin(), sorted.end()) == sorted.end();
+bool are_labels(std::vector<float> labels) {
+  const auto is_exact = [](float label) { return std::abs(label) < 0x1p24F; };  // false of NaN
+  if (!std::ranges::all_of(labels, is_exact)) return false;
+  std::ranges::sort(labels);
+  return std::ranges::adjacent_find(labels) == labels.end();
 }
 
-bool are_finite(const std::vector<double>& values) {
-  return std::all_of(values.begin(), values.end(), [](double v) { return std::isfinite(v); });
-}
+bool is_finite(double value) { return std::isfinite(value); }
 
-/// The features of a model. The error is the reason.
-std::expected<std::vector<std::uint32_t>, std::string> read_features(const Head& head,
-                                                                     Bytes& bytes) {
-  if (head.features > bytes.left()) return std::unexpected("the file ends early");
+std::vector<std::uint32_t> read_features(const Head& head, Bytes& bytes) {
+  if (!bytes.require(head.features <= bytes.left(), kEndsEarly)) return {};
   std::vector<std::uint32_t> features(head.features);
   std::uint64_t next = 0;
   for (std::uint32_t& feature : features) {
-    const auto passed_over = bytes.take_varint();
-    if (!passed_over || next + *passed_over >= head.largest_id) {
-      return std::unexpected("ids that do not ascend to the largest one");
-    }
-    feature = static_cast<std::uint32_t>(next + *passed_over);
-    next = std::uint64_t{feature} + 1;
+    next += bytes.take_varint();
+    if (!bytes.require(next < head.largest_id, "ids that do not ascend to the largest one")) break;
+    feature = static_cast<std::uint32_t>(next++);
   }
   return features;
 }
 
-/// Nothing if it is cut short, or is none of such a model.
-std::optional<TrainingState> read_state(const Head& head, Bytes& bytes) {
-  if ((head.flags & kStateFlag) == 0) return TrainingState{};
-  const auto sizes = bytes.take<std::uint64_t>(2);
-  if (!sizes || sizes->front() == 0) return std::nullopt;
-  auto feature = bytes.take<std::uint32_t>(sizes->front());
-  auto scale = bytes.take<float>(sizes->front());
-  auto subgradient = bytes.take<float>(sizes->back());
-  if (!feature || !scale || !subgradient) return std::nullopt;
-  TrainingState state{std::move(*feature), std::move(*scale), std::move(*subgradient)};
-  if (!state.fits(head.largest_id, head.columns)) return std::nullopt;
-  return state;
-}
-
-/// Whether each feature has a weight that is not zero.
-bool are_used(const LinearModel& model) {
-  const std::size_t columns = model.column_count();
-  for (std::size_t i = 0; i < model.weight.size(); i += columns) {
-    const auto first = model.weight.begin() + static_cast<std::ptrdiff_t>(i);
-    if (std::all_of(first, first + static_cast<std::ptrdiff_t>(columns),
-                    [](double w) { return w == 0.0; })) {
-      return false;
+/// A weight per cell, zeros included.
+std::vector<double> read_weights(const Head& head, Bytes& bytes) {
+  const auto present = bytes.take<std::uint64_t>(head.words());
+  std::uint64_t count = 0;
+  for (const std::uint64_t word : present) count += static_cast<std::uint64_t>(std::popcount(word));
+  const std::uint64_t used = head.cells() % 64;  // of the last word
+  bytes.require(present.empty() || used == 0 || present.back() >> used == 0,
+                "weights behind the last feature");
+  const auto values = bytes.take<double>(count);
+  if (!bytes.require(std::ranges::all_of(values, is_finite), "weights that are not finite"))
+    return {};
+  std::vector<double> weights(head.cells());
+  auto value = values.begin();
+  for (std::size_t i = 0; i < present.size(); ++i) {
+    for (std::uint64_t word = present[i]; word != 0; word &= word - 1) {
+      weights[i * 64 + static_cast<std::size_t>(std::countr_zero(word))] = *value++;
     }
   }
-  return true;
+  bool has_zeros = std::ranges::count(values, 0.0) > 0;
+  for (std::size_t i = 0; i < weights.size(); i += head.columns) {
+    has_zeros |=
+        std::ranges::count(std::span(weights).subspan(i, head.columns), 0.0) == head.columns;
+  }
+  bytes.require(!has_zeros, "weights that are zero");
+  return weights;
 }
 
 /// Reads what lies between the head and the checksum. The error is the reason.
 std::expected<LinearModel, std::string> read_body(const Head& head, Bytes bytes) {
-  const std::string too_short = "the file ends early";
-  auto labels = bytes.take<float>(head.labels);
-  if (!labels) return std::unexpected(too_short);
-  auto intercept = bytes.take<double>(head.has_intercept() ? head.columns : 0);
-  if (!intercept) return std::unexpected(too_short);
-  auto sigmoids = bytes.take<Sigmoid>(head.has_sigmoids() ? head.columns : 0);
-  if (!sigmoids) return std::unexpected(too_short);
-  std::string recipe;
-  if (head.has_recipe()) {
-    const auto length = bytes.take<std::uint64_t>(1);
-    const auto letters = length ? bytes.take<char>(length->front()) : std::nullopt;
-    if (!letters) return std::unexpected(too_short);
-    if (letters->empty() || letters->back() != '\n')
-      return std::unexpected("a recipe without lines");
-    recipe.assign(letters->begin(), letters->end());
-  }
-  const auto rows = bytes.take<std::uint64_t>(head.has_rows() ? 1 : 0);
-  if (!rows) return std::unexpected(too_short);
-  if (head.has_rows() && rows->front() == 0) return std::unexpected("a model of no rows");
-  auto features = read_features(head, bytes);
-  if (!features) return std::unexpected(std::move(features.error()));
-  const auto present = bytes.take<std::uint64_t>(head.words());
-  if (!present) return std::unexpected(too_short);
-  std::uint64_t count = 0;
-  for (const std::uint64_t word : *present) {
-    count += static_cast<std::uint64_t>(std::popcount(word));
-  }
-  const std::uint64_t unused = head.words() * 64 - head.cells();
-  if (unused > 0 && (present->back() >> (64 - unused)) != 0) {
-    return std::unexpected("weights behind the last feature");
-  }
-  const auto values = bytes.take<double>(count);
-  if (!values) return std::unexpected(too_short);
-  auto state = read_state(head, bytes);
-  if (!state) return std::unexpected("a state that does not fit the weights");
-  if (bytes.left() != 0) {
-    return std::unexpected(std::to_string(bytes.left()) + " bytes too many");
-  }
-  if (!are_labels(*labels)) return std::unexpected("labels that are not different numbers");
-  if (!are_finite(*intercept) || !are_finite(*values)) {
-    return std::unexpected("weights that are not finite");
-  }
-  for (const Sigmoid& sigmoid : *sigmoids) {
-    if (!std::isfinite(sigmoid.slope) || !std::isfinite(sigmoid.offset)) {
-      return std::unexpected("a sigmoid that is not finite");
-    }
-  }
   LinearModel model{.loss = std::nullopt,
-                    .labels = std::move(*labels),
-                    .is_multilabel = head.is_multilabel(),
-                    .feature_count = head.largest_id,
-                    .feature = std::move(*features),
-                    .weight = std::vector<double>(head.cells()),
-                    .intercept = std::move(*intercept),
-                    .sigmoids = std::move(*sigmoids),
-                    .recipe = std::move(recipe),
-                    .rows = rows->empty() ? 0 : rows->front(),
-                    .state = std::move(*state)};
+                    .labels = bytes.take<float>(head.labels),
+                    .is_multilabel = head.has(kMultilabelFlag),
+                    .feature_count = head.largest_id};
   if (head.loss != kNoLoss) model.loss = static_cast<Loss>(head.loss);
-  auto value = values->begin();
-  for (std::size_t i = 0; i < present->size(); ++i) {
-    for (std::uint64_t word = (*present)[i]; word != 0; word &= word - 1) {
-      model.weight[i * 64 + static_cast<std::size_t>(std::countr_zero(word))] = *value++;
-    }
+  bytes.require(are_labels(model.labels), "labels that are not different numbers");
+  if (head.has(kInterceptFlag)) model.intercept = bytes.take<double>(head.columns);
+  bytes.require(std::ranges::all_of(model.intercept, is_finite), "weights that are not finite");
+  if (head.has(kSigmoidFlag)) model.sigmoids = bytes.take<Sigmoid>(head.columns);
+  for (const auto [slope, offset] : model.sigmoids) {
+    bytes.require(is_finite(slope) && is_finite(offset), "a sigmoid that is not finite");
   }
-  if (!are_used(model) || std::find(values->begin(), values->end(), 0.0) != values->end()) {
-    return std::unexpected("weights that are zero");
+  if (head.has(kRecipeFlag)) {
+    const auto letters = bytes.take<char>(bytes.take_count());
+    model.recipe.assign(letters.begin(), letters.end());
+    bytes.require(model.recipe.ends_with('\n'), "a recipe without lines");
   }
-  return model;
+  if (head.has(kRowsFlag)) {
+    model.rows = bytes.take_count();
+    bytes.require(model.rows > 0, "a model of no rows");
+  }
+  model.feature = read_features(head, bytes);
+  model.weight = read_weights(head, bytes);
+  if (head.has(kStateFlag)) {
+    const std::uint64_t features = bytes.take_count();
+    const std::uint64_t subgradients = bytes.take_count();
+    model.state = {bytes.take<std::uint32_t>(features), bytes.take<float>(features),
+                   bytes.take<float>(subgradients)};
+    bytes.require(features > 0 && model.state.fits(head.largest_id, head.columns),
+                  "a state that does not fit the weights");
+  }
+  if (bytes.require(bytes.left() == 0, std::to_string(bytes.left()) + " bytes too many"))
+    return model;
+  return std::unexpected(bytes.complaint());
 }
 
 /// Reads the whole file. The error is the reason.
 std::expected<LinearModel, std::string> read_file(std::string_view bytes) {
+  if (!bytes.starts_with(kMagic)) return std::unexpected("the first bytes are others");
   std::uint64_t sum = 0;
-  if (bytes.size() < kMagic.size() + sizeof(Head) + sizeof sum) {
-    return std::unexpected("the file ends early");
-  }
+  if (bytes.size() < kMagic.size() + sizeof(Head) + sizeof sum) return std::unexpected(kEndsEarly);
   Head head;
   std::memcpy(&head, bytes.data() + kMagic.size(), sizeof head);
   if (head.byte_order == kOtherByteOrder) {
@@ -341,13 +306,9 @@ bool looks_binary(std::string_view bytes) {
 }
 
 std::expected<LinearModel, DataError> parse_binary(std::string_view bytes, std::string name) {
-  const auto fault = [&](const std::string& reason) {
-    return std::unexpected(
-        DataError{.file = name, .reason = "not a whole model of this program: " + reason});
-  };
-  if (!bytes.starts_with(kMagic)) return fault("the first bytes are others");
   auto model = read_file(bytes);
-  if (!model) return fault(model.error());
+  if (!model)
+    return bad_file(std::move(name), "not a whole model of this program: " + model.error());
   return std::move(*model);
 }
 
