@@ -5,7 +5,6 @@
 
 #include "tests/seeds.hpp"
 #include "tests/sim/sim_checks.hpp"
-#include "tests/sim/sim_cluster.hpp"
 
 namespace hogwild::sim {
 
@@ -13,28 +12,13 @@ BOOST_AUTO_TEST_SUITE(split)
 
 namespace {
 
-using namespace std::chrono_literals;
-
-void start_founders(SimCluster& cluster) {
-  cluster.start({});
-  while (cluster.size() < cluster.network().expect) cluster.start({0});
-}
-
 /// Runs `test` with four founders: in both modes, from a cache and from text.
 void in_each_form(SimOptions options, const std::function<void(SimCluster&)>& test) {
   options.expect = 4;
   options.is_split = true;
-  for (const bool is_sync : {false, true}) {
-    for (const std::uint32_t segments : {0U, 200U}) {
-      BOOST_TEST_CONTEXT("sync " << is_sync << ", segments " << segments) {
-        options.is_sync = is_sync;
-        options.text_segments = segments;
-        SimCluster cluster(options);
-        start_founders(cluster);
-        test(cluster);
-        check_all_equal(cluster);
-      }
-    }
+  for (const std::uint32_t segments : {0U, 200U}) {
+    options.text_segments = segments;
+    BOOST_TEST_CONTEXT("segments " << segments) { in_both_modes(options, test); }
   }
 }
 
@@ -42,7 +26,7 @@ void in_each_form(SimOptions options, const std::function<void(SimCluster&)>& te
 
 BOOST_AUTO_TEST_CASE(each_node_reads_its_share_and_each_row_counts_once_per_epoch_at_any_speed) {
   in_each_form({.drop = 0.05, .epochs = 3, .slow_nodes = 1}, [](SimCluster& cluster) {
-    require_done(cluster, 10s);
+    require_equal_end(cluster, 10s);
     BOOST_TEST(std::ranges::count(cluster.row_counts(), 3U) == 20'000);
     for (const std::size_t node : cluster.up()) BOOST_TEST(cluster.rows_read(node) < 5'300U);
   });
@@ -50,9 +34,9 @@ BOOST_AUTO_TEST_CASE(each_node_reads_its_share_and_each_row_counts_once_per_epoc
 
 BOOST_AUTO_TEST_CASE(survivors_keep_their_shares_and_divide_that_of_a_dead_node) {
   in_each_form({.epochs = 3, .updates_per_second = 10'000}, [](SimCluster& cluster) {
-    BOOST_TEST_REQUIRE(cluster.run_until([&] { return cluster.trained(0) > 7'000U; }, 10s));
+    require_within(cluster, 10s, [&] { return cluster.trained(0) > 7'000U; });
     cluster.crash(0);
-    require_done(cluster, 20s);
+    require_equal_end(cluster, 20s);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 3U);
     for (const std::size_t node : cluster.up()) BOOST_TEST(cluster.rows_read(node) < 8'000U);
   });
@@ -60,9 +44,9 @@ BOOST_AUTO_TEST_CASE(survivors_keep_their_shares_and_divide_that_of_a_dead_node)
 
 BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
   in_each_form({.epochs = 1, .updates_per_second = 2'000}, [](SimCluster& cluster) {
-    BOOST_TEST_REQUIRE(cluster.run_until([&] { return cluster.trained(0) > 500U; }, 10s));
+    require_within(cluster, 10s, [&] { return cluster.trained(0) > 500U; });
     const std::size_t late = cluster.start({1});
-    require_done(cluster, 10s);
+    require_equal_end(cluster, 10s);
     BOOST_TEST(cluster.rows_read(late) > 2'000U);
     BOOST_TEST(cluster.rows_read(late) < 4'300U);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 1U);
@@ -71,9 +55,9 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
 
 BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
   SimCluster cluster({.epochs = 1, .expect = 2, .is_split = true});
-  start_founders(cluster);
+  cluster.start_all();
   cluster.hang_workers(1);
-  require_done(cluster, sgd::SplitPlan::kLongestStandstill + 5s);
+  require_equal_end(cluster, sgd::SplitPlan::kLongestStandstill + 5s);
   BOOST_TEST(cluster.rows_read(0) == 20'000U);
 }
 
@@ -93,7 +77,7 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
                           .is_sync = draw() % 2 == 0,
                           .is_split = true,
                           .text_segments = std::array{0U, 2U, 100U}[draw() % 3]});
-      start_founders(cluster);
+      cluster.start_all();
       // Some faults come during the survey. A node that goes is replaced, as --expect needs it.
       for (int fault = 0; fault < 2; ++fault) {
         cluster.run_for(std::chrono::milliseconds(100 + draw() % 800));
@@ -105,8 +89,7 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
         if (kind == 2) cluster.stall(victim, 1s);
         cluster.start(up);
       }
-      require_done(cluster, 120s);
-      check_all_equal(cluster);
+      require_equal_end(cluster, 120s);
       BOOST_TEST(std::ranges::min(cluster.row_counts()) >= 4U);
     }
   }
