@@ -14,7 +14,7 @@
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/history.hpp"
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/rejection.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::daemon {
 

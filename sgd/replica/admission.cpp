@@ -36,7 +36,7 @@ struct RunClaim {
 
 }  // namespace
 
-Admission::Admission(const LocalMember& own)
+Admission::Admission(LocalMember& own)
     : own_(own),
       user_settings_({own.start_time, own.id}, own.options.settings, own.options.given) {}
 
@@ -58,8 +58,7 @@ bool Admission::consider(const Peer& peer, const JoinedRun* own, Instant now) {
   const Status& offer = peer.status;
   if (offer.phase < Phase::kTraining || offer.run == wanted_run_) return false;
   if (!own_.data || now < peer.ask_again || keeps_checkpoint_beside(peer)) return false;
-  if (own != nullptr &&
-      RunClaim{own->info.id, own->phase, own->replica.sums().examples()}.beats(offer)) {
+  if (own != nullptr && RunClaim{own->info.id, own->phase, own->examples()}.beats(offer)) {
     return false;
   }
   // Else the statuses of two runs would take turns, and neither would ever be asked for its state.
@@ -209,8 +208,7 @@ bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
 // The member with data that started first creates the run, once the expected number of members have
 // loaded their data and none of them knows a run. Each later member waits a little longer, and then
 // takes its place.
-std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now,
-                                                                     std::mt19937_64& random) {
+std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now) {
   if (!own_.data->has_train || !own_.options.trains) return std::nullopt;
   for (const auto& [id, peer] : own_.peers) {
     if (!has_other_text(peer) || !started_before(id, peer)) continue;
@@ -243,12 +241,10 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   }
   if (!due_since_) due_since_ = now;
   if (now - *due_since_ < patience) return std::nullopt;
-  if (!has_parts_of(with_parts, random)) return std::nullopt;
+  if (!has_parts_of(with_parts)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
-  do {
-    info->id = random();
-  } while (info->id == 0);
+  info->id = own_.draw_id();
   info->founders = std::move(founders);
   return std::move(*info);
 }
@@ -314,7 +310,7 @@ std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agr
 }
 
 // A run of private parts has constants of all of them; they are asked for one after the other.
-bool Admission::has_parts_of(const std::vector<PeerId>& members, std::mt19937_64& random) {
+bool Admission::has_parts_of(const std::vector<PeerId>& members) {
   if (!own_.data->part) return true;
   std::erase_if(parts_, [&](const auto& entry) {
     return std::ranges::find(members, entry.first) == members.end();
@@ -326,7 +322,7 @@ bool Admission::has_parts_of(const std::vector<PeerId>& members, std::mt19937_64
   const Peer* asked = own_.peers.find(wanted_part_);
   const bool goes_on = asked != nullptr && !asked->failing_since &&
                        std::ranges::find(missing, wanted_part_) != missing.end();
-  if (!goes_on) wanted_part_ = own_.peers.choose(missing, random);
+  if (!goes_on) wanted_part_ = own_.peers.choose(missing, own_.random);
   return missing.empty();
 }
 

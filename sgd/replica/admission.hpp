@@ -5,7 +5,6 @@
 #include <expected>
 #include <map>
 #include <optional>
-#include <random>
 #include <set>
 #include <string>
 #include <vector>
@@ -15,15 +14,12 @@
 
 namespace hogwild::sgd {
 
-/// How long others wait for a member that loads its data.
-inline constexpr std::chrono::minutes kLongestLoading{10};
-
 /// Decides which run this member enters: one that it creates, that of another member, or that of
 /// its checkpoint. Threads: network thread only.
 class Admission {
  public:
   /// `own` must outlive this object.
-  explicit Admission(const LocalMember& own);
+  explicit Admission(LocalMember& own);
 
   /// Takes what another member's user gave. Returns how this member's user contradicts it, if that
   /// counts; nothing where all is well.
@@ -31,8 +27,7 @@ class Admission {
   void data_loaded(Instant now) { loaded_at_ = now; }
 
   /// The run that this member should create now, or nothing yet. Error: why it cannot.
-  [[nodiscard]] std::expected<std::optional<RunInfo>, std::string> create(Instant now,
-                                                                          std::mt19937_64& random);
+  [[nodiscard]] std::expected<std::optional<RunInfo>, std::string> create(Instant now);
   /// This member has met another one, or there is none to meet.
   void need_no_peer() { needs_peer_ = false; }
   /// Whether this member may create or resume a run.
@@ -94,10 +89,10 @@ class Admission {
   [[nodiscard]] std::vector<PeerId> surveyors_of(std::vector<PeerId> founders,
                                                  std::uint32_t expected) const;
   [[nodiscard]] bool follow_survey(const std::vector<PeerId>& surveyors);
-  [[nodiscard]] bool has_parts_of(const std::vector<PeerId>& members, std::mt19937_64& random);
+  [[nodiscard]] bool has_parts_of(const std::vector<PeerId>& members);
   [[nodiscard]] std::expected<RunInfo, std::string> describe(UserSettings::Agreed agreed) const;
 
-  const LocalMember& own_;
+  LocalMember& own_;
   UserSettings user_settings_;
   bool needs_peer_ = own_.options.must_meet_peer;
   bool is_refused_ = false;

@@ -32,7 +32,7 @@ BlockPlan::BlockPlan(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
     : rows_(rows),
       seed_(seed),
       self_(self),
-      block_rows_(block_rows(rows)),
+
       block_count_(block_count_of(rows)) {
   assert(rows > 0);
 }
@@ -43,7 +43,7 @@ void BlockPlan::start(std::uint64_t epoch, Sharers sharers) {
   open_epoch_ = epoch;
   next_.clear();
   taken_.clear();
-  has_started_ = true;
+
   begin_epoch(epoch);
 }
 
@@ -80,8 +80,9 @@ std::uint64_t BlockPlan::drawn_place(std::uint64_t epoch, std::uint64_t i,
 
 RowRange BlockPlan::take(const Block& block) {
   taken_.push_back(block);
-  const std::uint64_t first = block.index * block_rows_;
-  return {first, static_cast<std::uint32_t>(std::min<std::uint64_t>(block_rows_, rows_ - first))};
+  const std::uint64_t first = block.index * block_rows(rows_);
+  return {first,
+          static_cast<std::uint32_t>(std::min<std::uint64_t>(block_rows(rows_), rows_ - first))};
 }
 
 std::optional<BlockPlan::Block> BlockPlan::block_to_help_with(const BlockTally& tally) {
@@ -124,7 +125,7 @@ void BlockPlan::put_back(std::span<const RowRange> rows) {
   // Workers may have taken blocks between these.
   for (auto block = taken_.end(); !rows.empty();) {
     assert(block != taken_.begin());
-    if ((--block)->index * block_rows_ != rows.back().first) continue;
+    if ((--block)->index * block_rows(rows_) != rows.back().first) continue;
     next_.push_front(*block);
     block = taken_.erase(block);
     rows = rows.first(rows.size() - 1);

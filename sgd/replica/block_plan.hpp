@@ -34,7 +34,7 @@ class BlockPlan {
 
   /// Begins with `epoch`, which is shared with `sharers`. This member need not be one of them.
   void start(std::uint64_t epoch, Sharers sharers);
-  [[nodiscard]] bool has_started() const { return has_started_; }
+  [[nodiscard]] bool has_started() const { return !sharers_.empty(); }
   /// Sets the members that share the blocks, and their progress.
   void set_sharers(Sharers sharers);
   /// The run ends after `epochs`. A member that is through with them takes blocks that slower ones
@@ -102,11 +102,9 @@ class BlockPlan {
   std::uint64_t rows_;
   std::uint64_t seed_;
   std::uint64_t self_;
-  std::uint32_t block_rows_;
   std::uint64_t block_count_;
   // Network thread only.
   Sharers sharers_;
-  bool has_started_ = false;
   std::uint64_t first_epoch_ = 0;
   std::uint64_t epoch_ = 0;
   Piece piece_;                      ///< this member's of epoch_

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <span>
@@ -7,7 +8,6 @@
 
 #include "sgd/learn/published_sums.hpp"
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/rejection.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
@@ -53,6 +53,13 @@ inline constexpr std::int64_t kMostExamplesDelta = std::int64_t{1} << 24;
 /// Largest value of an entry for a block.
 inline constexpr std::int64_t kMostBlockTimes = 255;
 
+/// The updates that a delta is of. REQUIRES: entries not empty, ascending by cell.
+[[nodiscard]] inline std::uint64_t examples_in(std::span<const CellDelta> entries) {
+  return entries.front().cell == SumsLayout::kExamples
+             ? static_cast<std::uint64_t>(entries.front().value)
+             : 0;
+}
+
 /// Appends one datagram to `out`, with as many of `entries` as fit into kLargestPayload, groups of
 /// 16 whole; returns how many did. REQUIRES: entries not empty, ascending by cell, values within
 /// the bounds and not 0.
@@ -65,5 +72,31 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
 /// Reads and checks a whole datagram; `entries` is overwritten, and of no use after an error.
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta(
     std::span<const std::byte> datagram, const SumsLayout& layout, std::vector<CellDelta>& entries);
+
+/// Datagrams one after the other in one array: those of a flush, without an allocation for each.
+class DatagramBatch {
+ public:
+  /// Where the next one is to be appended, before end_datagram().
+  [[nodiscard]] Bytes& tail() { return bytes_; }
+  /// Makes what was appended since the last call a datagram; gives it, until the next is begun.
+  std::span<const std::byte> end_datagram() {
+    ends_.push_back(bytes_.size());
+    return (*this)[ends_.size() - 1];
+  }
+
+  [[nodiscard]] bool empty() const { return ends_.empty(); }
+  [[nodiscard]] std::size_t size() const { return ends_.size(); }
+  /// Of all datagrams together.
+  [[nodiscard]] std::size_t total_bytes() const { return ends_.empty() ? 0 : ends_.back(); }
+  /// REQUIRES: index < size().
+  [[nodiscard]] std::span<const std::byte> operator[](std::size_t index) const {
+    const std::size_t begin = index == 0 ? 0 : ends_[index - 1];
+    return std::span(bytes_).subspan(begin, ends_[index] - begin);
+  }
+
+ private:
+  Bytes bytes_;
+  std::vector<std::size_t> ends_;
+};
 
 }  // namespace hogwild::sgd

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "sgd/replica/admission.hpp"
-
 namespace hogwild::sgd {
 namespace {
 
@@ -22,6 +20,22 @@ constexpr seconds kLongestFarewell{3};
 constexpr seconds kQuickReturn{10};
 
 }  // namespace
+
+void Ending::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
+  if (run_.phase == Phase::kStopped && run_.final_record) {
+    confirm_if_equal(now, out);
+    give_up_stateless_record(is_fetching, now);
+  } else if (run_.phase == Phase::kStopped && may_measure(now)) {
+    run_.replica.freeze();
+    run_.begin_evaluation(EvaluationKind::kLast, run_.replica.sums().image(), now, out);
+  }
+  if (run_.phase == Phase::kConfirmed) finish_if_confirmed(now, out);
+}
+
+bool Ending::sees_all() const {
+  return run_.phase == Phase::kDone ? unreached_.empty()
+                                    : run_.phase == Phase::kStopped && sees_all_stopped();
+}
 
 // This member has all deltas of the others, and the sets of applied deltas are equal. By then,
 // repair has delivered the missing deltas of dead members. Deltas that no live member has are void.
@@ -45,14 +59,16 @@ bool Ending::sees_all_stopped() const {
   });
 }
 
-bool Ending::may_measure(bool lacks_best_state, Instant now) const {
+// The nominee measures the final state when all members have stopped, or that takes too long.
+bool Ending::may_measure(Instant now) const {
+  if (run_.evaluator.is_busy() || !nomination_.leads()) return false;
   if (run_.resumed && run_.resumed->has_others && now < run_.resumed->at + kQuickReturn) {
     return false;
   }
   if (now - run_.phase_since > kLongestBarrier) return true;
   // A run that goes on from a checkpoint may be over before the rows to measure it with are read.
   if (run_.info.constants.test_fingerprint != 0 && !run_.may_measure()) return false;
-  if (lacks_best_state) return false;
+  if (nomination_.best_state_source() != 0) return false;
   return sees_all_stopped() || run_.own.peers.any_in_run([&](const Peer& peer) {
     const Status& status = peer.status;
     return status.phase == Phase::kStopped && status.sees_all &&
@@ -60,39 +76,105 @@ bool Ending::may_measure(bool lacks_best_state, Instant now) const {
   });
 }
 
-bool Ending::takes(const FinalRecord& record) {
-  if (run_.phase == Phase::kDone || record.id() == given_up_) return false;
-  if (run_.final_record && !run_.final_record->yields_to(record.examples, record.id())) {
-    return false;
+void Ending::measured(const EvaluationReport& report, const Evaluator::Outcome& outcome,
+                      Instant now, RunOutbox& out) {
+  if (run_.final_record) return;  // another member's arrived meanwhile
+  Evaluator& evaluator = run_.evaluator;
+  const std::optional<KeptState>& kept = evaluator.kept();
+  const bool is_kept = outcome.kind == EvaluationKind::kKept;
+  if (!is_kept) {
+    // A state that was measured already, just before the stop, gets no second row.
+    const auto& history = evaluator.history();
+    if (history.empty() || history.back().updates != outcome.point.updates) {
+      nomination_.append(outcome.point, outcome.image.scalars, out);
+    }
+    if (kept && evaluator.stands_for_row(*kept) &&
+        is_improvement(history[kept->row].test_loss, outcome.point.test_loss)) {
+      return run_.begin_evaluation(EvaluationKind::kKept, kept->image, now, out);
+    }
   }
-  if (!is_clearly_more(run_.replica.sums().examples(), record.examples)) return true;
-  given_up_ = record.id();
-  return false;
+  Replica& replica = run_.replica;
+  supply_.close_passed_epochs(now);
+  FinalRecord record{.run = run_.info.id,
+                     .finisher = run_.own.id,
+                     .applied_hash = replica.applied_hash(),
+                     .digest = replica.digest(),
+                     .examples = replica.sums().examples(),
+                     .stop = *run_.stop,
+                     .result = report,
+                     .history = evaluator.history(),
+                     .closed_epochs = replica.tally().closed_epochs()};
+  record.result.elapsed_s = run_.stopped_at_s;
+  if (is_kept) {
+    record.kept_row = kept->row;
+    record.kept_digest = digest_of(kept->image);
+  }
+  adopt(record, is_kept ? kept : std::nullopt, now, out);
 }
 
-bool Ending::wants_record_of(const Status& status) const {
+void Ending::adopt(const FinalRecord& record, std::optional<KeptState> kept, Instant now,
+                   RunOutbox& out) {
+  if (run_.phase == Phase::kDone || record.id() == given_up_) return;
+  if (run_.final_record && !run_.final_record->yields_to(record.examples, record.id())) return;
+  if (is_clearly_more(run_.examples(), record.examples)) {
+    given_up_ = record.id();
+    return;
+  }
+  if (record.kept_row) {
+    if (!kept || kept->row != *record.kept_row || digest_of(kept->image) != record.kept_digest) {
+      return run_.own.peers.reject(0, Rejection::kState);
+    }
+    run_.evaluator.keep(std::move(*kept));
+  }
+  run_.adopt_stop(record.stop, now, out);
+  run_.final_record = record;
+  run_.evaluator.set_history(record.history, run_.replica.sums().image_scalars());
+  out.events.push_back({RunEventType::kPoint});
+  run_.own.announce(now);
+  if (run_.phase == Phase::kConfirmed) run_.set_phase(Phase::kStopped, now);
+  confirm_if_equal(now, out);
+}
+
+void Ending::confirm_if_equal(Instant now, RunOutbox& out) {
+  if (run_.phase != Phase::kStopped || !run_.final_record) return;
+  const FinalRecord& record = *run_.final_record;
+  run_.replica.freeze();
+  if (run_.replica.applied_hash() != record.applied_hash ||
+      run_.replica.digest() != record.digest) {
+    return recovery_.need_state(true);
+  }
+  recovery_.need_state(false);
+  run_.replica.tally().settle(record.closed_epochs);
+  run_.set_phase(Phase::kConfirmed, now);
+  out.events.push_back({RunEventType::kConfirmed, record.finisher});
+}
+
+bool Ending::wants_report_of(const Status& status) const {
+  if (run_.phase == Phase::kDone) return status.knows_links && !run_.links;
   if (status.final_id == 0 || status.final_id == given_up_) return false;
   // A member that has confirmed a record has as many updates as the record.
-  return !run_.final_record || (run_.phase < Phase::kDone && status.phase >= Phase::kConfirmed &&
+  return !run_.final_record || (status.phase >= Phase::kConfirmed &&
                                 run_.final_record->yields_to(status.examples, status.final_id));
 }
 
-bool Ending::gives_up_record(bool is_fetching, Instant now) {
-  const auto has_state = [&](const Peer& peer) {
-    return peer.status.confirms(run_.final_record->id());
-  };
+// The finisher may die before any other member has the state that its record names.
+void Ending::give_up_stateless_record(bool is_fetching, Instant now) {
+  const std::uint64_t id = run_.final_record->id();
+  const auto has_state = [id](const Peer& peer) { return peer.status.confirms(id); };
   if (run_.phase != Phase::kStopped || is_fetching || run_.own.peers.any_in_run(has_state)) {
-    stateless_since_.reset();
-    return false;
+    return stateless_since_.reset();
   }
   if (!stateless_since_) stateless_since_ = now;
-  if (now - *stateless_since_ < kLongestConfirmation) return false;
+  if (now - *stateless_since_ < kLongestConfirmation) return;
   stateless_since_.reset();
-  given_up_ = run_.final_record->id();
-  return true;
+  given_up_ = id;
+  run_.final_record.reset();
+  recovery_.need_state(false);
+  run_.set_phase(Phase::kStopped, now);
 }
 
-bool Ending::is_done(Instant now) {
+// The run is done when all live members hold the final state, or that takes too long.
+void Ending::finish_if_confirmed(Instant now, RunOutbox& out) {
   const Peers& peers = run_.own.peers;
   const std::uint64_t final_id = run_.final_record->id();
   std::size_t in_run = 1;
@@ -102,7 +184,7 @@ bool Ending::is_done(Instant now) {
   for (const auto& [id, peer] : peers) {
     if (peer.has_status && !peers.is_in_run(peer)) {
       const bool is_about_to_join = peer.status.run == 0 && peer.status.is_loaded;
-      if (is_about_to_join && now - run_.phase_since < kLongestJoin) return false;
+      if (is_about_to_join && now - run_.phase_since < kLongestJoin) return;
       continue;
     }
     ++in_run;
@@ -114,20 +196,28 @@ bool Ending::is_done(Instant now) {
     }
   }
   const bool is_too_long = now - run_.phase_since > kLongestConfirmation;
-  if (!late.empty() && !others_are_done && !is_too_long) return false;
+  if (!late.empty() && !others_are_done && !is_too_long) return;
   holders_ = in_run;
   if (!others_are_done || !others_reached_all) {
     holders_ -= late.size();
     unreached_ = std::move(late);
   }
   unreached_.insert(unreached_.end(), peers.lost().begin(), peers.lost().end());
-  return true;
+  run_.set_phase(Phase::kDone, now);
+  out.events.push_back({RunEventType::kDone, run_.final_record->finisher});
 }
 
-bool Ending::may_exit(PeerId uploader, Instant now) const {
+PeerId Ending::uploader() const {
+  if (!run_.final_record) return 0;
+  const PeerId finisher = run_.final_record->finisher;
+  return finisher == run_.own.id || run_.own.peers.contains(finisher) ? finisher
+                                                                      : nomination_.nominee();
+}
+
+bool Ending::may_exit(Instant now) const {
   if (run_.phase != Phase::kDone) return false;
   const auto since = now - run_.phase_since;
-  if (!run_.links) return uploader != run_.own.id && since > kLongestUpload;
+  if (!run_.links) return uploader() != run_.own.id && since > kLongestUpload;
   // The member that has the links stays until the others know them. While a member still loads, one
   // stays, so that it does not train a model of its own.
   return std::ranges::none_of(run_.own.peers, [&](const auto& entry) {

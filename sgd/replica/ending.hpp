@@ -4,7 +4,9 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/replica/joined_run.hpp"
+#include "sgd/replica/nomination.hpp"
+#include "sgd/replica/recovery.hpp"
+#include "sgd/replica/row_supply.hpp"
 
 namespace hogwild::sgd {
 
@@ -12,41 +14,51 @@ namespace hogwild::sgd {
 /// when a member may go. Threads: network thread only.
 class Ending {
  public:
-  /// `run` must outlive this object.
-  explicit Ending(const JoinedRun& run) : run_(run) {}
+  /// All arguments must outlive this object.
+  Ending(JoinedRun& run, Nomination& nomination, Recovery& recovery, RowSupply& supply)
+      : run_(run), nomination_(nomination), recovery_(recovery), supply_(supply) {}
 
-  /// Whether all live members have stopped and hold the same datagrams, by what this one hears.
-  [[nodiscard]] bool sees_all_stopped() const;
-  /// Whether the final state can be measured: all members have stopped, or that takes too long.
-  /// `lacks_best_state`: another member has a better state than this one.
-  [[nodiscard]] bool may_measure(bool lacks_best_state, Instant now) const;
-  /// Whether this record counts in place of what is here. Of two records, which a partition can
-  /// make, the one with more updates counts, and none replaces a state with clearly more.
-  [[nodiscard]] bool takes(const FinalRecord& record);
-  /// Whether a member has a record that counts here.
-  [[nodiscard]] bool wants_record_of(const Status& status) const;
-  /// Whether the record is given up, because its maker died and no member has the state that it
-  /// names. True once, after a while. `is_fetching`: a state may be on its way.
-  [[nodiscard]] bool gives_up_record(bool is_fetching, Instant now);
+  /// Takes the next step of a member that has stopped. `is_fetching`: a state may be on its way.
+  void on_tick(bool is_fetching, Instant now, RunOutbox& out);
+  /// This member has measured the last state, or the kept one that turned out to be better.
+  void measured(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
+                RunOutbox& out);
+  /// Takes `record` if it counts. Of two records, which a partition can make, the one with more
+  /// updates counts. No record replaces a state with clearly more. `kept` is the model that it
+  /// names.
+  void adopt(const FinalRecord& record, std::optional<KeptState> kept, Instant now, RunOutbox& out);
+  /// Confirms the final record if this member has its state, and else asks for that state.
+  void confirm_if_equal(Instant now, RunOutbox& out);
 
-  /// Whether all live members hold the final state, or that takes too long. Then unreached() is
-  /// known.
-  [[nodiscard]] bool is_done(Instant now);
+  /// See Status::sees_all.
+  [[nodiscard]] bool sees_all() const;
+  /// Whether a member has a record that counts here, or links that are missing here.
+  [[nodiscard]] bool wants_report_of(const Status& status) const;
+  /// The member that sends the files: the finisher, or the nominee if it is gone. 0 without a
+  /// record.
+  [[nodiscard]] PeerId uploader() const;
   /// Members that may not have the final state: they did not confirm it in time, or fell silent
   /// without leaving.
   [[nodiscard]] const std::vector<PeerId>& unreached() const { return unreached_; }
-  /// Members that hold the final state, this one among them. REQUIRES: is_done().
+  /// Members that hold the final state, this one among them. 0 before kDone.
   [[nodiscard]] std::size_t holders() const { return holders_; }
-  /// Whether no other member needs this one any more. `uploader`: the member that sends the files.
-  [[nodiscard]] bool may_exit(PeerId uploader, Instant now) const;
+  /// Whether no other member needs this one any more.
+  [[nodiscard]] bool may_exit(Instant now) const;
 
  private:
-  const JoinedRun& run_;
+  [[nodiscard]] bool sees_all_stopped() const;
+  [[nodiscard]] bool may_measure(Instant now) const;
+  void give_up_stateless_record(bool is_fetching, Instant now);
+  void finish_if_confirmed(Instant now, RunOutbox& out);
+
+  JoinedRun& run_;
+  Nomination& nomination_;
+  Recovery& recovery_;
+  RowSupply& supply_;
   std::vector<PeerId> unreached_;
   std::size_t holders_ = 0;
-  std::uint64_t given_up_ = 0;  ///< a final record whose state no member has
-  std::optional<Instant>
-      stateless_since_;  ///< since when no known member has the final record's state
+  std::uint64_t given_up_ = 0;              ///< a final record whose state no member has
+  std::optional<Instant> stateless_since_;  ///< no member has the final state
 };
 
 }  // namespace hogwild::sgd

@@ -10,39 +10,26 @@
 namespace hogwild::sgd {
 
 Evaluator::Evaluator(const RunInfo& info, Instant now)
-    : candidates_(info.candidate_count()),
-      width_(info.constants.labels.column_count()),
-      rows_(info.trained_rows()),
+    : info_(info),
       loss_scale_(info.loss_scale()),
-      is_numeric_(info.constants.labels.is_numeric()),
-      interval_(info.settings.loss_interval),
-      has_clock_(!info.settings.is_reproducible()),
       next_mark_(next_mark(0.0)),
       next_(now),
       scalars_(info.layout().scalar_count(), 0) {}
 
-std::uint64_t Evaluator::after_interval(std::uint64_t examples) const {
-  const std::uint64_t end = examples + interval_.amount;
-  return end < examples ? ~std::uint64_t{0} : end;
-}
-
-bool Evaluator::is_due(std::uint64_t examples, Instant now) {
-  const std::chrono::milliseconds pause(interval_.in_updates ? 0 : interval_.amount);
-  if (examples == 0) {  // the interval counts from the run's first update
-    next_ = now + pause;
-    next_updates_ = after_interval(0);
-    return false;
-  }
-  const double epoch = static_cast<double>(examples) / static_cast<double>(rows_);
-  bool is_due = interval_.in_updates ? examples >= next_updates_ : has_clock_ && now >= next_;
+bool Evaluator::advance(std::uint64_t examples, Instant now) {
+  const Interval& interval = info_.settings.loss_interval;
+  // A clock would make runs differ that should be equal.
+  bool is_due = interval.in_updates ? examples >= next_updates_
+                                    : !info_.settings.is_reproducible() && now >= next_;
+  const double epoch = static_cast<double>(examples) / static_cast<double>(info_.trained_rows());
   if (epoch >= next_mark_) {
     next_mark_ = next_mark(epoch);
     is_due = true;
   }
-  if (!is_due) return false;
-  next_ = now + pause;
-  next_updates_ = after_interval(examples);
-  return true;
+  if (!is_due && examples > 0) return false;
+  next_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
+  next_updates_ = examples + std::min(interval.amount, ByteReader::kMostCounted);
+  return examples > 0;  // the interval counts from the run's first update
 }
 
 EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsImage image, double at_s) {
@@ -54,7 +41,8 @@ EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsImage image, double 
 }
 
 std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
-  if (!current_ || report.number != current_->number || report.candidate >= candidates_) {
+  if (!current_ || report.number != current_->number ||
+      report.candidate >= info_.candidate_count()) {
     return std::nullopt;
   }
   Current done = std::move(*current_);
@@ -71,14 +59,16 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
                      .test_r2 = report.test_r2,
                      .candidate = report.candidate};
   if (const double examples = grown(SumsLayout::kExamples); examples > 0) {
+    const std::uint32_t width = info_.constants.labels.column_count();
     double loss = 0.0;
     double errors = 0.0;
-    for (std::uint32_t c = report.candidate * width_; c < (report.candidate + 1) * width_; ++c) {
+    for (std::uint32_t c = report.candidate * width; c < (report.candidate + 1) * width; ++c) {
       loss += grown(SumsLayout::loss(c)) * kCurvatureUnit;
       errors += grown(SumsLayout::errors(c));
     }
     point.train_loss = loss_scale_ * loss / examples;
-    if (!is_numeric_) point.train_accuracy = 1.0 - errors / (examples * width_);
+    if (!info_.constants.labels.is_numeric())
+      point.train_accuracy = 1.0 - errors / (examples * width);
   } else if (!history_.empty()) {
     point.train_loss = history_.back().train_loss;
     point.train_accuracy = history_.back().train_accuracy;

@@ -28,15 +28,16 @@ enum class EvaluationKind : std::uint8_t {
 
 /// The history of a run, when it gets another row, and the best state of those measured.
 ///
-/// Every member has one, and only the nominee measures: who leads next goes on from the history,
-/// which all have. One evaluation runs at a time. Threads: network thread only. A core without I/O.
+/// Every member has one, but only the nominee measures. Its successor goes on from the history. One
+/// evaluation runs at a time. Threads: network thread only. A core without I/O.
 class Evaluator {
  public:
+  /// `info` must outlive this object.
   Evaluator(const RunInfo& info, Instant now);
 
-  /// Whether to measure a state with this many examples now: after each interval, and at each
-  /// next_mark(). Missed measurements are skipped.
-  [[nodiscard]] bool is_due(std::uint64_t examples, Instant now);
+  /// Moves the schedule on to this many examples. Returns true if a row is due: after each
+  /// interval, and at each next_mark(). Missed measurements are skipped.
+  [[nodiscard]] bool advance(std::uint64_t examples, Instant now);
 
   [[nodiscard]] bool is_busy() const { return current_.has_value(); }
   /// REQUIRES: !is_busy().
@@ -75,8 +76,6 @@ class Evaluator {
   }
 
  private:
-  [[nodiscard]] std::uint64_t after_interval(std::uint64_t examples) const;
-
   struct Current {
     std::uint64_t number;
     EvaluationKind kind;
@@ -84,15 +83,8 @@ class Evaluator {
     SumsImage image;
   };
 
-  // Fixed after construction.
-  std::uint32_t candidates_;
-  std::uint32_t width_;  ///< columns of one candidate
-  std::uint64_t rows_;
+  const RunInfo& info_;
   double loss_scale_;
-  bool is_numeric_;  ///< labels are numbers: no decision is right or wrong
-  Interval interval_;
-  bool has_clock_;  ///< time may decide: it would make runs differ that should be equal
-  // Network thread only.
   double next_mark_;
   Instant next_;
   std::uint64_t next_updates_ = 0;

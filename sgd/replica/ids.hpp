@@ -21,20 +21,6 @@ using OriginId = std::uint64_t;
 /// A fresh random number for each run; never 0.
 using RunId = std::uint64_t;
 
-/// The first byte of each datagram of replication.
-enum class MessageType : std::uint8_t {
-  kDelta = 1,
-  kStatus = 2,
-  kNack = 3,
-  kRound = 4,
-  kFounding = 5
-};
-
-/// Payload of a datagram at most: with counts, envelope, seal and IPv6 headers a packet has at most
-/// 1,280 bytes, which every path takes (RFC 8200, section 5). Larger ones may vanish without a
-/// word.
-inline constexpr std::size_t kLargestPayload = 1172;
-
 /// An id, digest or fingerprint as people see it.
 [[nodiscard]] inline std::string hex(std::uint64_t value) {
   constexpr std::string_view kDigits = "0123456789abcdef";

@@ -19,19 +19,67 @@ RoundOptions round_options(const RunOptions& options, const Interval& interval) 
 
 }  // namespace
 
-JoinedRun::JoinedRun(const LocalMember& own_member, RunInfo run, OriginId origin, double elapsed_s,
-                     Instant now)
+JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Instant now)
     : own(own_member),
       info(std::move(run)),
-      replica(info.id, origin, info.layout(), own.options.retained_bytes,
+      replica(info.id, own.draw_id(), info.layout(), own.options.retained_bytes,
               info.settings.is_by_rounds() ? ApplyMode::kByRound : ApplyMode::kAtOnce,
               BlockTally(info.block_count())),
+      evaluator(info, now),
       phase_since(now),
       start(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                       std::chrono::duration<double>(elapsed_s))) {
   if (!info.settings.is_by_rounds()) return;
   rounds = std::make_unique<Rounds>(
       own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
+}
+
+void JoinedRun::set_phase(Phase next, Instant now) {
+  phase = next;
+  phase_since = now;
+  own.announce(now);
+}
+
+void JoinedRun::request_stop(std::string reason, Instant now, RunOutbox& out) {
+  if (stop) return;
+  // Cut between two letters: in UTF-8 the bytes after the first of a letter are 10xxxxxx.
+  std::size_t kept = std::min(reason.size(), StopOrder::kMostReason);
+  while (kept < reason.size() && kept > 0 && (reason[kept] & 0xC0) == 0x80) --kept;
+  reason.resize(kept);
+  adopt_stop({examples(), own.id, std::move(reason)}, now, out);
+}
+
+void JoinedRun::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) {
+  if (stop && !order.comes_before(*stop)) return;
+  own.announce(now);
+  if (std::exchange(stop, order)) return;
+  stopped_at_s = elapsed_s(now);
+  out.events.push_back({RunEventType::kStopping, order.peer, order.reason});
+  if (own.is_training) {
+    out.events.push_back({RunEventType::kStopTraining, 0, order.reason});
+  } else if (phase == Phase::kTraining) {
+    set_phase(Phase::kStopped, now);
+  }
+}
+
+void JoinedRun::check_overflow(Instant now, RunOutbox& out) {
+  const PublishedSums& sums = replica.sums();
+  if (const std::int64_t index = sums.overflowed(); index >= 0 && !stop) {
+    const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().columns();
+    const auto feature = info.constants.file_index[rank] + 1;
+    out.events.push_back({RunEventType::kOverflow, 0,
+                          "the gradient sum of feature " + std::to_string(feature) +
+                              " is too large; scale this feature down"});
+    request_stop("overflow", now, out);
+  }
+  if (sums.examples() > ByteReader::kMostCounted / 2) request_stop("overflow", now, out);
+}
+
+void JoinedRun::begin_evaluation(EvaluationKind kind, SumsImage image, Instant now,
+                                 RunOutbox& out) {
+  const double at_s = kind == EvaluationKind::kRow ? elapsed_s(now) : stopped_at_s;
+  out.events.push_back(
+      {RunEventType::kEvaluate, 0, {}, evaluator.begin(kind, std::move(image), at_s)});
 }
 
 bool JoinedRun::may_train() const { return will_train() && has_rows_in_order(); }
@@ -75,13 +123,13 @@ double JoinedRun::most_updates() const {
 
 std::string_view JoinedRun::met_stop_rule(Instant now) const {
   const RunSettings& settings = info.settings;
-  const std::uint64_t examples = replica.sums().examples();
+
   const auto rows = static_cast<double>(info.trained_rows());
-  if (settings.epochs > 0 && static_cast<double>(examples) >= settings.epochs * rows &&
+  if (settings.epochs > 0 && static_cast<double>(examples()) >= settings.epochs * rows &&
       !owes_epoch()) {
     return "epochs";
   }
-  if (settings.updates > 0 && examples >= settings.updates) return "updates";
+  if (settings.updates > 0 && examples() >= settings.updates) return "updates";
   if (settings.max_time_s > 0 && elapsed_s(now) >= settings.max_time_s) return "max_time";
   return {};
 }

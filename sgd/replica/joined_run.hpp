@@ -13,7 +13,6 @@
 #include "sgd/replica/replica.hpp"
 #include "sgd/replica/rounds.hpp"
 #include "sgd/replica/run_info.hpp"
-#include "sgd/replica/transfer.hpp"
 
 namespace hogwild::sgd {
 
@@ -26,10 +25,10 @@ struct RunOptions {
   bool trains = true;           ///< false: a member that only holds the state
   double rate_limit = 0;        ///< updates per second at most; 0 none
   std::size_t retained_bytes = std::size_t{64} << 20U;
-  bool needs_majority = false;        ///< by rounds: survivors without a majority wait
-  std::uint64_t name_key = 0;         ///< of this member's name, see MemberView
-  double donor_bytes_per_second = 0;  ///< of all that members get over streams; 0: no limit
-  std::size_t piece_bytes = Donor::kPieceBytes;  ///< most that goes at once
+  bool needs_majority = false;            ///< by rounds: survivors without a majority wait
+  std::uint64_t name_key = 0;             ///< of this member's name, see MemberView
+  double donor_bytes_per_second = 0;      ///< of all that members get over streams; 0: no limit
+  std::size_t piece_bytes = kPieceBytes;  ///< most that goes at once
 };
 
 /// What this node has loaded.
@@ -64,6 +63,21 @@ struct LocalMember {
   RunOptions options;
   std::optional<LocalData> data{};  ///< once it is loaded, or there is none to load
   Peers peers{};
+  std::mt19937_64 random{};
+  bool is_training = false;                ///< its workers run
+  std::optional<Instant> leaving_since{};  ///< since then, no new rows are trained on
+  std::optional<Snapshot> next_run{};      ///< is entered when the workers have stopped
+  bool has_news = false;                   ///< its next status should go out soon
+  Instant next_deadline{};                 ///< of Run::on_tick()
+
+  void wake_at(Instant time) { next_deadline = std::min(next_deadline, time); }
+  /// Sends a status at once, because something in it has changed.
+  void announce(Instant now) {
+    has_news = true;
+    wake_at(now);
+  }
+  /// A random id of a run or an origin; never 0.
+  [[nodiscard]] std::uint64_t draw_id() { return std::max<std::uint64_t>(random(), 1); }
 };
 
 /// How a member continued from a checkpoint.
@@ -74,17 +88,18 @@ struct Resumed {
   Instant at{};
 };
 
-/// The run that this member is in: what all parts of Run see of it. Only Run changes it.
+/// The run that this member is in: the state that the parts of Run share.
 struct JoinedRun {
   /// `own` must outlive this object.
-  JoinedRun(const LocalMember& own, RunInfo info, OriginId origin, double elapsed_s, Instant now);
+  JoinedRun(LocalMember& own, RunInfo info, double elapsed_s, Instant now);
   JoinedRun(const JoinedRun&) = delete;
   JoinedRun& operator=(const JoinedRun&) = delete;
 
-  const LocalMember& own;
+  LocalMember& own;
   const RunInfo info;
   Replica replica;
   std::unique_ptr<Rounds> rounds;  ///< by rounds only; refers to replica
+  Evaluator evaluator;
   Phase phase = Phase::kTraining;
   Instant phase_since;
   Instant start;            ///< of the run; moves while no member has rows to train on
@@ -96,6 +111,17 @@ struct JoinedRun {
   std::optional<FinalRecord> final_record{};
   std::optional<Links> links{};
 
+  void set_phase(Phase next, Instant now);
+  /// Orders all members to stop, unless there is an order already.
+  void request_stop(std::string reason, Instant now, RunOutbox& out);
+  /// Follows `order` if it comes before the known one.
+  void adopt_stop(const StopOrder& order, Instant now, RunOutbox& out);
+  /// Stops the run if a sum has left its range.
+  void check_overflow(Instant now, RunOutbox& out);
+  /// REQUIRES: !evaluator.is_busy().
+  void begin_evaluation(EvaluationKind kind, SumsImage image, Instant now, RunOutbox& out);
+
+  [[nodiscard]] std::uint64_t examples() const { return replica.sums().examples(); }
   [[nodiscard]] bool is_sharded() const { return info.settings.is_sharded; }
   [[nodiscard]] bool is_reproducible() const { return info.settings.is_reproducible(); }
   /// Whether this member's rows are in the run's order: see RunInfo::is_of_parts().
@@ -128,7 +154,7 @@ struct JoinedRun {
 
   /// Datagrams that a live member has and that are not applied here.
   [[nodiscard]] std::uint64_t divergence() const;
-  /// Datagrams of this member that another one is not known to have: no more of half of them.
+  /// Datagrams of this member that another one is not known to have: the median over the others.
   [[nodiscard]] std::uint64_t lag() const;
 };
 

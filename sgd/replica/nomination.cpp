@@ -14,10 +14,12 @@ constexpr seconds kFirstPatience{20};
 constexpr seconds kPatienceAtEnd{240};
 /// Between two ticks of a process that was not stopped.
 constexpr seconds kLongestTick{2};
-/// How often one that did it after all is trusted again, for twice as long.
+/// How often a nominee that was only slow is trusted again, each time for twice as long.
 constexpr std::uint32_t kMostPardons = 3;
 /// Rows of the history that a nominee may skip.
 constexpr std::uint32_t kMostRowsSkipped = 2;
+/// Members besides the nominee that keep the best state, for the time when it dies.
+constexpr std::size_t kStandIns = 2;
 
 }  // namespace
 
@@ -50,38 +52,114 @@ Nomination::Standing Nomination::standing() const {
   return {best.second, rank};
 }
 
-bool Nomination::has_row_to_make_up() const {
-  return rows_due_ > 0 &&
-         std::ranges::none_of(passed_over_, [&](PeerId id) { return run_.own.peers.contains(id); });
+// The nominee's best state outlives it: the next two in the order of nomination have it too.
+PeerId Nomination::best_state_source() const {
+  if (run_.final_record || rank() > kStandIns) return 0;
+  std::uint64_t most = run_.evaluator.rows_considered();
+  PeerId source = 0;
+  for (const auto& [id, peer] : run_.own.peers.in_run()) {
+    if (peer.status.kept_rows <= most) continue;
+    if (peer.status.kept_rows > run_.evaluator.history().size()) continue;  // not known here yet
+    most = peer.status.kept_rows;
+    source = id;
+  }
+  return source;
 }
 
-PeerId Nomination::watch(std::size_t rows, Instant now) {
+void Nomination::on_tick(Instant now, RunOutbox& out) {
+  decide(now, out);
+  watch(now, out);
+}
+
+void Nomination::decide(Instant now, RunOutbox& out) {
+  if (run_.phase != Phase::kTraining || run_.own.leaving_since || run_.stop) return;
+  const bool is_nominee = leads();
+  if (const std::string_view rule = run_.met_stop_rule(now); is_nominee && !rule.empty()) {
+    return run_.request_stop(std::string(rule), now, out);
+  }
+  Evaluator& evaluator = run_.evaluator;
+  if (evaluator.is_busy() || !has_room(evaluator.history(), run_.examples())) return;
+  const bool is_due = evaluator.advance(run_.examples(), now);
+  if (!is_nominee) {
+    rows_due_ += is_due ? 1 : 0;
+    return;
+  }
+  // The row that a dead nominee left undone is due, too. One that was passed over may still do it.
+  const auto is_alive = [&](PeerId id) { return run_.own.peers.contains(id); };
+  if (!is_due && (rows_due_ == 0 || std::ranges::any_of(passed_over_, is_alive))) return;
+  rows_due_ = 0;
+  run_.begin_evaluation(EvaluationKind::kRow, run_.replica.sums().image(), now, out);
+}
+
+void Nomination::row_measured(Evaluator::Outcome outcome, Instant now, RunOutbox& out) {
+  if (run_.stop) return;  // the final evaluation follows
+  const RunSettings& settings = run_.info.settings;
+  const std::vector<HistoryPoint>& history = run_.evaluator.history();
+  const bool is_new_row = append(outcome.point, outcome.image.scalars, out);
+  run_.own.has_news = true;
+  const Improvement improvement = improvement_of(history, run_.info.trained_rows());
+  if (is_new_row && improvement.best_row == history.size() - 1) {
+    run_.evaluator.keep({history.size() - 1, std::move(outcome.image)});
+  }
+  const double loss = is_numeric(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
+  if (settings.min_loss > 0 && loss <= settings.min_loss) {
+    run_.request_stop("min_loss", now, out);
+  } else if (settings.early_stopping > 0 && improvement.epochs_since >= settings.early_stopping) {
+    run_.request_stop("early_stopping", now, out);
+  }
+}
+
+bool Nomination::on_status(PeerId from, const Status& status, RunOutbox& out) {
+  const std::size_t known = run_.evaluator.history().size();
+  if (run_.final_record || status.history_size <= known) return true;
+  if (pardons_ < kMostPardons && passed_over_.erase(from) > 0) ++pardons_;
+  if (from != nominee()) return true;
+  if (status.first_point > known) return false;
+  const auto is_of_run = [this](const HistoryPoint& point) {
+    return point.candidate < run_.info.candidate_count();
+  };
+  if (!std::ranges::all_of(status.points, is_of_run)) {
+    run_.own.peers.reject(from, Rejection::kMessage);
+    return true;
+  }
+  for (std::size_t i = known - status.first_point; i < status.points.size(); ++i) {
+    append(status.points[i], run_.replica.sums().image_scalars(), out);
+  }
+  return true;
+}
+
+bool Nomination::append(const HistoryPoint& point, std::vector<std::int64_t> scalars,
+                        RunOutbox& out) {
+  if (!run_.evaluator.append(point, std::move(scalars))) return false;
+  rows_due_ = 0;
+  out.events.push_back({RunEventType::kPoint});
+  return true;
+}
+
+// Passes over a nominee that leaves its task undone for too long.
+void Nomination::watch(Instant now, RunOutbox& out) {
   const PeerId who = nominee();
   const bool is_gone = !run_.own.peers.contains(expected_.of);
   const bool is_past_limits =
       run_.phase == Phase::kTraining && !run_.stop && !run_.met_stop_rule(now).empty();
   const bool is_stopped = run_.phase == Phase::kStopped;
   const bool is_due = is_stopped || is_past_limits || rows_due_ > kMostRowsSkipped;
-  if (is_past_limits || is_stopped) rows = 0;
+  const std::size_t rows = is_past_limits || is_stopped ? 0 : run_.evaluator.history().size();
   const bool is_other = run_.phase != expected_.phase || rows != expected_.rows;
   expected_ = {who, run_.phase, rows};
   const bool was_suspended = now - watched_at_ > kLongestTick;
   watched_at_ = now;
-  // Who leads because another one died has its own time; else one clock runs for all.
+  // The successor of a dead nominee gets its own time. Otherwise one clock runs for all nominees.
   if (run_.final_record || who == run_.own.id || !is_due || is_other || is_gone || was_suspended) {
     if (is_gone) rows_due_ = 0;
     expected_since_ = now;
-    return 0;
+    return;
   }
   const auto patience = is_stopped ? kPatienceAtEnd : kFirstPatience * (1U << pardons_);
-  if (now - expected_since_ < patience) return 0;
+  if (now - expected_since_ < patience) return;
   passed_over_.insert(who);
   expected_since_ = now;
-  return who;
-}
-
-void Nomination::pardon(PeerId nominee) {
-  if (pardons_ < kMostPardons && passed_over_.erase(nominee) > 0) ++pardons_;
+  out.events.push_back({RunEventType::kPassedOver, who});
 }
 
 }  // namespace hogwild::sgd

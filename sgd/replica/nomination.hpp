@@ -8,32 +8,34 @@
 
 namespace hogwild::sgd {
 
-/// Chooses the nominee: the member that measures a run, ends it, makes its final record, and
-/// uploads its files if the maker of the record is gone.
+/// Chooses the nominee, the member that measures a run, stops it and makes its final record. On the
+/// nominee it writes the history and orders the stop. On other members it copies the history.
 ///
-/// It is the first live member in an order that is the same on all members: has test data, has
-/// training data, started first. A nominee that does not do its task is skipped.
-/// Threads: network thread only.
+/// The nominee is the first live member in an order that is the same on all members: has test data,
+/// has training data, started first. A nominee that does not do its task is passed over. Threads:
+/// network thread only.
 class Nomination {
  public:
   /// `run` must outlive this object.
-  explicit Nomination(const JoinedRun& run) : run_(run) {}
+  explicit Nomination(JoinedRun& run) : run_(run) {}
 
   [[nodiscard]] PeerId nominee() const { return standing().nominee; }
+  [[nodiscard]] bool leads() const { return nominee() == run_.own.id; }
   /// How many members would lead before this one.
   [[nodiscard]] std::size_t rank() const { return standing().rank; }
 
-  /// The history should have another row by now.
-  void row_is_due() { ++rows_due_; }
-  /// It has one.
-  void row_came() { rows_due_ = 0; }
-  /// What a nominee that died left undone is due, too; one that was passed over may still do it.
-  [[nodiscard]] bool has_row_to_make_up() const;
-  /// To be called often. `rows`: of the history. Returns a nominee that is passed over from now on,
-  /// or 0.
-  [[nodiscard]] PeerId watch(std::size_t rows, Instant now);
-  /// It did what was due after all: measuring may take long. It is trusted again, some times.
-  void pardon(PeerId nominee);
+  /// A member that has a better state than the one kept here, if this member needs it; else 0.
+  [[nodiscard]] PeerId best_state_source() const;
+
+  void on_tick(Instant now, RunOutbox& out);
+  /// On the nominee: stops the run at its limits, or begins an evaluation that is due.
+  void decide(Instant now, RunOutbox& out);
+  /// Adds the row that this member has measured, and stops the run if the row calls for it.
+  void row_measured(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
+  /// Copies the newest rows from the nominee's status. Returns false if earlier ones are missing.
+  [[nodiscard]] bool on_status(PeerId from, const Status& status, RunOutbox& out);
+  /// Adds a row, of a state with these counters. Returns false if the history is full.
+  bool append(const HistoryPoint& point, std::vector<std::int64_t> scalars, RunOutbox& out);
 
  private:
   struct Standing {
@@ -41,6 +43,7 @@ class Nomination {
     std::size_t rank;
   };
   [[nodiscard]] Standing standing() const;
+  void watch(Instant now, RunOutbox& out);
 
   /// A task, and the member that should do it.
   struct Expected {
@@ -49,7 +52,7 @@ class Nomination {
     std::size_t rows = 0;
   };
 
-  const JoinedRun& run_;
+  JoinedRun& run_;
   Expected expected_;
   Instant expected_since_{};
   Instant watched_at_{};

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <array>
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -23,16 +23,19 @@ class OriginWindow {
   /// How far past the first gap a datagram is still taken: 5.6 MB of datagrams.
   static constexpr std::uint64_t kWindow = 4096;
 
-  enum class Verdict : std::uint8_t { kNew, kDuplicate, kBeyondWindow };
-
   /// Nothing applied.
   OriginWindow() = default;
   /// Everything up to `contiguous` applied, and `beyond` it. Ranges outside the window are cut off.
   OriginWindow(std::uint64_t contiguous, const std::vector<SeqRange>& beyond);
 
-  /// The result that inserting `seq` would have. REQUIRES: seq > 0.
-  [[nodiscard]] Verdict judge(std::uint64_t seq) const;
-  /// Marks `seq` as applied. REQUIRES: judge(seq) == kNew. Cost: O(seqs that become contiguous).
+  [[nodiscard]] bool contains(std::uint64_t seq) const {
+    return seq <= contiguous_ || (seq - contiguous_ <= kWindow && bits_[seq % kWindow]);
+  }
+  /// Whether `seq` is not applied, and within the window.
+  [[nodiscard]] bool accepts(std::uint64_t seq) const {
+    return !contains(seq) && seq - contiguous_ <= kWindow;
+  }
+  /// Marks `seq` as applied. REQUIRES: accepts(seq). Cost: O(seqs that become contiguous).
   void insert(std::uint64_t seq);
 
   /// Whether nothing is in it.
@@ -50,18 +53,14 @@ class OriginWindow {
   [[nodiscard]] std::uint64_t missing_count(std::uint64_t last) const;
 
  private:
-  [[nodiscard]] bool bit(std::uint64_t seq) const {
-    return (words_[(seq % kWindow) / 64] >> (seq % 64) & 1U) != 0;
-  }
-  void set_bit(std::uint64_t seq, bool value);
   /// Ranges of (after, last] past contiguous whose bit is `wanted`.
   [[nodiscard]] std::vector<SeqRange> ranges(std::uint64_t after, std::uint64_t last, bool wanted,
                                              std::size_t most) const;
 
   std::uint64_t contiguous_ = 0;
   std::uint64_t highest_ = 0;
-  std::uint64_t applied_beyond_ = 0;                 ///< bits that are set
-  std::array<std::uint64_t, kWindow / 64> words_{};  ///< a ring of bits, by seq mod kWindow
+  std::uint64_t applied_beyond_ = 0;  ///< bits that are set
+  std::bitset<kWindow> bits_;         ///< a ring, by seq mod kWindow
 };
 
 }  // namespace hogwild::sgd

@@ -10,11 +10,11 @@
 #include <set>
 #include <vector>
 
-#include "sgd/replica/budget.hpp"
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/rejection.hpp"
+#include "sgd/replica/rates.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/status.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 
@@ -32,6 +32,9 @@ inline constexpr Budget kNewOrigins{16, 256};
 /// How long requests to a member may fail until that is another failure: each try takes up to a
 /// minute.
 inline constexpr std::chrono::seconds kLongestTransfer{300};
+
+/// How long others wait for a member that loads its data.
+inline constexpr std::chrono::minutes kLongestLoading{10};
 
 /// Another live member: its latest status, and how reliable it is.
 struct Peer {
@@ -101,6 +104,10 @@ class Peers {
       if (wanted(peer)) found.push_back(id);
     }
     return found;
+  }
+  /// The same among in_run().
+  [[nodiscard]] std::vector<PeerId> where_in_run(auto&& wanted) const {
+    return where([&](const Peer& peer) { return is_in_run(peer) && wanted(peer); });
   }
   /// Whether `holds(peer)` for a member of in_run().
   [[nodiscard]] bool any_in_run(auto&& holds) const {

@@ -9,39 +9,38 @@
 
 namespace hogwild::sgd {
 
-/// Whether this member needs another one's whole state: where repair does not help, and at the end.
-/// Threads: network thread only.
+/// Makes up for lost deltas. It asks for them again and answers such requests. If that does not
+/// help, and at the end, it takes another member's whole state. Threads: network thread only.
 class Recovery {
  public:
   /// `run` must outlive this object.
-  explicit Recovery(const JoinedRun& run) : run_(run) {}
+  explicit Recovery(JoinedRun& run) : run_(run) {}
 
-  [[nodiscard]] bool needs_state() const { return needs_state_; }
-  /// Exactly the final state is to be had.
-  void need_final_state() { needs_state_ = true; }
-  /// What was lacking is here, or void.
-  void need_nothing() { needs_state_ = false; }
-  /// Deltas that are missing are not kept any more. False if that is known.
-  bool fall_behind(Instant now);
-  /// The same of an origin that was asked for in vain: at once where the state that came for the
-  /// last such gap closed it, as true ones do; else later and later.
-  bool fall_behind(OriginId origin, Instant now);
-  /// Call it often, with the result of JoinedRun::divergence().
-  void note_divergence(std::uint64_t datagrams);
+  // ── Deltas ──
+  /// Learns which deltas exist, and compares digests.
+  void on_status(PeerId from, const Status& status, Instant now, RunOutbox& out);
+  void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
+  /// Asks for the missing deltas that are due.
+  void send_nacks(Instant now, RunOutbox& out);
+  /// Forgets what no member needs any more. `keeps_deltas`: a member still reads an older state.
+  void tidy(bool keeps_deltas, Instant now);
 
-  /// Members that have what is missing.
+  // ── States ──
+  /// Whether a state is needed: exactly the final one, if there is a final record.
+  void need_state(bool is_needed) { needs_state_ = is_needed; }
+  /// Missing deltas are not kept any more. `source` is the member that was asked for them.
+  void fall_behind(PeerId source, Instant now, RunOutbox& out);
+  /// The members to ask for a state; none if no state is needed.
   [[nodiscard]] std::vector<PeerId> donors() const;
-  /// Whether this member may take a state that lacks some of its own work, because no other
-  /// solution was found in time.
-  [[nodiscard]] bool may_lose(Instant now) const;
-  /// Whether the state of `donor` is taken in place of this one. Who can keep all of its own takes
-  /// the other's, and has the union of both.
-  [[nodiscard]] bool takes(const ReplicaImage& image, PeerId donor, Instant now);
-  /// It was.
-  void recovered() { behind_since_.reset(); }
+  /// Takes the state of `donor`, unless that gains nothing or loses work. Returns true if it did.
+  [[nodiscard]] bool take(const RunState& state, PeerId donor, Instant now, RunOutbox& out);
 
  private:
-  const JoinedRun& run_;
+  [[nodiscard]] PeerId source_of(const RepairRequest& request, Instant now);
+  void release_stable(Instant now);
+
+  JoinedRun& run_;
+  bool has_mismatch_ = false;  ///< kDigestMismatch was reported
   bool needs_state_ = false;
   std::optional<Instant> behind_since_;  ///< repair does not help, and no state was taken since
   OriginId of_ = 0;                      ///< what is missing

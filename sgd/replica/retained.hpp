@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/origin_window.hpp"
 
 namespace hogwild::sgd {
 
@@ -38,12 +37,11 @@ class Retained {
   [[nodiscard]] std::span<const std::byte> find(OriginId origin, std::uint64_t seq) const;
   /// Forgets an origin's datagrams up to and including `seq`.
   void release(OriginId origin, std::uint64_t seq);
-  /// Calls `visit(seq, bytes)` for each of an origin's datagrams, ascending.
-  template <typename Visit>
-  void for_each(OriginId origin, Visit visit) const {
+  /// Calls `visit(seq)` for each of an origin's datagrams, ascending.
+  void for_each(OriginId origin, const auto& visit) const {
     for (auto it = kept_.lower_bound({origin, 0}); it != kept_.end() && it->first.first == origin;
          ++it) {
-      visit(it->first.second, std::span<const std::byte>(it->second));
+      visit(it->first.second);
     }
   }
 

@@ -25,7 +25,7 @@ std::size_t RoundWork::trainers() const {
 RoundWork::Limit RoundWork::limit() const {
   const auto nodes = static_cast<double>(std::max<std::size_t>(1, trainers()));
   const auto rows = static_cast<double>(run_.info.trained_rows());
-  const auto examples = static_cast<double>(run_.replica.sums().examples());
+  const auto examples = static_cast<double>(run_.examples());
   const double unknown = is_numeric(run_.info.settings.loss) ? most_unknown_numbers(examples)
                                                              : std::max(2000.0, examples / 2);
   const double guard = std::min(rows / 2, unknown) / nodes;
@@ -53,34 +53,105 @@ void RoundWork::begin(RoundBoard& board, Instant now) {
     most = {static_cast<std::uint64_t>(std::max(0.0, allowance)), false};
   }
   const std::vector<RowRange> rows = supply_.take(most.rows, now);
-  granted_ = 0;
-  for (const RowRange& range : rows) granted_ += range.count;
-  round_ = next;
-  is_bounded_ = most.is_bounded;
-  is_collected_ = false;
-  begun_ = now;
-  ends_ = run_.is_reproducible() ? Instant::max() : now + rounds.round_time();
+  turn_ = {.round = next,
+           .is_bounded = most.is_bounded,
+           .begun = now,
+           .ends = run_.is_reproducible() ? Instant::max() : now + rounds.round_time()};
+  for (const RowRange& range : rows) turn_->rows += range.count;
+  run_.own.wake_at(turn_->ends);
   board.open(rows);
 }
 
-bool RoundWork::end(RoundBoard& board, bool must_end, Instant now) {
-  if (!is_collected_) {
-    is_collected_ = true;
-    const std::vector<RowRange> left = board.left_over();
-    supply_.put_back(left);
-    std::uint64_t done = granted_;
-    for (const RowRange& range : left) done -= range.count;
-    // With rows to spare the time was used; else what was there was done in less.
-    if (const double seconds = seconds_between(begun_, now); seconds > 0 && done > 0) {
-      const double speed = static_cast<double>(done) / seconds;
-      speed_ = speed_ > 0 ? 0.7 * speed_ + 0.3 * speed : speed;
-    }
+// Takes back the rows that the parked workers have left, and measures their speed.
+void RoundWork::collect(RoundBoard& board, Instant now) {
+  const std::vector<RowRange> left = board.left_over();
+  supply_.put_back(left);
+  std::uint64_t done = turn_->rows;
+  for (const RowRange& range : left) done -= range.count;
+  if (const double seconds = seconds_between(turn_->begun, now); seconds > 0 && done > 0) {
+    const double speed = static_cast<double>(done) / seconds;
+    speed_ = speed_ > 0 ? 0.7 * speed_ + 0.3 * speed : speed;
   }
-  // A part that is as large as it may be need not wait for the round's time.
-  return now >= ends_ || is_bounded_ || must_end;
 }
 
-std::optional<RoundSummary> RoundWork::committed(Instant now) {
+void RoundWork::work(OwnWork& own, RoundBoard& board, bool may_send, Instant now, RunOutbox& out) {
+  const bool must_end =
+      run_.own.leaving_since || run_.own.next_run || (run_.stop && !run_.is_reproducible());
+  const bool is_over = now >= ends() || must_end;
+  if (board.is_running()) {
+    if (is_over) board.close();
+    return;
+  }
+  if (turn_) {
+    if (!std::exchange(turn_->is_collected, true)) collect(board, now);
+    // A part that is as large as it may be need not wait for the round's time.
+    if (!(is_over || turn_->is_bounded) || !may_send) return;
+    contribute(own, turn_->round, now, out);
+    // This may have ended the round. The caller first gives the workers the new look-ahead.
+    if (run_.is_reproducible()) return;
+  }
+  if (!must_end && !run_.stop) begin(board, now);
+}
+
+void RoundWork::contribute(OwnWork& own, std::uint64_t round, Instant now, RunOutbox& out) {
+  turn_.reset();
+  supply_.publish(own, now, out);
+  with_rounds(now, out,
+              [&](Rounds& rounds, RunOutbox& wanted) { rounds.contributed(round, now, wanted); });
+}
+
+void RoundWork::members_changed(Instant now) {
+  std::map<PeerId, OriginId> live;
+  for (const auto& [id, peer] : run_.own.peers) {
+    live.emplace(id, run_.own.peers.is_in_run(peer) ? peer.status.origin : 0);
+  }
+  run_.rounds->set_live(std::move(live), now);
+}
+
+void RoundWork::set_wishes() {
+  const auto founders = std::ranges::count_if(run_.info.founders, [this](PeerId founder) {
+    return founder == run_.own.id || run_.own.peers.contains(founder);
+  });
+  // Reproducible rounds wait for a member that still lays out its rows.
+  const bool trains = run_.is_reproducible() ? run_.will_train() : run_.may_train();
+  run_.rounds->set_wishes(
+      {.trains = trains && !run_.own.leaving_since,
+       .is_leaving = run_.own.leaving_since && !run_.own.is_training,
+       .is_stopping = run_.stop.has_value(),
+       .is_at_end = run_.is_at_reproducible_end(),
+       .is_held = run_.is_reproducible() && run_.evaluator.is_busy(),
+       .founders = std::max<std::size_t>(1, static_cast<std::size_t>(founders))});
+}
+
+void RoundWork::on_tick(Instant now, RunOutbox& out) {
+  set_wishes();
+  if (now < run_.rounds->next_deadline()) return;
+  with_rounds(now, out, [&](Rounds& rounds, RunOutbox& wanted) { rounds.on_tick(now, wanted); });
+}
+
+void RoundWork::route(RunOutbox& wanted, Instant now, RunOutbox& out) {
+  std::ranges::move(wanted.datagrams, std::back_inserter(out.datagrams));
+  for (const RunEvent& event : wanted.events) {
+    if (event.type == RunEventType::kRound) {
+      if (!run_.final_record) recovery_.need_state(false);  // the missing deltas have come
+      committed(now, out);
+      run_.check_overflow(now, out);
+      if (run_.phase == Phase::kTraining && nomination_.leads() && !run_.own.leaving_since) {
+        nomination_.decide(now, out);
+        set_wishes();
+      }
+    } else if (event.type == RunEventType::kFellBehind) {
+      recovery_.fall_behind(event.peer, now, out);
+    } else {
+      run_.own.has_news = true;
+      out.events.push_back(event);
+    }
+  }
+  run_.own.wake_at(run_.rounds->next_deadline());
+}
+
+void RoundWork::committed(Instant now, RunOutbox& out) {
+  run_.own.wake_at(now);
   RoundSummary summary{.round = run_.rounds->border().round};
   for (const RosterEntry& entry : run_.rounds->border().roster) {
     const std::uint64_t examples = run_.replica.examples_applied(entry.origin);
@@ -91,12 +162,11 @@ std::optional<RoundSummary> RoundWork::committed(Instant now) {
     share.examples = examples;
   }
   const Instant before = std::exchange(last_at_, now);
-  if (summary.contributors == 0) return std::nullopt;
+  if (summary.contributors == 0) return;
   summary.seconds = seconds_between(before, now);
-  const bool is_first = last_.round == 0;  // it has nothing before it
+  if (last_.round != 0) out.events.push_back({RunEventType::kRound});  // the first has no duration
   last_ = summary;
   ++(summary.contributors < trainers() ? partial_total_ : complete_total_);
-  return is_first ? std::nullopt : std::optional(summary);
 }
 
 // A function of the committed state. Members that were not counted yet count as the mean of the

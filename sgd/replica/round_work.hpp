@@ -5,7 +5,8 @@
 #include <optional>
 
 #include "sgd/learn/round_board.hpp"
-#include "sgd/replica/joined_run.hpp"
+#include "sgd/replica/nomination.hpp"
+#include "sgd/replica/recovery.hpp"
 #include "sgd/replica/row_supply.hpp"
 
 namespace hogwild::sgd {
@@ -18,27 +19,31 @@ struct RoundSummary {
   double seconds = 0;              ///< since the one before
 };
 
-/// What this member's workers do in synchronous rounds, and what the rounds counted.
-/// Threads: network thread only.
+/// Connects Rounds with the rest of a synchronous run. It gives the workers their rows of each
+/// round, and publishes their part. Threads: network thread only.
 class RoundWork {
  public:
-  /// Both must outlive this object.
-  RoundWork(const JoinedRun& run, RowSupply& supply) : run_(run), supply_(supply) {}
+  /// All arguments must outlive this object. REQUIRES: run.rounds.
+  RoundWork(JoinedRun& run, RowSupply& supply, Nomination& nomination, Recovery& recovery)
+      : run_(run), supply_(supply), nomination_(nomination), recovery_(recovery) {}
 
-  /// Gives the workers their rows of the next round, if there is one.
-  void begin(RoundBoard& board, Instant now);
-  /// The workers have parked. True once this member's part is complete, and it is time to publish
-  /// it; the round is over for them then. `must_end`: they get no more of it in any case.
-  [[nodiscard]] bool end(RoundBoard& board, bool must_end, Instant now);
-  /// Forgets the round that the workers are in.
-  void reset() { round_ = 0; }
-  /// A round was committed. Returns what it counted, or nothing if no member had trained.
-  std::optional<RoundSummary> committed(Instant now);
+  /// Calls `step(rounds, outbox)`, and acts on what the rounds report.
+  void with_rounds(Instant now, RunOutbox& out, const auto& step) {
+    if (run_.phase > Phase::kStopped) return;
+    RunOutbox wanted;
+    step(*run_.rounds, wanted);
+    route(wanted, now, out);
+  }
+  /// The members or their origins have changed.
+  void members_changed(Instant now);
+  void on_tick(Instant now, RunOutbox& out);
+  /// See Run::work_round().
+  void work(OwnWork& own, RoundBoard& board, bool may_send, Instant now, RunOutbox& out);
+  /// Publishes this member's part of `round`.
+  void contribute(OwnWork& own, std::uint64_t round, Instant now, RunOutbox& out);
 
-  /// The round that the workers are in; 0 none.
-  [[nodiscard]] std::uint64_t round() const { return round_; }
-  /// When its time is over.
-  [[nodiscard]] Instant ends() const { return ends_; }
+  /// When the time of the workers' round is over. Instant::max() if they are in none.
+  [[nodiscard]] Instant ends() const { return turn_ ? turn_->ends : Instant::max(); }
   /// The newest round that trained.
   [[nodiscard]] const RoundSummary& last() const { return last_; }
   /// Rounds that counted work of every member that trains, and of some only.
@@ -55,20 +60,32 @@ class RoundWork {
   };
   [[nodiscard]] Limit limit() const;
   [[nodiscard]] std::size_t trainers() const;
+  void begin(RoundBoard& board, Instant now);
+  void collect(RoundBoard& board, Instant now);
+  void set_wishes();
+  void route(RunOutbox& wanted, Instant now, RunOutbox& out);
+  void committed(Instant now, RunOutbox& out);
+
+  /// The round that the workers are in.
+  struct Turn {
+    std::uint64_t round = 0;
+    std::uint64_t rows = 0;
+    bool is_bounded = false;  ///< see Limit
+    Instant begun{};
+    Instant ends{};
+    bool is_collected = false;
+  };
 
   struct Share {
     double recent = 0;  ///< examples in the newest rounds
     std::uint64_t examples = 0;
   };
 
-  const JoinedRun& run_;
+  JoinedRun& run_;
   RowSupply& supply_;
-  std::uint64_t round_ = 0;
-  bool is_bounded_ = false;
-  bool is_collected_ = false;
-  std::uint64_t granted_ = 0;  ///< rows of the round
-  Instant begun_{};
-  Instant ends_{};
+  Nomination& nomination_;
+  Recovery& recovery_;
+  std::optional<Turn> turn_;
   double speed_ = 0;  ///< rows per second
   std::map<OriginId, Share> shares_;
   RoundSummary last_;

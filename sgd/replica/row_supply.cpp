@@ -29,7 +29,7 @@ constexpr double kMostUnderWay = 0.125;  ///< of all updates so far; two epochs 
 
 }  // namespace
 
-RowSupply::RowSupply(const JoinedRun& run)
+RowSupply::RowSupply(JoinedRun& run)
     : run_(run), plan_(run.info.trained_rows(), run.info.settings.seed, key_of(run.own.id)) {}
 
 void RowSupply::start(Instant now) {
@@ -38,7 +38,7 @@ void RowSupply::start(Instant now) {
   returned_.clear();
   waiting_blocks_ = 0;
   fed_rows_ = published_rows_ = 0;
-  updates_before_ = run_.replica.sums().examples();
+  updates_before_ = run_.examples();
   for (auto& [id, news] : news_) news.published_rows = 0;
   if (run_.info.settings.is_split) {
     split_.emplace(run_.info.segment_rows(), !run_.info.is_of_parts(), run_.info.settings.seed,
@@ -60,9 +60,8 @@ std::uint64_t RowSupply::key_of(PeerId peer) const {
   return found == nullptr ? 0 : found->name_key;
 }
 
-// Who begins the run, or goes on from a checkpoint, is in the epoch that it has; others begin with
-// one that nobody is in. Returns true if rows that wait for the workers may be another member's
-// now.
+// A founder, or a member with a checkpoint, begins in the current epoch. Others begin with the next
+// one. Returns true if rows that wait for the workers may be another member's now.
 bool RowSupply::update_plan(Instant now) {
   if (run_.is_sharded()) return false;
   const BlockTally& tally = run_.replica.tally();
@@ -70,6 +69,7 @@ bool RowSupply::update_plan(Instant now) {
   if (!plan_.has_started()) {
     const std::uint64_t end = tally.end_epoch();
     plan_.start(!run_.came_later && end > 0 ? end - 1 : end, sharers(now));
+    run_.own.has_news = true;  // its first epoch
     if (is_numeric(run_.info.settings.loss) && !run_.is_reproducible()) {
       plan_.help_after(run_.info.settings.epochs);
     }
@@ -141,7 +141,7 @@ BlockPlan::Sharers RowSupply::sharers(Instant now) const {
   return sharers;
 }
 
-// Who did more of an epoch does more of its rest.
+// A member that did more of an epoch does more of its rest.
 BlockPlan::Share RowSupply::share_of(std::uint64_t epoch) const {
   BlockPlan::Share share{.count = run_.replica.blocks_of(run_.replica.self(), epoch)};
   share.all = share.count;
@@ -159,16 +159,26 @@ std::optional<std::uint64_t> RowSupply::epoch_to_skip_to() const {
   return plan_.epoch_to_skip_to(kMostSecondsLeft * rate() / block_rows);
 }
 
-std::uint64_t RowSupply::passed_epochs(Instant now) const {
-  if (run_.info.settings.is_split) return run_.replica.tally().progress().epoch;
-  std::uint64_t past = is_trainer(now) ? plan_.epoch() : run_.replica.tally().end_epoch();
+void RowSupply::close_passed_epochs(Instant now) {
+  BlockTally& tally = run_.replica.tally();
+  if (run_.is_sharded()) return;
+  if (run_.info.settings.is_split) return tally.pass(tally.progress().epoch);
+  std::uint64_t past = is_trainer(now) ? plan_.epoch() : tally.end_epoch();
   for (const auto& [key, sharer] : sharers(now)) past = std::min(past, sharer.epoch);
-  return past;
+  tally.pass(past);
 }
 
-void RowSupply::note_published(std::vector<CellDelta>& fresh) {
-  const auto rows = static_cast<std::uint64_t>(
-      fresh.front().cell == SumsLayout::kExamples ? fresh.front().value : 0);
+void RowSupply::publish(OwnWork& own, Instant now, RunOutbox& out) {
+  rate_.add(now, own.examples_made());
+  std::vector<CellDelta> fresh;
+  if (run_.rounds) {
+    own.take(fresh);
+  } else {
+    note_news(now);  // they were sent before what follows could be known
+    own.collect(run_.replica.sums(), fresh);
+  }
+  if (fresh.empty()) return;
+  const std::uint64_t rows = examples_in(fresh);
   published_rows_ += rows;
   const std::uint32_t cells = run_.replica.sums().layout().cell_count();
   const auto finished = split_ ? split_->take_finished(rows) : plan_.take_finished(waiting_blocks_);
@@ -176,6 +186,10 @@ void RowSupply::note_published(std::vector<CellDelta>& fresh) {
     if (run_.is_sharded()) continue;
     fresh.push_back({static_cast<std::uint32_t>(cells + block.index), block.times});
   }
+  run_.replica.publish(fresh, out.broadcasts);
+  out.broadcast_to = run_.own.peers.where_in_run(
+      [](const Peer& peer) { return peer.status.phase < Phase::kConfirmed; });
+  if (!run_.rounds) run_.check_overflow(now, out);
 }
 
 // ── How many rows ──
@@ -203,7 +217,7 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
   const std::uint64_t most_ranges =
       std::min<std::uint64_t>(rows_ahead(queue, now) / block_rows, queue.capacity());
   const double lookahead_now = lookahead(now);
-  const auto known = static_cast<double>(run_.replica.sums().examples());
+  const auto known = static_cast<double>(run_.examples());
   // Near the end nobody has more than would be this member's share of what is left: the rows that
   // come last are taken back. So are those of a member that turns out to be slow.
   double most = run_.most_updates() - unheard_updates(lookahead_now, kLongestUnheardAtEnd, now);
@@ -292,8 +306,8 @@ void RowSupply::put_back(const std::vector<RowRange>& rows) {
 
 // ── What the others do ──
 
-// One that trains, or a founder that does in a moment: else who begins a run of few rows would be
-// through with them before the others come.
+// A founder that has not come yet counts, too. Otherwise the creator of a short run would be
+// through before the others begin.
 bool RowSupply::counts_as_trainer(PeerId id, const Peer& peer, Instant now) const {
   const Peers& peers = run_.own.peers;
   if (peers.is_in_run(peer) && peer.status.phase == Phase::kTraining) return peer.status.has_train;
@@ -355,7 +369,7 @@ double RowSupply::row_weight(double lookahead) const {
   const auto rows = static_cast<double>(run_.own.data->part->rows);
   const double first = std::max(1'000.0, rows / 8);
   const double own = first + static_cast<double>(published_rows_);
-  const std::uint64_t updates = std::max(run_.replica.sums().examples(), updates_before_);
+  const std::uint64_t updates = std::max(run_.examples(), updates_before_);
   const double all = first * lookahead + static_cast<double>(updates - updates_before_);
   const double share = rows / static_cast<double>(run_.info.constants.rows);
   return std::clamp(share * all / own, 1 / kLargest, kLargest);

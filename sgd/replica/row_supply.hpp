@@ -7,10 +7,10 @@
 #include <set>
 #include <vector>
 
-#include "sgd/learn/row_queue.hpp"
+#include "sgd/learn/own_work.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/joined_run.hpp"
-#include "sgd/replica/rate_meter.hpp"
+#include "sgd/replica/rates.hpp"
 #include "sgd/replica/split_plan.hpp"
 
 namespace hogwild::sgd {
@@ -23,12 +23,13 @@ enum class Supply : std::uint8_t {
               ///< is under way that they do not know, or the run is nearly over
 };
 
-/// Which rows this member's workers train on, how many, and how much the others do meanwhile.
+/// Chooses the rows for this member's workers, limits their number, and publishes what the workers
+/// have learned.
 /// Threads: network thread only.
 class RowSupply {
  public:
   /// `run` must outlive this object.
-  explicit RowSupply(const JoinedRun& run);
+  explicit RowSupply(JoinedRun& run);
 
   /// The workers begin.
   void start(Instant now);
@@ -44,21 +45,16 @@ class RowSupply {
   void put_back(const std::vector<RowRange>& rows);
 
   // ── What was learned ──
-  /// Notes the number of updates of the workers since their start.
-  void note_updates(std::uint64_t total, Instant now) { rate_.add(now, total); }
-  /// Notes the progress of the other members, before the next publication.
-  void note_news(Instant now);
-  /// Counts what is published next, and adds which blocks it is of. REQUIRES: not empty.
-  void note_published(std::vector<CellDelta>& fresh);
+  /// Publishes what the workers have merged since the last call, and which blocks it is of.
+  void publish(OwnWork& own, Instant now, RunOutbox& out);
+  /// Closes those epochs of the tally that all members have passed.
+  void close_passed_epochs(Instant now);
 
   // ── What it knows ──
   /// Updates per second of this member; 0 unknown.
   [[nodiscard]] double rate() const { return rate_.per_second(); }
-  [[nodiscard]] bool has_plan() const { return split_ || plan_.has_started(); }
   /// The first epoch of whose rows this member has a share.
   [[nodiscard]] std::uint64_t first_epoch() const { return plan_.first_epoch(); }
-  /// All members are past the epochs before this one.
-  [[nodiscard]] std::uint64_t passed_epochs(Instant now) const;
   /// The others' work for each unit of this node's own, by the announced rates.
   [[nodiscard]] double lookahead(Instant now) const;
   /// How much each row counts that this member trains on (Pace::row_weight).
@@ -66,6 +62,7 @@ class RowSupply {
 
  private:
   bool update_plan(Instant now);
+  void note_news(Instant now);
   [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
   [[nodiscard]] std::optional<RowRange> next_block();
   [[nodiscard]] std::uint64_t key_of(PeerId peer) const;
@@ -89,7 +86,7 @@ class RowSupply {
     Instant at{};
   };
 
-  const JoinedRun& run_;
+  JoinedRun& run_;
   BlockPlan plan_;
   std::optional<SplitPlan> split_;  ///< in its place, with --split
   RateMeter rate_;

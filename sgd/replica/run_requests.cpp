@@ -4,38 +4,18 @@
 #include "sgd/replica/run.hpp"
 
 namespace hogwild::sgd {
-namespace {
-
-/// Members besides the nominee that keep the best state, for the time when it dies.
-constexpr std::size_t kStandIns = 2;
-
-}  // namespace
 
 // ── Getting ──
 
 void Run::fetch_data(DataPart part, std::uint64_t id, std::uint64_t have, Instant now) {
-  fetcher_.begin(Fetch(content_of(part), run_->info.id, id, have));
-  next_deadline_ = now;
-}
-
-// The nominee's best state outlives it: the next two in the order of nomination have it too.
-PeerId Run::best_state_source() const {
-  if (run_->final_record || run_->nomination.rank() > kStandIns) return 0;
-  std::uint64_t most = run_->evaluator.rows_considered();
-  PeerId source = 0;
-  for (const auto& [id, peer] : own_.peers.in_run()) {
-    if (peer.status.kept_rows <= most) continue;
-    if (peer.status.kept_rows > run_->evaluator.history().size()) continue;  // not known here yet
-    most = peer.status.kept_rows;
-    source = id;
-  }
-  return source;
+  fetcher_.begin({content_of(part), run_->info.id, id, have});
+  own_.wake_at(now);
 }
 
 // One at a time: what this member needs most.
 std::optional<Lack> Run::find_lack() const {
   const Peers& peers = own_.peers;
-  if (admission_.is_refused() || switch_to_) return std::nullopt;
+  if (admission_.is_refused() || own_.next_run) return std::nullopt;
   if (admission_.wanted_run() != 0) {
     return Lack{Content::kState, admission_.wanted_run(), peers.where([&](const Peer& peer) {
                   return peer.has_status && peer.status.run == admission_.wanted_run() &&
@@ -47,28 +27,28 @@ std::optional<Lack> Run::find_lack() const {
     return owner == 0 ? std::nullopt : std::optional(Lack{Content::kPart, 0, {owner}});
   }
   const RunId run = run_->info.id;
-  if (run_->recovery.needs_state()) {
-    if (auto donors = run_->recovery.donors(); !donors.empty()) {
-      return Lack{Content::kState, run, std::move(donors)};
-    }
+  if (auto donors = run_->recovery.donors(); !donors.empty()) {
+    return Lack{Content::kState, run, std::move(donors)};
   }
   if (run_->wants_report) {
     const std::size_t rows = run_->evaluator.history().size();
-    auto donors = peers.where([&](const Peer& peer) {
-      if (!peers.is_in_run(peer)) return false;
+    auto donors = peers.where_in_run([&](const Peer& peer) {
       if (run_->phase == Phase::kDone) return peer.status.knows_links;
       return peer.status.final_id != 0 || peer.status.history_size > rows;
     });
     if (!donors.empty()) return Lack{Content::kReport, run, std::move(donors)};
   }
-  const PeerId source = best_state_source();
+  const PeerId source = run_->nomination.best_state_source();
   return source == 0 ? std::nullopt : std::optional(Lack{Content::kBestState, run, {source}});
 }
 
 void Run::fetch_what_lacks(Instant now, RunOutbox& out) {
-  for (const DataPart part : {DataPart::kTrain, DataPart::kTest}) {
-    const Content content = content_of(part);
-    if (fetcher_.find(content)) fetcher_.step(content, members_with(part), now, out);
+  for (const Content content : {Content::kTrain, Content::kTest}) {
+    if (!fetcher_.is_fetching(content)) continue;
+    const auto has_it = [content](const Peer& peer) {
+      return content == Content::kTrain ? peer.status.has_train : peer.status.has_test;
+    };
+    fetcher_.step(content, own_.peers.where_in_run(has_it), now, out);
   }
   if (!fetcher_.pursue(find_lack(), now, out)) admission_.want_no_run();  // no member has it
 }
@@ -76,7 +56,7 @@ void Run::fetch_what_lacks(Instant now, RunOutbox& out) {
 void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>> reply,
                    Instant now, RunOutbox& out) {
   auto arrived = fetcher_.on_reply(token, reply, now);
-  next_deadline_ = now;
+  own_.wake_at(now);
   if (!arrived) return;
   switch (arrived->content) {
     case Content::kTrain:
@@ -84,7 +64,11 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
       return out.pieces.push_back(std::move(*arrived));
     case Content::kState: {
       auto snapshot = decode<Snapshot>(arrived->bytes);
-      if (snapshot) return take_state(std::move(*snapshot), *arrived, now, out);
+      if (snapshot) {
+        ++snapshots_.received_total;
+        snapshots_.bytes_total += arrived->bytes.size();
+        return take_state(std::move(*snapshot), arrived->from, now, out);
+      }
       ++snapshots_.failed_total;
       // Two that want each other's run refuse each other: both think again at the next status.
       admission_.want_no_run();
@@ -100,7 +84,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
       auto kept = decode<KeptState>(arrived->bytes, run_->info);
       if (!kept) break;
       run_->evaluator.consider(std::move(*kept));
-      telling_.is_due = true;
+      own_.has_news = true;
       return;
     }
     case Content::kReport: {
@@ -112,14 +96,22 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
   own_.peers.note_answer(arrived->from, false, now);
 }
 
+void Run::take_state(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out) {
+  if (snapshot.info.id == admission_.wanted_run()) return switch_run(std::move(snapshot), now, out);
+  if (!run_ || snapshot.info.id != run_->info.id) return;
+  if (!run_->recovery.take(snapshot.state, from, now, out)) return;
+  adopt_end(snapshot.state, now, out);
+  run_->ending.confirm_if_equal(now, out);
+}
+
 void Run::take_report(RunReport report, Instant now, RunOutbox& out) {
   run_->wants_report = false;
   const std::size_t known = run_->evaluator.history().size();
   if (report.final_record) {
-    adopt_final(*report.final_record, std::move(report.kept), now, out);
+    run_->ending.adopt(*report.final_record, std::move(report.kept), now, out);
   } else if (!run_->final_record) {
     for (std::size_t i = known; i < report.history.size(); ++i) {
-      append_point(report.history[i], run_->replica.sums().image_scalars(), out);
+      run_->nomination.append(report.history[i], run_->replica.sums().image_scalars(), out);
     }
   }
   if (report.links && run_->phase == Phase::kDone) set_links(std::move(*report.links), now, out);
@@ -144,7 +136,7 @@ std::optional<Bytes> Run::make_content(const PieceRequest& asked, Instant now) {
     if (!own_.data || !own_.data->part) return std::nullopt;
     return encode(*own_.data->part);
   }
-  if (!run_ || asked.run != run_->info.id || switch_to_) return std::nullopt;
+  if (!run_ || asked.run != run_->info.id || own_.next_run) return std::nullopt;
   const std::optional<KeptState>& kept = run_->evaluator.kept();
   const auto& record = run_->final_record;
   const bool is_model = record && record->kept_row;

@@ -11,15 +11,24 @@ namespace hogwild::sgd {
 namespace {
 
 enum Reply : std::uint8_t { kAbsent = 0, kBusy = 1, kGiven = 2 };
+constexpr std::size_t kReplyHead = 25;  // bytes before the piece
 
-/// Who begins within this time gets what was made for the first.
+/// Members that begin within this time get the image that was made for the first one.
 constexpr std::chrono::seconds kShared{1};
-/// Who reads on asks sooner than this.
+/// A member that still reads asks again within this time.
 constexpr std::chrono::seconds kLongestPause{10};
 /// Replies one after the other that are of other contents than what was fetched before.
 constexpr std::uint32_t kMostDisagreed = 8;
 /// The largest size that a member may announce for data.
 constexpr std::uint64_t kMostBytes = std::uint64_t{1} << 50U;
+/// The pause after a request that failed, before the next one.
+constexpr std::chrono::milliseconds kPause{30};
+/// How often a donor that gave something may fail before all of it is fetched from another one.
+constexpr std::uint32_t kMostFailures = 3;
+/// The largest size that a member may announce for a state.
+constexpr std::uint64_t kMostInMemory = std::uint64_t{1} << 36U;
+/// Between the beginnings of two fetches.
+constexpr std::chrono::milliseconds kFetchAgain{100};
 
 }  // namespace
 
@@ -50,17 +59,8 @@ Donor::Offer Donor::image_of(RunId run, Bytes content, Instant now) {
           .readers = {}};
 }
 
-// Saved up for a tenth of a second at most; a piece may overdraw.
-bool Donor::has_allowance(Instant now) {
-  if (bytes_per_second_ <= 0) return true;
-  const double passed = seconds_between(allowance_at_, now);
-  allowance_ = std::min(allowance_ + passed * bytes_per_second_, bytes_per_second_ / 10);
-  allowance_at_ = now;
-  return allowance_ >= 0;
-}
-
 Bytes Donor::on_request(PeerId from, const PieceRequest& request, const Make& make, Instant now) {
-  if (!has_allowance(now)) return {std::byte{kBusy}};
+  if (budget_ && budget_->left(now) < 0) return {std::byte{kBusy}};
   auto at = offers_.find(request.content);
   if (at != offers_.end() && at->second.run != request.run) at = offers_.end();
   const bool reads_on = at != offers_.end() && at->second.data.id == request.id;
@@ -79,18 +79,16 @@ Bytes Donor::on_request(PeerId from, const PieceRequest& request, const Make& ma
   const std::uint64_t total = offer.data.bytes;
   const std::uint64_t offset = reads_on && request.offset < total ? request.offset : 0;
   const std::size_t size = std::min<std::uint64_t>(piece_bytes_, total - offset);
-  allowance_ -= static_cast<double>(size);
-  given_bytes_total_ += size;
+  if (budget_) budget_->spend(static_cast<double>(size));
   Bytes reply;
-  reply.reserve(25 + size);
+  reply.reserve(kReplyHead + size);
   ByteWriter writer(reply);
   writer.u8(kGiven);
   writer.u64(offer.data.id);
   writer.u64(total);
   writer.u64(offset);
-  const std::size_t head = reply.size();
-  reply.resize(head + size);
-  offer.data.read(offset, std::span(reply).subspan(head));
+  reply.resize(kReplyHead + size);
+  offer.data.read(offset, std::span(reply).subspan(kReplyHead));
   offer.read_at = now;
   if (offset + size < total) {
     offer.readers.insert(from);
@@ -115,30 +113,125 @@ void Donor::tidy(Instant now) {
 
 // ── Fetching ──
 
-std::expected<Fetch::Piece, Fetch::Failure> Fetch::on_reply(
-    std::optional<std::span<const std::byte>> reply) {
-  if (!reply) return std::unexpected(Failure::kBad);
-  ByteReader reader(*reply);
+void Fetcher::step(Content content, const std::vector<PeerId>& donors, Instant now,
+                   RunOutbox& out) {
+  Transfer& transfer = transfers_.at(content);
+  if (transfer.token != 0 || now < transfer.next || transfer.is_complete()) return;
+  if (std::ranges::find(donors, transfer.donor) == donors.end()) {
+    // Each donor makes a state of its own.
+    if (!is_data(content)) transfer = {.request = {content, transfer.request.run}};
+    transfer.donor = peers_.choose(donors, random_);
+    transfer.failures = 0;
+  }
+  if (transfer.donor == 0) {
+    transfer.next = now + kPause;
+    return;
+  }
+  transfer.token = ++last_token_;
+  out.requests.push_back({transfer.donor, transfer.token, encode(transfer.request)});
+}
+
+bool Fetcher::pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out) {
+  std::erase_if(transfers_, [&](const auto& entry) {
+    const auto& [content, transfer] = entry;
+    return !is_data(content) &&
+           !(lack && lack->content == content && lack->run == transfer.request.run);
+  });
+  if (!lack) return true;
+  if (!transfers_.contains(lack->content)) {
+    if (now < next_begin_) return true;
+    if (lack->donors.empty()) return false;
+    begin({lack->content, lack->run});
+    next_begin_ = now + kFetchAgain;
+  }
+  step(lack->content, lack->donors, now, out);
+  return true;
+}
+
+Instant Fetcher::next_deadline() const {
+  Instant next = Instant::max();
+  for (const auto& [content, transfer] : transfers_) {
+    if (transfer.token == 0 && !transfer.is_complete()) next = std::min(next, transfer.next);
+  }
+  return next;
+}
+
+std::optional<Arrival> Fetcher::on_reply(std::uint64_t token,
+                                         std::optional<std::span<const std::byte>> reply,
+                                         Instant now) {
+  const auto at =
+      std::ranges::find(transfers_, token, [](const auto& entry) { return entry.second.token; });
+  if (token == 0 || at == transfers_.end()) return std::nullopt;
+  Transfer& transfer = at->second;
+  PieceRequest& request = transfer.request;
+  transfer.token = 0;
+  transfer.next = now + kPause;
+  ByteReader reader(reply.value_or(std::span<const std::byte>()));
   const std::uint8_t kind = reader.u8();
-  if (reader.done()) return std::unexpected(kind == kBusy ? Failure::kBusy : Failure::kAbsent);
+  if (reader.done()) {
+    if (kind != kBusy) return on_failure(transfer, /*is_absent=*/true, now);
+    if (transfer.bytes.empty()) transfer.donor = 0;
+    return std::nullopt;
+  }
   const std::uint64_t id = reader.u64();
   const std::uint64_t total = reader.u64();
   const std::uint64_t offset = reader.u64();
-  const std::span<const std::byte> bytes = reply->subspan(std::min<std::size_t>(25, reply->size()));
-  if (!reader.ok() || kind != kGiven || total > kMostBytes || (offset != 0 && offset != have_) ||
-      bytes.empty() || bytes.size() > Donor::kPieceBytes || offset > total ||
-      bytes.size() > total - offset) {
-    return std::unexpected(Failure::kBad);
+  const std::size_t size = reader.left();
+  const bool is_valid = kind == kGiven &&
+                        total <= (is_data(request.content) ? kMostBytes : kMostInMemory) &&
+                        (offset == 0 || offset == request.offset) && size > 0 &&
+                        size <= kPieceBytes && offset <= total && size <= total - offset;
+  const bool has_begun = transfer.total != 0;
+  const bool is_other =
+      id != request.id || offset != request.offset || (has_begun && total != transfer.total);
+  // Before it begins anew with other bytes, another donor may agree with the earlier ones.
+  if (!is_valid || (is_other && has_begun && ++transfer.disagreed < kMostDisagreed)) {
+    return on_failure(transfer, /*is_absent=*/false, now);
   }
-  const bool is_other = id != id_ || offset != have_ || (total_ != 0 && total != total_);
-  if (is_other && total_ != 0 && ++disagreed_ < kMostDisagreed) {
-    return std::unexpected(Failure::kBad);  // another donor may agree with the one before
+
+  peers_.note_answer(transfer.donor, true, now);
+  request.id = id;
+  request.offset = offset + size;
+  transfer.total = total;
+  transfer.disagreed = transfer.failures = 0;
+  transfer.next = now;
+  if (is_other) {
+    transfer.bytes.clear();
+    transfer.gave.clear();
   }
-  disagreed_ = 0;
-  id_ = id;
-  total_ = total;
-  have_ = offset + bytes.size();
-  return Piece{offset, bytes, is_other};
+  transfer.gave.insert(transfer.donor);
+  transfer.bytes.insert(transfer.bytes.end(), reply->begin() + kReplyHead, reply->end());
+  if (!is_data(request.content) && !transfer.is_complete()) return std::nullopt;
+  Arrival arrival{request.content, transfer.donor, std::exchange(transfer.bytes, {}),
+                  offset,          is_other,       transfer.is_complete()};
+  if (!is_data(request.content)) transfers_.erase(at);
+  return arrival;
+}
+
+// A state that is under way stays with its donor for a few more tries. Data go on with any donor.
+std::optional<Arrival> Fetcher::on_failure(Transfer& transfer, bool is_absent, Instant now) {
+  if (!transfer.bytes.empty() && !is_absent && ++transfer.failures < kMostFailures)
+    return std::nullopt;
+  const Content content = transfer.request.content;
+  const PeerId from = std::exchange(transfer.donor, 0);
+  peers_.note_answer(from, false, now);
+  if (is_data(content)) return std::nullopt;
+  transfers_.erase(content);
+  return Arrival{.content = content, .from = from, .bytes = {}};
+}
+
+void Fetcher::members_changed(Instant now) {
+  for (auto& [content, transfer] : transfers_) {
+    if (transfer.token == 0 || peers_.contains(transfer.donor)) continue;
+    transfer.token = 0;
+    transfer.next = now;
+  }
+}
+
+void Fetcher::fetched_badly(Content content, Instant now) {
+  const auto at = transfers_.find(content);
+  if (at == transfers_.end()) return;
+  for (const PeerId donor : at->second.gave) peers_.note_answer(donor, false, now);
 }
 
 }  // namespace hogwild::sgd

@@ -2,33 +2,16 @@
 
 #include <chrono>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <span>
 
-#include "sgd/data/data_part.hpp"
-#include "sgd/replica/codec.hpp"
-#include "sgd/replica/ids.hpp"
+#include "sgd/replica/peers.hpp"
+#include "sgd/replica/run_outbox.hpp"
 
 namespace hogwild::sgd {
-
-/// What members get from each other over streams.
-enum class Content : std::uint8_t {
-  kState,      ///< the run's state, for members that join or fell behind
-  kReport,     ///< history, final record and its model's state, links
-  kBestState,  ///< the state behind the best row of the history
-  kPart,       ///< a summary of the member's private rows, for who creates a run
-  kTrain,      ///< the run's training rows, as a cache
-  kTest,       ///< its test rows, as a cache
-};
-
-[[nodiscard]] constexpr bool is_data(Content content) { return content >= Content::kTrain; }
-[[nodiscard]] constexpr Content content_of(DataPart part) {
-  return part == DataPart::kTrain ? Content::kTrain : Content::kTest;
-}
 
 /// A piece of some content, as one member asks another for it.
 ///
@@ -62,12 +45,12 @@ struct OfferedData {
 /// Source: docs/protocol.md. A core without I/O. Threads: network thread only.
 class Donor {
  public:
-  static constexpr std::size_t kPieceBytes = std::size_t{1} << 20U;
-
   /// `seed`: ids of what two donors make differ. `bytes_per_second`: most that it gives in the
   /// mean; 0: no limit.
   Donor(std::uint64_t seed, double bytes_per_second, std::size_t piece_bytes = kPieceBytes)
-      : last_id_(seed), bytes_per_second_(bytes_per_second), piece_bytes_(piece_bytes) {}
+      : last_id_(seed), piece_bytes_(piece_bytes) {
+    if (bytes_per_second > 0) budget_.emplace(bytes_per_second, bytes_per_second / 10);
+  }
 
   /// From now on gives this, which stays as it is.
   void offer(RunId run, Content content, OfferedData data);
@@ -79,7 +62,6 @@ class Donor {
   [[nodiscard]] bool is_read(Instant now) const;
   /// Frees contents that no member reads any more.
   void tidy(Instant now);
-  [[nodiscard]] std::uint64_t given_bytes_total() const { return given_bytes_total_; }
   /// The reply of a member that has not what was asked for.
   [[nodiscard]] static Bytes refusal() { return {std::byte{0}}; }
 
@@ -92,72 +74,77 @@ class Donor {
     Instant read_at{};
     [[nodiscard]] bool is_read(Instant now) const;
   };
-  [[nodiscard]] bool has_allowance(Instant now);
   [[nodiscard]] Offer image_of(RunId run, Bytes content, Instant now);
 
   std::uint64_t last_id_;
-  double bytes_per_second_;
   std::size_t piece_bytes_;
   std::map<Content, Offer> offers_;
-  double allowance_ = 0;
-  Instant allowance_at_{};
-  std::uint64_t given_bytes_total_ = 0;
+  std::optional<Budget> budget_;  ///< of bytes; a piece may overdraw it
 };
 
-/// What came: the whole of a state or the like, or a piece of the run's data.
-struct Arrival {
+/// What this member fetches next, and from which members.
+struct Lack {
   Content content = Content::kState;
-  PeerId from = 0;
-  Bytes bytes;  ///< none: this member does not give it, and it is not fetched any more
-  std::uint64_t offset = 0;
-  bool begins_anew = false;  ///< pieces before this one are of other contents
-  bool is_last = false;
+  RunId run = 0;
+  std::vector<PeerId> donors;
 };
 
-/// Fetches one content, piece by piece, from any member that has it.
+/// Fetches contents piece by piece, each from one donor for as long as it answers.
 ///
-/// Pieces of several donors fit together if their ids are equal. If several replies have other ids,
-/// it starts again. Pieces from before, also of an earlier process, are not fetched again. A core
-/// without I/O: the caller sends requests and stores pieces.
-class Fetch {
+/// States and reports are put together in memory. The run's data go to the caller piece by piece,
+/// and pieces of several donors fit together if their ids are equal. A core without I/O. Threads:
+/// network thread only.
+class Fetcher {
  public:
-  /// `have`: bytes that are stored already, of contents `id`.
-  Fetch(Content content, RunId run, std::uint64_t id = 0, std::uint64_t have = 0)
-      : content_(content), run_(run), id_(id), have_(have) {}
+  /// Both must outlive this object.
+  Fetcher(Peers& peers, std::mt19937_64& random) : peers_(peers), random_(random) {}
 
-  /// Why a reply brings nothing.
-  enum class Failure : std::uint8_t {
-    kAbsent,  ///< the donor has it not
-    kBusy,    ///< not now
-    kBad,     ///< no reply, a malformed one, or other bytes than before
-  };
-  /// Bytes to store.
-  struct Piece {
-    std::uint64_t offset = 0;
-    std::span<const std::byte> bytes;
-    bool begins_anew = false;  ///< what was stored before is of other contents
-  };
-
-  [[nodiscard]] Bytes next_request() const {
-    return encode(PieceRequest{content_, run_, id_, have_});
+  /// Fetches a content, beginning with this piece. An earlier fetch of that content ends.
+  void begin(const PieceRequest& first) {
+    transfers_.insert_or_assign(first.content, Transfer{.request = first});
   }
-  [[nodiscard]] std::expected<Piece, Failure> on_reply(
-      std::optional<std::span<const std::byte>> reply);
+  void clear() { transfers_.clear(); }
+  [[nodiscard]] bool is_fetching(Content content) const { return transfers_.contains(content); }
+  /// Asks one of `donors` for the next piece, if it is time for that. REQUIRES: is_fetching().
+  void step(Content content, const std::vector<PeerId>& donors, Instant now, RunOutbox& out);
+  /// Fetches `lack`, and stops all other fetches except those of data. Returns false if it is time
+  /// to begin and there is no donor.
+  [[nodiscard]] bool pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out);
+  /// pursue() begins no fetch before `time`.
+  void wait_until(Instant time) { next_begin_ = std::max(next_begin_, time); }
+  /// When step() may have something to do.
+  [[nodiscard]] Instant next_deadline() const;
 
-  [[nodiscard]] Content content() const { return content_; }
-  [[nodiscard]] RunId run() const { return run_; }
-  [[nodiscard]] bool is_complete() const { return total_ > 0 && have_ == total_; }
-  [[nodiscard]] std::uint64_t id() const { return id_; }
-  [[nodiscard]] std::uint64_t have_bytes() const { return have_; }
-  [[nodiscard]] std::uint64_t total_bytes() const { return total_; }  ///< 0: not known yet
+  /// What the reply to a request brings. It may be nothing for now.
+  [[nodiscard]] std::optional<Arrival> on_reply(std::uint64_t token,
+                                                std::optional<std::span<const std::byte>> reply,
+                                                Instant now);
+  /// Gives up requests to members that are gone.
+  void members_changed(Instant now);
+  /// The content that arrived is wrong. The next attempt asks the donors of this one last.
+  void fetched_badly(Content content, Instant now);
 
  private:
-  Content content_;
-  RunId run_;
-  std::uint64_t id_;
-  std::uint64_t have_;
-  std::uint64_t total_ = 0;
-  std::uint32_t disagreed_ = 0;
+  struct Transfer {
+    PieceRequest request;         ///< for the next piece
+    std::uint64_t total = 0;      ///< bytes; 0: not known yet
+    std::uint32_t disagreed = 0;  ///< replies in a row that were of other bytes
+    Bytes bytes{};                ///< so far, of what is put together here
+    PeerId donor = 0;
+    std::set<PeerId> gave{};     ///< members that some of it came from
+    std::uint64_t token = 0;     ///< of the request under way; 0 none
+    std::uint32_t failures = 0;  ///< of the donor, in a row
+    Instant next{};
+
+    [[nodiscard]] bool is_complete() const { return total > 0 && request.offset == total; }
+  };
+  [[nodiscard]] std::optional<Arrival> on_failure(Transfer& transfer, bool is_absent, Instant now);
+
+  Peers& peers_;
+  std::mt19937_64& random_;
+  std::map<Content, Transfer> transfers_;
+  Instant next_begin_{};
+  std::uint64_t last_token_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -6,8 +6,6 @@
 
 namespace hogwild::sgd {
 
-using Verdict = OriginWindow::Verdict;
-
 BOOST_AUTO_TEST_SUITE(origin_window)
 
 BOOST_AUTO_TEST_CASE(gaps_are_told_and_closed) {
@@ -28,11 +26,12 @@ BOOST_AUTO_TEST_CASE(duplicates_and_numbers_past_the_window_are_known_as_such) {
   OriginWindow window;
   window.insert(1);
   window.insert(3);
-  BOOST_CHECK(window.judge(1) == Verdict::kDuplicate);
-  BOOST_CHECK(window.judge(3) == Verdict::kDuplicate);
-  BOOST_CHECK(window.judge(2) == Verdict::kNew);
-  BOOST_CHECK(window.judge(1 + OriginWindow::kWindow) == Verdict::kNew);
-  BOOST_CHECK(window.judge(2 + OriginWindow::kWindow) == Verdict::kBeyondWindow);
+  for (const std::uint64_t seq : {1U, 3U})
+    BOOST_TEST((window.contains(seq) && !window.accepts(seq)));
+  BOOST_TEST(window.accepts(2));
+  BOOST_TEST(window.accepts(1 + OriginWindow::kWindow));
+  BOOST_TEST(!window.accepts(2 + OriginWindow::kWindow));
+  BOOST_TEST(!window.contains(3 + OriginWindow::kWindow));
 }
 
 BOOST_AUTO_TEST_CASE(it_agrees_with_a_set_over_many_windows) {
@@ -41,7 +40,7 @@ BOOST_AUTO_TEST_CASE(it_agrees_with_a_set_over_many_windows) {
   std::mt19937_64 random(3);
   for (int i = 0; i < 60'000; ++i) {
     const std::uint64_t seq = window.contiguous() + 1 + random() % 64;
-    BOOST_TEST_REQUIRE((window.judge(seq) == Verdict::kDuplicate) == naive.contains(seq));
+    BOOST_TEST_REQUIRE(window.contains(seq) == naive.contains(seq));
     if (naive.insert(seq).second) window.insert(seq);
   }
   std::uint64_t contiguous = 0;

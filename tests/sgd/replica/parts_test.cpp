@@ -1,14 +1,10 @@
 // The parts of a run, each alone: what it says of members and states that the test makes up.
 #include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <memory>
 #include <utility>
 #include <vector>
 
 #include "sgd/replica/ending.hpp"
-#include "sgd/replica/nomination.hpp"
-#include "sgd/replica/recovery.hpp"
-#include "sgd/replica/row_supply.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,14 +31,14 @@ RunInfo run_info() {
 
 /// This member in a run with others, which say what the test lets them say.
 struct Cluster {
-  explicit Cluster(const std::vector<PeerId>& others) {
-    LocalData data{.has_train = true, .has_test = true, .constants = run_info().constants};
-    own.data = std::move(data);
+  Cluster() {
+    own.data = LocalData{.has_train = true, .has_test = true, .constants = run_info().constants};
+    own.peers.enter(kRun, {kSelf});
+  }
+  void meet(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
     for (const PeerId id : others) members.push_back({.id = id, .start_time = id});
     own.peers.set(members, now);
-    own.peers.enter(kRun, {kSelf});
-    run = std::make_unique<JoinedRun>(own, run_info(), /*origin=*/100, 0.0, now);
     for (const PeerId id : others) say(id, [](Status&) {});
   }
   /// A member of the run that has all data, but for what `change` says.
@@ -61,141 +57,158 @@ struct Cluster {
     Bytes bytes;
     const std::vector<CellDelta> entries = {{SumsLayout::kExamples, updates}};
     static_cast<void>(encode_delta({kRun, origin, seq}, entries, bytes));
-    BOOST_TEST_REQUIRE((run->replica.apply(bytes, now) == ApplyResult::kApplied));
+    BOOST_TEST_REQUIRE(run.replica.apply(bytes, now).value() == origin);
   }
 
   Instant now{1h};
   LocalMember own{.id = kSelf, .start_time = kSelf, .options = {}};
-  std::unique_ptr<JoinedRun> run;
+  JoinedRun run{own, run_info(), 0.0, now};
+  RowSupply supply{run};
+  Nomination nomination{run};
+  Recovery recovery{run};
+  Ending ending{run, nomination, recovery, supply};
+  RunOutbox out;
   std::uint64_t number = 0;
 };
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(who_is_asked_is_heard_and_answers) {
-  Cluster cluster({1, 2, 3});
+BOOST_FIXTURE_TEST_CASE(members_that_answer_and_are_heard_are_asked_first, Cluster) {
+  meet({1, 2, 3});
   std::mt19937_64 random(1);
-  cluster.now += 10s;
-  cluster.say(1, [](Status&) {});
-  cluster.say(2, [](Status&) {});
-  cluster.own.peers.note_answer(1, false, cluster.now);
-  for (int i = 0; i < 20; ++i) BOOST_TEST(cluster.own.peers.choose({1, 2, 3}, random) == 2U);
-  BOOST_TEST(cluster.own.peers.choose({1, 3}, random) == 3U);  // not heard lately, but not failing
-  BOOST_TEST(cluster.own.peers.choose({1}, random) == 1U);
-  BOOST_TEST(cluster.own.peers.choose({}, random) == 0U);
+  now += 10s;
+  say(1, [](Status&) {});
+  say(2, [](Status&) {});
+  own.peers.note_answer(1, false, now);
+  for (int i = 0; i < 20; ++i) BOOST_TEST(own.peers.choose({1, 2, 3}, random) == 2U);
+  BOOST_TEST(own.peers.choose({1, 3}, random) == 3U);  // not heard lately, but not failing
+  BOOST_TEST(own.peers.choose({1}, random) == 1U);
+  BOOST_TEST(own.peers.choose({}, random) == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(the_first_who_can_is_nominated) {
-  Cluster cluster({3, 7, 12});
-  const Nomination nomination(*cluster.run);
+BOOST_FIXTURE_TEST_CASE(the_first_member_that_can_is_nominated, Cluster) {
+  meet({3, 7, 12});
   BOOST_TEST(nomination.nominee() == 3U);
   BOOST_TEST(nomination.rank() == 2U);
-  cluster.say(3, [](Status& status) { status.has_test = false; });
+  say(3, [](Status& status) { status.has_test = false; });
   BOOST_TEST(nomination.nominee() == 7U);
-  cluster.say(7, [](Status& status) { status.phase = Phase::kJoining; });
+  say(7, [](Status& status) { status.phase = Phase::kJoining; });
   BOOST_TEST(nomination.nominee() == kSelf);
   BOOST_TEST(nomination.rank() == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(who_lacks_much_of_the_work_does_not_end_the_run) {
-  Cluster cluster({3, 12});
-  const Nomination nomination(*cluster.run);
-  cluster.say(12, [](Status& status) { status.examples = 100'000; });
+BOOST_FIXTURE_TEST_CASE(a_member_that_lacks_much_of_the_work_does_not_end_the_run, Cluster) {
+  meet({3, 12});
+  say(12, [](Status& status) { status.examples = 100'000; });
   BOOST_TEST(nomination.nominee() == 3U);
-  cluster.run->phase = Phase::kStopped;
+  run.phase = Phase::kStopped;
   BOOST_TEST(nomination.nominee() == 12U);
 }
 
-BOOST_AUTO_TEST_CASE(a_state_is_taken_if_nothing_is_lost_by_it) {
-  Cluster cluster({3});
-  Recovery recovery(*cluster.run);
-  cluster.train(30, 1, 5);
-  const ReplicaImage less = cluster.run->replica.image();
-  cluster.train(30, 2, 5);
-  ReplicaImage other = less;  // has what is missing here, and lacks what is here
-  other.coverage.push_back({40, 1, {}});
-  BOOST_TEST(!recovery.takes(less, 3, cluster.now));
-  BOOST_TEST(recovery.takes(other, 3, cluster.now));  // the ring has the rest
-  cluster.run->replica.release(30, 2);
-  BOOST_TEST(!recovery.takes(other, 3, cluster.now));
-  // Nobody was found in time who could merge: who has less gives in.
-  BOOST_TEST(recovery.fall_behind(cluster.now));
-  other.sums.scalars[SumsLayout::kExamples] = 1'000;
-  BOOST_TEST(!recovery.takes(other, 3, cluster.now + 1s));
-  BOOST_TEST(recovery.takes(other, 3, cluster.now + 5s));
+BOOST_FIXTURE_TEST_CASE(a_state_is_taken_if_nothing_is_lost_by_it, Cluster) {
+  meet({3});
+  train(30, 1, 5);
+  RunState state;
+  state.image = run.replica.image();
+  train(30, 2, 5);
+  BOOST_TEST(!recovery.take(state, 3, now, out));  // it has nothing new
+  state.image.coverage.push_back({40, 1, {}});
+  BOOST_TEST(recovery.take(state, 3, now, out));
+  BOOST_TEST(run.examples() == 10U);  // the delta that it lacks is still kept here
+  run.replica.release(30, 2);
+  state.image.coverage.push_back({50, 1, {}});
+  BOOST_TEST(!recovery.take(state, 3, now, out));
+  // No member that could merge was found in time, so the one with less gives in.
+  recovery.fall_behind(3, now, out);
+  state.image.sums.scalars[SumsLayout::kExamples] = 1'000;
+  BOOST_TEST(!recovery.take(state, 3, now + 1s, out));
+  BOOST_TEST(recovery.take(state, 3, now + 5s, out));
 }
 
-BOOST_AUTO_TEST_CASE(the_end_waits_for_who_trains_and_names_who_was_not_reached) {
-  Cluster cluster({3, 7});
-  Ending ending(*cluster.run);
-  cluster.run->phase = Phase::kStopped;
-  cluster.run->phase_since = cluster.now;
+BOOST_FIXTURE_TEST_CASE(the_end_waits_for_members_that_train_and_names_those_that_were_not_reached,
+                        Cluster) {
+  meet({12, 17});
+  run.request_stop("user", now, out);
   const auto stop = [](Status& status) { status.phase = Phase::kStopped; };
-  cluster.say(3, stop);
-  BOOST_TEST(!ending.sees_all_stopped());
-  BOOST_TEST(!ending.may_measure(false, cluster.now));
-  cluster.say(7, stop);
-  BOOST_TEST(ending.sees_all_stopped());
-  BOOST_TEST(ending.may_measure(false, cluster.now));
-  BOOST_TEST(!ending.may_measure(/*lacks_best_state=*/true, cluster.now));
-
-  const FinalRecord record{.run = kRun, .finisher = kSelf, .stop = {}, .result = {}};
-  BOOST_TEST(ending.takes(record));
-  cluster.run->final_record = record;
-  cluster.run->phase = Phase::kConfirmed;
-  cluster.say(3, [&](Status& status) {
-    status.phase = Phase::kConfirmed;
-    status.final_id = record.id();
+  const auto measures = [&] {
+    ending.on_tick(false, now, out);
+    return run.evaluator.is_busy();
+  };
+  say(12, stop);
+  BOOST_TEST(!ending.sees_all());
+  BOOST_TEST(!measures());
+  BOOST_TEST(nomination.append({}, run.replica.sums().image_scalars(), out));
+  say(17, [&](Status& status) {
+    stop(status);
+    status.kept_rows = 1;  // a best state that this member has yet to fetch
   });
-  BOOST_TEST(!ending.is_done(cluster.now + 10s));
-  BOOST_TEST(ending.is_done(cluster.now + 16s));
-  BOOST_TEST(ending.unreached() == std::vector<PeerId>{7});
+  BOOST_TEST(ending.sees_all());
+  BOOST_TEST(!measures());
+  say(17, stop);
+  BOOST_TEST(measures());
+
+  ending.measured({}, *run.evaluator.complete({.number = out.events.back().evaluation->number}),
+                  now, out);
+  say(12, [&](Status& status) {
+    status.phase = Phase::kConfirmed;
+    status.final_id = run.final_record.value().id();
+  });
+  ending.on_tick(false, now + 10s, out);
+  BOOST_CHECK(run.phase == Phase::kConfirmed);
+  ending.on_tick(false, now + 16s, out);
+  BOOST_CHECK(run.phase == Phase::kDone);
+  BOOST_TEST(ending.unreached() == std::vector<PeerId>{17});
 }
 
-BOOST_AUTO_TEST_CASE(a_record_replaces_no_state_with_clearly_more_work) {
-  Cluster cluster({3});
-  Ending ending(*cluster.run);
-  cluster.train(30, 1, 100'000);
+BOOST_FIXTURE_TEST_CASE(a_record_replaces_no_state_with_clearly_more_work, Cluster) {
+  meet({3});
+  train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .finisher = 3, .examples = 50'000, .stop = {}, .result = {}};
-  BOOST_TEST(!ending.takes(record));
+  ending.adopt(record, {}, now, out);
+  BOOST_TEST(!run.final_record);
   Status status;
   status.final_id = record.id();
-  BOOST_TEST(!ending.wants_record_of(status));
+  BOOST_TEST(!ending.wants_report_of(status));
   record.examples = 90'000;
   record.digest = 1;
-  BOOST_TEST(ending.takes(record));
+  ending.adopt(record, {}, now, out);
+  BOOST_TEST(run.final_record.has_value());
 }
 
-BOOST_AUTO_TEST_CASE(the_others_count_by_their_rates) {
-  Cluster cluster({3, 7, 12});
-  RowSupply supply(*cluster.run);
-  supply.start(cluster.now);
-  BOOST_TEST(supply.lookahead(cluster.now) == 4.0);  // before any rate is known all count alike
-  for (int i = 0; i <= 10; ++i) supply.note_updates(100U * i, cluster.now + i * 100ms);
+BOOST_FIXTURE_TEST_CASE(the_others_count_by_their_rates, Cluster) {
+  meet({3, 7, 12});
+  supply.start(now);
+  BOOST_TEST(supply.lookahead(now) == 4.0);  // before any rate is known all count alike
+  OwnWork work(run.info.layout());
+  for (int i = 0; i <= 10; ++i) {
+    work.add_scalar(SumsLayout::kExamples, 100);
+    supply.publish(work, now + i * 100ms, out);
+  }
   BOOST_TEST(supply.rate() == 1'000.0);
-  cluster.say(3, [](Status& status) { status.rate = 500; });
-  cluster.say(7, [](Status& status) { status.rate = 2'000; });
+  say(3, [](Status& status) { status.rate = 500; });
+  say(7, [](Status& status) { status.rate = 2'000; });
   // The third has none yet, and stands for the larger one of two in the middle.
-  BOOST_TEST(supply.lookahead(cluster.now) == 1 + 0.5 + 2 + 2);
-  cluster.say(12, [](Status& status) { status.has_train = false; });
-  BOOST_TEST(supply.lookahead(cluster.now) == 1 + 0.5 + 2);
+  BOOST_TEST(supply.lookahead(now) == 1 + 0.5 + 2 + 2);
+  say(12, [](Status& status) { status.has_train = false; });
+  BOOST_TEST(supply.lookahead(now) == 1 + 0.5 + 2);
 }
 
-// Steps from old news are too long together: who has heard nothing of the others waits, but not for
-// members that say nothing at all.
-BOOST_AUTO_TEST_CASE(little_is_under_way_that_the_others_do_not_know) {
-  Cluster cluster({3, 7, 12});
-  RowSupply supply(*cluster.run);
-  supply.start(cluster.now);
+// Steps from old news are too long together. So a member waits for news of the others, but not of
+// members that have fallen silent.
+BOOST_FIXTURE_TEST_CASE(little_is_under_way_that_the_others_do_not_know, Cluster) {
+  meet({3, 7, 12});
+  supply.start(now);
   RowQueue queue(64);
   // Trains on all that is released until no more is, and publishes it.
-  const auto train = [&](Instant now) {
+  const auto train_all = [&](Instant at) {
     std::int64_t rows = 0;
-    while (supply.feed(queue, now) == Supply::kHeldBack && queue.pushed() > queue.popped()) {
-      std::vector<CellDelta> fresh = {{SumsLayout::kExamples, 0}};
-      while (const auto range = queue.pop()) fresh[0].value += range->count;
-      rows += fresh[0].value;
-      supply.note_published(fresh);
+    while (supply.feed(queue, at) == Supply::kHeldBack && queue.pushed() > queue.popped()) {
+      OwnWork work(run.info.layout());
+      while (const auto range = queue.pop()) work.add_scalar(SumsLayout::kExamples, range->count);
+      const std::int64_t more = work.unsent_scalar(SumsLayout::kExamples);
+      supply.publish(work, at, out);
+      run.replica.sums().add({SumsLayout::kExamples, -more});  // the limit stays as it was
+      rows += more;
     }
     return 3 * rows;  // as much as the others do meanwhile
   };
@@ -203,32 +216,30 @@ BOOST_AUTO_TEST_CASE(little_is_under_way_that_the_others_do_not_know) {
     return expected <= updates && updates < expected + 3 * 128;  // to whole blocks
   };
   const auto say_all = [&] {
-    for (const PeerId id : {3, 7, 12}) cluster.say(id, [](Status&) {});
+    for (const PeerId id : {3, 7, 12}) say(id, [](Status&) {});
   };
-  BOOST_TEST(is_about(train(cluster.now), 1'000));
-  BOOST_TEST(train(cluster.now + 100ms) == 0);
+  BOOST_TEST(is_about(train_all(now), 1'000));
+  BOOST_TEST(train_all(now + 100ms) == 0);
   say_all();
-  BOOST_TEST(is_about(train(cluster.now + 100ms), 1'000));
-  BOOST_TEST(train(cluster.now + 200ms) == 0);
+  BOOST_TEST(is_about(train_all(now + 100ms), 1'000));
+  BOOST_TEST(train_all(now + 200ms) == 0);
   // Later, when steps are short, there may be more.
-  cluster.train(30, 1, 12'000);
+  train(30, 1, 12'000);
   say_all();
-  BOOST_TEST(is_about(train(cluster.now + 200ms), 1'500));
-  BOOST_TEST(train(cluster.now + 400ms) == 0);
-  static_cast<void>(supply.feed(queue, cluster.now + 500ms));
+  BOOST_TEST(is_about(train_all(now + 200ms), 1'500));
+  BOOST_TEST(train_all(now + 400ms) == 0);
+  static_cast<void>(supply.feed(queue, now + 500ms));
   BOOST_TEST(queue.pushed() > queue.popped());
 }
 
-BOOST_AUTO_TEST_CASE(a_rate_limit_releases_so_many_rows) {
-  Cluster cluster({});
-  cluster.own.options.rate_limit = 1'000;
-  RowSupply supply(*cluster.run);
-  supply.start(cluster.now);
-  BOOST_TEST(supply.allowance(64, cluster.now) == 0.0);
-  BOOST_TEST(supply.allowance(64, cluster.now + 100ms) == 100.0);
-  BOOST_TEST(supply.take(60, cluster.now + 100ms).front().count == 60U);
-  BOOST_TEST(supply.allowance(64, cluster.now + 100ms) == 40.0);
-  BOOST_TEST(supply.allowance(64, cluster.now + 10s) == 264.0);  // a pause is not caught up with
+BOOST_FIXTURE_TEST_CASE(a_rate_limit_releases_so_many_rows, Cluster) {
+  own.options.rate_limit = 1'000;
+  supply.start(now);
+  BOOST_TEST(supply.allowance(64, now) == 0.0);
+  BOOST_TEST(supply.allowance(64, now + 100ms) == 100.0);
+  BOOST_TEST(supply.take(60, now + 100ms).front().count == 60U);
+  BOOST_TEST(supply.allowance(64, now + 100ms) == 40.0);
+  BOOST_TEST(supply.allowance(64, now + 10s) == 264.0);  // a pause is not caught up with
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -3,7 +3,6 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
-#include "sgd/replica/fetcher.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 
 namespace hogwild::sgd {
@@ -15,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
-constexpr std::uint64_t kBytes = 3 * Donor::kPieceBytes + 17;
+constexpr std::uint64_t kBytes = 3 * kPieceBytes + 17;
 constexpr PeerId kReader = 40;
 
 std::byte byte_at(std::uint64_t offset) { return static_cast<std::byte>(offset * 7 >> 3U); }
@@ -32,88 +31,90 @@ Donor donor_of(std::uint64_t id, double rate = 0) {
   return donor;
 }
 
-/// What one exchange with `donor` brings.
-std::expected<Fetch::Piece, Fetch::Failure> exchange(Fetch& fetch, Donor& donor, Bytes& reply,
-                                                     const Donor::Make& make = {},
-                                                     Instant now = {}) {
-  reply = donor.on_request(kReader, *decode<PieceRequest>(fetch.next_request()), make, now);
-  return fetch.on_reply(reply);
-}
+/// A member that fetches from two peers, which answer as the test says.
+struct Asking {
+  Asking() { peers.set({{.id = 1}, {.id = 2}}, now); }
+
+  PieceRequest ask(Content content = Content::kTrain) {
+    RunOutbox out;
+    fetcher.step(content, {1, 2}, now, out);
+    asked = out.requests.at(0);
+    return decode<PieceRequest>(asked.bytes).value();
+  }
+  std::optional<Arrival> answer(const std::optional<Bytes>& reply) {
+    return fetcher.on_reply(asked.token, reply, std::exchange(now, now + 1s));
+  }
+  /// What one request to `donor` brings.
+  std::optional<Arrival> exchange(Donor& donor, Content content = Content::kTrain,
+                                  const Donor::Make& make = {}) {
+    return answer(donor.on_request(kReader, ask(content), make, now));
+  }
+
+  Instant now{1h};
+  Peers peers;
+  std::mt19937_64 random{1};
+  Fetcher fetcher{peers, random};
+  PeerRequest asked;
+};
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(all_pieces_come_in_order_and_make_the_whole) {
+BOOST_FIXTURE_TEST_CASE(all_pieces_come_in_order_and_make_the_whole, Asking) {
   Donor donor = donor_of(9);
-  Fetch fetch(Content::kTrain, 5);
+  fetcher.begin({Content::kTrain, 5});
   Bytes stored;
-  Bytes reply;
-  while (!fetch.is_complete()) {
-    const auto piece = exchange(fetch, donor, reply);
-    BOOST_TEST_REQUIRE(piece.has_value());
-    BOOST_TEST(piece->offset == stored.size());
-    stored.insert(stored.end(), piece->bytes.begin(), piece->bytes.end());
+  for (bool is_last = false; !is_last;) {
+    const Arrival piece = exchange(donor).value();
+    BOOST_TEST(piece.offset == stored.size());
+    stored.insert(stored.end(), piece.bytes.begin(), piece.bytes.end());
+    is_last = piece.is_last;
   }
-  BOOST_TEST(stored.size() == kBytes);
-  for (std::uint64_t i = 0; i < kBytes; ++i) BOOST_TEST_REQUIRE((stored[i] == byte_at(i)));
-  BOOST_TEST(donor.given_bytes_total() == kBytes);
+  Bytes whole(kBytes);
+  offer_of(9, kBytes).read(0, whole);
+  BOOST_TEST((stored == whole));
 }
 
-BOOST_AUTO_TEST_CASE(what_is_stored_is_not_fetched_again_whoever_gives_the_rest) {
-  Donor first = donor_of(9);
-  Donor second = donor_of(9);
-  Fetch fetch(Content::kTrain, 5, 9, 1000);
-  Bytes reply;
-  BOOST_TEST(exchange(fetch, first, reply)->offset == 1000U);
-  const auto piece = exchange(fetch, second, reply);
-  BOOST_TEST(piece->offset == 1000 + Donor::kPieceBytes);
-  BOOST_TEST(!piece->begins_anew);
-}
-
-// More than 32 bits of them, without the memory for it.
-BOOST_AUTO_TEST_CASE(the_end_of_five_gigabytes_comes) {
+// More than 32 bits of them, without the memory for it. Each piece comes from another donor.
+BOOST_FIXTURE_TEST_CASE(five_gigabytes_go_on_after_the_stored_part_with_any_donor, Asking) {
   constexpr std::uint64_t kMany = 5'000'000'000;
-  Donor donor(1, 0);
-  donor.offer(5, Content::kTrain, offer_of(9, kMany));
-  Fetch fetch(Content::kTrain, 5, 9, kMany - Donor::kPieceBytes - 3);
-  Bytes reply;
-  BOOST_TEST(exchange(fetch, donor, reply)->bytes.size() == Donor::kPieceBytes);
-  const auto last = exchange(fetch, donor, reply);
-  BOOST_TEST_REQUIRE(last.has_value());
-  BOOST_TEST((last->bytes.back() == byte_at(kMany - 1)));
-  BOOST_TEST(fetch.is_complete());
+  fetcher.begin({Content::kTrain, 5, 9, kMany - kPieceBytes - 3});
+  for (const std::uint64_t end : {kMany - 3, kMany}) {
+    Donor donor(end, 0);
+    donor.offer(5, Content::kTrain, offer_of(9, kMany));
+    const Arrival piece = exchange(donor).value();
+    BOOST_TEST(!piece.begins_anew);
+    BOOST_TEST(piece.offset + piece.bytes.size() == end);
+    BOOST_TEST((piece.bytes.back() == byte_at(end - 1)));
+    BOOST_TEST(piece.is_last == (end == kMany));
+  }
 }
 
-BOOST_AUTO_TEST_CASE(other_contents_begin_anew) {
+BOOST_FIXTURE_TEST_CASE(other_contents_begin_anew, Asking) {
   Donor donor = donor_of(9);
   for (const std::uint64_t have : {std::uint64_t{1000}, kBytes + 5}) {
-    Fetch fetch(Content::kTrain, 5, /*id=*/have > kBytes ? 9 : 4, have);
-    Bytes reply;
-    const auto piece = exchange(fetch, donor, reply);
-    BOOST_TEST_REQUIRE(piece.has_value());
-    BOOST_TEST(piece->begins_anew);
-    BOOST_TEST(piece->offset == 0U);
-    BOOST_TEST(fetch.id() == 9U);
-    BOOST_TEST(fetch.have_bytes() == Donor::kPieceBytes);
+    fetcher.begin({Content::kTrain, 5, /*id=*/have > kBytes ? 9U : 4U, have});
+    const Arrival piece = exchange(donor).value();
+    BOOST_TEST(piece.begins_anew);
+    BOOST_TEST(piece.offset == 0U);
+    const PieceRequest next = ask();
+    BOOST_TEST(next.id == 9U);
+    BOOST_TEST(next.offset == kPieceBytes);
   }
 }
 
-// One that gives other contents each time does not make it begin anew each time.
-BOOST_AUTO_TEST_CASE(a_donor_that_disagrees_is_passed_over) {
+BOOST_FIXTURE_TEST_CASE(a_donor_that_disagrees_is_passed_over_unless_no_other_agrees, Asking) {
   Donor donor = donor_of(9);
   Donor other = donor_of(8);
-  Fetch fetch(Content::kTrain, 5);
-  Bytes reply;
-  BOOST_TEST(exchange(fetch, donor, reply)->offset == 0U);
-  for (int i = 0; i < 5; ++i) BOOST_TEST(!exchange(fetch, other, reply).has_value());
-  BOOST_TEST(exchange(fetch, donor, reply)->offset == Donor::kPieceBytes);
-  // Where nobody agrees with what was fetched it does.
-  int tries = 1;
-  while (!exchange(fetch, other, reply)) ++tries;
-  BOOST_TEST(tries == 8);
+  fetcher.begin({Content::kTrain, 5});
+  BOOST_TEST(exchange(donor).value().offset == 0U);
+  for (int i = 0; i < 5; ++i) BOOST_TEST(!exchange(other));
+  BOOST_TEST(exchange(donor).value().offset == kPieceBytes);
+  for (int i = 0; i < 7; ++i) BOOST_TEST(!exchange(other));
+  BOOST_TEST(exchange(other).value().begins_anew);
 }
 
 BOOST_AUTO_TEST_CASE(a_donor_gives_no_more_than_its_rate) {
-  Donor donor = donor_of(9, 4.0 * Donor::kPieceBytes);
+  Donor donor = donor_of(9, 4.0 * kPieceBytes);
   std::uint64_t given = 0;
   for (int ms = 0; ms < 5000; ++ms) {
     const Bytes reply = donor.on_request(kReader, {Content::kTrain, 5, 0, 0}, {},
@@ -134,9 +135,8 @@ BOOST_AUTO_TEST_CASE(a_donor_refuses_what_it_has_not) {
   BOOST_TEST(!is_refused({Content::kTrain, 5, 0, 0}));
 }
 
-// A crowd of joiners costs one state; who comes much later waits until they have it, and gets a new
-// one.
-BOOST_AUTO_TEST_CASE(who_begins_within_a_second_gets_the_same_state) {
+// A member that comes much later waits until they have it, and gets a new one.
+BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_cost_one_image) {
   Donor donor(1, 0, /*piece_bytes=*/100);
   int made = 0;
   const Donor::Make make = [&] {
@@ -165,102 +165,54 @@ BOOST_AUTO_TEST_CASE(who_begins_within_a_second_gets_the_same_state) {
   BOOST_TEST((ask(61, 0, 0, start + 13s).back() == std::byte{3}));
 }
 
-BOOST_AUTO_TEST_CASE(any_bytes_are_taken_without_harm) {
+BOOST_FIXTURE_TEST_CASE(any_bytes_are_taken_without_harm, Asking) {
   const Bytes request = encode(PieceRequest{Content::kTrain, 5, 1, 12});
   BOOST_TEST(count_accepted_truncations(request, [](auto bytes) {
                return decode<PieceRequest>(bytes).has_value();
              }) == 0U);
-  std::mt19937_64 random(3);
-  Donor donor = donor_of(9);
-  Fetch fetch(Content::kTrain, 5);
+  Donor donor(1, 0, /*piece_bytes=*/200);
+  donor.offer(5, Content::kTrain, offer_of(9, kBytes));
+  fetcher.begin({Content::kTrain, 5});
   for (int round = 0; round < 300; ++round) {
-    const std::uint64_t before = fetch.have_bytes();
-    Bytes reply =
-        donor.on_request(kReader, *decode<PieceRequest>(fetch.next_request()), {}, Instant{});
+    const PieceRequest before = ask();
+    Bytes reply = donor.on_request(kReader, before, {}, now);
     reply.resize(random() % std::min<std::size_t>(reply.size() + 1, 200));
     for (int i = 0; i < 3 && !reply.empty(); ++i) {
       reply[random() % reply.size()] = static_cast<std::byte>(random());
     }
-    if (const auto piece = fetch.on_reply(reply)) {
-      BOOST_TEST((piece->begins_anew || piece->offset == before));
+    if (const auto piece = answer(reply)) {
+      BOOST_TEST((piece->begins_anew || piece->offset == before.offset));
       BOOST_TEST(piece->bytes.size() <= reply.size());
+      if (piece->is_last) fetcher.begin({Content::kTrain, 5});
     }
-    if (fetch.is_complete()) fetch = Fetch(Content::kTrain, 5);  // by a miracle of these bytes
   }
 }
 
-// ── Whom to ask ──
-
-namespace {
-
-/// A node that fetches from peers which answer as the test says.
-struct Asking {
-  explicit Asking(const std::vector<PeerId>& donors) : ids(donors) {
-    std::vector<MemberView> members;
-    for (const PeerId id : ids) members.push_back({.id = id});
-    peers.set(members, now);
-  }
-  /// The peer that is asked next; 0: none, yet.
-  PeerId step(Content content) {
-    RunOutbox out;
-    fetcher.step(content, ids, now, out);
-    if (out.requests.empty()) return 0;
-    token = out.requests[0].token;
-    request = *decode<PieceRequest>(out.requests[0].bytes);
-    return out.requests[0].to;
-  }
-  std::optional<Arrival> answer(std::optional<Bytes> reply) {
-    const auto arrived = fetcher.on_reply(
-        token, reply ? std::optional(std::span<const std::byte>(*reply)) : std::nullopt, now);
-    now += 1s;
-    return arrived;
-  }
-
-  std::vector<PeerId> ids;
-  Instant now{1h};
-  Peers peers;
-  std::mt19937_64 random{1};
-  Fetcher fetcher{peers, random};
-  std::uint64_t token = 0;
-  PieceRequest request;
-};
-
-}  // namespace
-
-BOOST_AUTO_TEST_CASE(a_state_that_broke_off_goes_on_at_its_donor) {
-  Asking node({1, 2, 3});
+BOOST_FIXTURE_TEST_CASE(a_state_that_broke_off_goes_on_at_its_donor, Asking) {
   Donor donor(1, 0, /*piece_bytes=*/100);
   const Donor::Make make = [] { return std::optional(Bytes(250, std::byte{7})); };
-  node.fetcher.begin(Fetch(Content::kState, 5));
-  const PeerId from = node.step(Content::kState);
-  BOOST_TEST(!node.answer(donor.on_request(9, node.request, make, node.now)));
-  BOOST_TEST(node.step(Content::kState) == from);
-  BOOST_TEST(!node.answer(std::nullopt));  // a broken connection
-  BOOST_TEST(node.step(Content::kState) == from);
-  BOOST_TEST(node.request.offset == 100U);
-  BOOST_TEST(!node.answer(donor.on_request(9, node.request, make, node.now)));
-  BOOST_TEST(node.step(Content::kState) == from);
-  const auto whole = node.answer(donor.on_request(9, node.request, make, node.now));
-  BOOST_TEST_REQUIRE(whole.has_value());
-  BOOST_TEST((whole->bytes == Bytes(250, std::byte{7})));
+  fetcher.begin({Content::kState, 5});
+  BOOST_TEST(!exchange(donor, Content::kState, make));
+  const PeerId from = asked.to;
+  BOOST_TEST(ask(Content::kState).offset == 100U);
+  BOOST_TEST(!answer(std::nullopt));  // a broken connection
+  BOOST_TEST(!exchange(donor, Content::kState, make));
+  BOOST_TEST((exchange(donor, Content::kState, make).value().bytes == *make()));
+  BOOST_TEST(asked.to == from);
 }
 
-BOOST_AUTO_TEST_CASE(who_gave_bad_data_is_asked_last) {
-  Asking node({1, 2});
+BOOST_FIXTURE_TEST_CASE(a_donor_of_bad_data_is_asked_last, Asking) {
   Donor donor = donor_of(9);
-  const auto fetch_all = [&] {
-    node.fetcher.begin(Fetch(Content::kTrain, 5));
-    PeerId from = 0;
-    while (const PeerId asked = node.step(Content::kTrain)) {
-      BOOST_TEST((from == 0 || from == asked));  // the same as long as it gives
-      from = asked;
-      BOOST_TEST(node.answer(donor.on_request(9, node.request, {}, node.now)).has_value());
-    }
-    return from;
-  };
-  const PeerId first = fetch_all();
-  node.fetcher.fetched_badly(Content::kTrain, node.now);
-  BOOST_TEST(fetch_all() == 3 - first);
+  PeerId last = 0;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    fetcher.begin({Content::kTrain, 5});
+    std::set<PeerId> gave;
+    for (bool is_last = false; !is_last; gave.insert(asked.to))
+      is_last = exchange(donor).value().is_last;
+    BOOST_TEST(gave.size() == 1U);  // the same one for as long as it gives
+    BOOST_TEST(std::exchange(last, asked.to) != asked.to);
+    fetcher.fetched_badly(Content::kTrain, now);
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,4 +1,6 @@
-// A run among members whose messages are well formed and false.
+// One member of a run, alone or beside members whose messages are well formed and false.
+#include "sgd/replica/run.hpp"
+
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <functional>
@@ -7,11 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/replica/run.hpp"
-
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(run_trust)
+BOOST_AUTO_TEST_SUITE(run)
 
 namespace {
 
@@ -32,8 +32,24 @@ RunConstants constants() {
   return constants;
 }
 
+/// The same data, with a column that is centred and scaled.
+RunConstants changed() {
+  RunConstants changed = constants();
+  changed.column_factor = {1.0F, 0.5F};
+  changed.column_mean = {0.0F, 293.0F};
+  return changed;
+}
+
 LocalData local_data() {
-  return {.has_train = true, .has_test = false, .constants = constants(), .initial = nullptr};
+  return {.has_train = true, .constants = constants(), .changed = changed(), .nonzeros = 500'000};
+}
+
+Founding founding_of(const RunConstants& constants) {
+  Founding founding;
+  founding.info.id = 7;
+  founding.info.founders = {kSelf, kLiar};
+  founding.constants_hash = hash_of(constants);
+  return founding;
 }
 
 RunSettings settings(std::uint64_t updates, std::uint64_t early_stopping = 0) {
@@ -139,6 +155,9 @@ struct Lone {
   [[nodiscard]] bool has_seen(RunEventType type) const {
     return std::ranges::find(events, type) != events.end();
   }
+  [[nodiscard]] std::uint64_t rejected(Rejection reason) const {
+    return run.peers().rejections_of(kLiar)[static_cast<std::size_t>(reason)];
+  }
   [[nodiscard]] std::size_t origins() const { return run.replica()->coverage().size(); }
 
   Instant now = Instant(1'000s);
@@ -168,12 +187,81 @@ std::chrono::nanoseconds creation(const std::optional<Status>& word) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(a_member_that_says_nothing_is_not_waited_for_for_good) {
+BOOST_AUTO_TEST_CASE(a_run_has_the_changed_columns_of_its_creator) {
+  Lone node;
+  node.begin();
+  BOOST_CHECK(node.run.info()->constants == changed());
+}
+
+// The creator may have left them as they are, with --l1 for instance.
+BOOST_AUTO_TEST_CASE(a_founder_has_the_columns_of_the_creator) {
+  for (const RunConstants& creators : {constants(), changed()}) {
+    Lone node;
+    node.load();
+    node.run.on_datagram(kLiar, encode(founding_of(creators)), node.now, node.out);
+    BOOST_CHECK(node.run.info() != nullptr && node.run.info()->constants == creators);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_run_without_a_limit_has_the_epochs_that_are_enough) {
+  for (const bool has_limit : {false, true}) {
+    Lone node(settings(has_limit ? 500 : 0));
+    node.begin();
+    BOOST_TEST(node.run.info()->settings.epochs == (has_limit ? 0.0 : 100.0));
+    BOOST_TEST(node.run.info()->settings.early_stopping == (has_limit ? 0U : 60U));
+  }
+}
+
+// The nominee's row may have come before the deltas that it was measured on.
+BOOST_AUTO_TEST_CASE(rows_of_states_that_a_checkpoint_does_not_have_are_forgotten) {
+  Lone before;
+  before.begin();
+  Snapshot saved{*before.run.info(), before.run.state(before.now)};
+  saved.state.history = {{.updates = 0, .test_loss = 0.3}, {.updates = 65, .test_loss = 0.2}};
+  saved.state.kept = KeptState{1, saved.state.image.sums};
+  Lone after;
+  after.run.offer_checkpoint(std::move(saved));
+  after.begin();
+  BOOST_TEST(after.run.history().size() == 1U);
+  BOOST_TEST(!after.run.state(after.now).kept.has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_long_reason_to_stop_is_cut_between_two_letters) {
+  for (const auto& [letter, kept] : {std::pair{"\u00fc", 39U}, {"\u20ac", 39U}, {"x", 40U}}) {
+    Lone node;
+    node.begin();
+    node.run.request_stop(std::string(39, 'a') + letter + "more", node.now, node.out);
+    BOOST_TEST(node.run.stop_order()->reason.size() == kept);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_sender) {
+  Lone node;
+  node.begin();
+  node.publish(kLiarsOrigin, 0, 1);
+  node.publish(kLiarsOrigin, 1, -1);
+  for (const int type : {2, 3, 5, 200}) {
+    node.run.on_datagram(kLiar, Bytes{static_cast<std::byte>(type), std::byte{1}}, node.now,
+                         node.out);
+  }
+  Status status = node.in_run();
+  status.history_size = 1;
+  status.points = {{.candidate = 999}};  // the run has one
+  node.say(status);
+  BOOST_TEST(node.rejected(Rejection::kBadHeader) == 1U);
+  BOOST_TEST(node.rejected(Rejection::kValueOutOfRange) == 1U);
+  BOOST_TEST(node.rejected(Rejection::kMessage) == 5U);
+  BOOST_CHECK(node.run.peers().rejections() == node.run.peers().rejections_of(kLiar));
+  BOOST_TEST(node.run.replica()->digest() == 0U);
+  BOOST_TEST(node.run.history().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_says_nothing_is_not_waited_for_forever) {
   const auto took = creation(std::nullopt);
   BOOST_TEST((took >= 5s && took < 15s));
 }
 
-BOOST_AUTO_TEST_CASE(a_run_that_is_claimed_and_not_given_is_not_waited_for_for_good) {
+BOOST_AUTO_TEST_CASE(a_run_that_is_claimed_and_not_given_is_not_waited_for_forever) {
   Status joining;
   joining.run = 99;
   joining.phase = Phase::kJoining;
@@ -242,7 +330,7 @@ BOOST_AUTO_TEST_CASE(a_part_that_is_not_given_or_cannot_be_is_left_out) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_checkpoint_that_is_claimed_and_not_resumed_is_not_waited_for_for_good) {
+BOOST_AUTO_TEST_CASE(a_checkpoint_that_is_claimed_and_not_resumed_is_not_waited_for_forever) {
   Status status;
   status.is_loaded = true;
   status.has_checkpoint = true;
@@ -287,7 +375,7 @@ BOOST_AUTO_TEST_CASE(a_nominee_that_stops_and_does_not_finish_is_passed_over) {
 }
 
 // Its host slept: what it missed is no proof of anything.
-BOOST_AUTO_TEST_CASE(who_was_suspended_passes_nobody_over_for_that_time) {
+BOOST_AUTO_TEST_CASE(a_member_that_was_suspended_passes_nobody_over_for_that_time) {
   Lone node(settings(500));
   node.begin();
   node.word = node.stopped();
@@ -299,11 +387,8 @@ BOOST_AUTO_TEST_CASE(who_was_suspended_passes_nobody_over_for_that_time) {
 }
 
 // It would be the end of what its checkpoint has. A snapshot of such a run is refused and says why.
-BOOST_AUTO_TEST_CASE(who_has_a_checkpoint_does_not_begin_in_another_line) {
-  Founding founding;
-  founding.info.id = 7;
-  founding.info.founders = {kSelf, kLiar};
-  founding.constants_hash = hash_of(constants());
+BOOST_AUTO_TEST_CASE(a_member_with_a_checkpoint_does_not_begin_in_another_line) {
+  const Founding founding = founding_of(constants());
   for (const bool has_checkpoint : {false, true}) {
     Lone node;
     if (has_checkpoint) {
@@ -349,11 +434,8 @@ BOOST_AUTO_TEST_CASE(a_report_that_no_member_has_does_not_hold_up_the_best_state
 }
 
 BOOST_AUTO_TEST_CASE(a_founding_with_a_loss_for_numbers_is_refused_by_a_member_with_classes) {
-  Founding founding;
-  founding.info.id = 7;
-  founding.info.founders = {kSelf, kLiar};
+  Founding founding = founding_of(constants());
   founding.info.settings.loss = Loss::kSquared;
-  founding.constants_hash = hash_of(constants());
   Lone node;
   node.load();
   node.run.on_datagram(kLiar, encode(founding), node.now, node.out);
@@ -423,8 +505,7 @@ BOOST_AUTO_TEST_CASE(nominees_that_alternate_and_stop_nothing_are_passed_over) {
   BOOST_TEST((node.now - begin < 50s));
 }
 
-// Whoever spoke in its name, the member itself is heard again.
-BOOST_AUTO_TEST_CASE(a_number_that_nobody_follows_up_makes_nobody_deaf) {
+BOOST_AUTO_TEST_CASE(a_forged_status_number_hides_the_real_member_only_briefly) {
   Lone node;
   node.begin();
   node.say(node.in_run());
@@ -507,8 +588,7 @@ BOOST_AUTO_TEST_CASE(one_member_makes_known_so_many_origins_and_no_more) {
   node.begin();
   for (OriginId origin = 1'000; origin < 5'000; ++origin) node.publish(origin, 1, 1);
   BOOST_TEST(node.origins() == 256U);
-  const RejectionCounts refused = node.run.peers().rejections_of(kLiar);
-  BOOST_TEST(refused[static_cast<std::size_t>(Rejection::kTooManyOrigins)] == 4'000U - 256U);
+  BOOST_TEST(node.rejected(Rejection::kTooManyOrigins) == 4'000U - 256U);
 }
 
 BOOST_AUTO_TEST_CASE(what_a_member_says_of_origins_that_are_not_is_forgotten) {
@@ -544,7 +624,7 @@ BOOST_AUTO_TEST_CASE(numbers_that_never_come_cost_few_snapshots) {
   BOOST_TEST(node.requests < 10U);
 }
 
-// Who wants another run gives nobody the state of its own.
+// A member that wants another run does not give the state of its own.
 BOOST_AUTO_TEST_CASE(a_larger_run_that_is_claimed_and_not_given_lets_members_give_theirs) {
   Lone node;
   node.begin();
@@ -580,7 +660,6 @@ BOOST_AUTO_TEST_CASE(what_failed_long_ago_is_forgotten) {
   BOOST_TEST(node.requests > 5U);
 }
 
-// Whose process is heard says itself what it published.
 BOOST_AUTO_TEST_CASE(nobody_speaks_for_an_origin_that_is_heard) {
   Lone node;
   node.run.set_members({{kLiar, 5, 0, false}, {3, 6, 0, false}}, node.now, node.out);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -8,6 +9,32 @@
 #include "sgd/replica/ids.hpp"
 
 namespace hogwild::sgd {
+
+/// A limit per second, and at once.
+/// Source: token bucket.
+class Budget {
+ public:
+  constexpr Budget(double per_second, double at_once) : per_second_(per_second), most_(at_once) {}
+
+  /// What may be spent now; negative if more than that was spent.
+  [[nodiscard]] double left(Instant now) {
+    left_ = std::min(left_ + per_second_ * seconds_between(std::exchange(at_, now), now), most_);
+    return left_;
+  }
+  void spend(double amount) { left_ -= amount; }
+  /// Spends one and returns true, if that much is left.
+  [[nodiscard]] bool take(Instant now) {
+    if (left(now) < 1) return false;
+    spend(1);
+    return true;
+  }
+
+ private:
+  double per_second_;
+  double most_;
+  double left_ = most_;
+  Instant at_{};
+};
 
 /// How fast a counter grew over the last second.
 class RateMeter {
