@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -18,7 +19,13 @@ struct RttHistogram {
   std::uint64_t count = 0;
   double sum_seconds = 0;
 
-  void add(Duration sample);
+  void add(Duration sample) {
+    const double seconds = std::chrono::duration<double>(sample).count();
+    const auto bound = std::ranges::lower_bound(kBoundsSeconds, seconds);
+    ++buckets[static_cast<std::size_t>(bound - kBoundsSeconds.begin())];
+    ++count;
+    sum_seconds += seconds;
+  }
 };
 
 /// What happened since the start. All but health_score only rise.

@@ -3,17 +3,8 @@
 namespace hogwild::membership {
 
 std::string_view to_string(MemberState state) {
-  switch (state) {
-    case MemberState::kAlive:
-      return "alive";
-    case MemberState::kSuspect:
-      return "suspect";
-    case MemberState::kDead:
-      return "dead";
-    case MemberState::kLeft:
-      return "left";
-  }
-  return "unknown";
+  constexpr std::array kNames = {"alive", "suspect", "dead", "left"};
+  return kNames[static_cast<std::size_t>(state)];
 }
 
 }  // namespace hogwild::membership

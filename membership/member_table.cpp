@@ -1,6 +1,7 @@
 #include "membership/member_table.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cassert>
 #include <utility>
 
@@ -82,20 +83,8 @@ void MemberTable::count(const Member& member, bool add) {
   const std::size_t one = add ? 1 : ~std::size_t{0};
   const std::uint64_t digest = row_digest(member);
   if (member.is_live()) digest_ += add ? digest : ~digest + 1;
-  switch (member.state) {
-    case MemberState::kAlive:
-      counts_.alive += one;
-      break;
-    case MemberState::kSuspect:
-      counts_.suspect += one;
-      break;
-    case MemberState::kDead:
-      counts_.dead += one;
-      break;
-    case MemberState::kLeft:
-      counts_.left += one;
-      break;
-  }
+  const std::array by_state = {&counts_.alive, &counts_.suspect, &counts_.dead, &counts_.left};
+  *by_state[static_cast<std::size_t>(member.state)] += one;
 }
 
 }  // namespace hogwild::membership

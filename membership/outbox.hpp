@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -51,11 +52,15 @@ enum class MemberEventType {
   kNameConflict,  // the member named holds this node's name, is older and answers: this node must
                   // go
   kExpelled,      // the other members consider this node gone: restart it
-                  // back
 };
 
-/// The name in the log: "member_joined", "member_suspect", …
-[[nodiscard]] std::string_view to_string(MemberEventType type);
+/// The name in the log.
+[[nodiscard]] constexpr std::string_view to_string(MemberEventType type) {
+  constexpr std::array kNames = {
+      "member_joined", "member_suspect", "member_refuted", "member_failed", "member_returned",
+      "member_left",   "member_changed", "member_reaped",  "name_in_use",   "expelled"};
+  return kNames[static_cast<std::size_t>(type)];
+}
 
 struct MemberEvent {
   MemberEventType type = MemberEventType::kJoined;
@@ -69,8 +74,10 @@ struct Outbox {
   std::vector<StreamRequest> streams;
   std::vector<MemberEvent> events;
 
-  [[nodiscard]] bool empty() const;
-  void clear();
+  [[nodiscard]] bool empty() const {
+    return datagrams.empty() && streams.empty() && events.empty();
+  }
+  void clear() { *this = {}; }
 };
 
 }  // namespace hogwild::membership

@@ -19,7 +19,7 @@ Swim::Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now)
       random_(seed),
       view_(config, std::move(self), now),
       prober_(config.indirect_timeout, static_cast<std::uint32_t>(random_())),
-      last_step_(now),
+
       next_round_(now + random_up_to(config.probe_interval, random_)),
       next_gossip_(now),
       next_sync_(now),
@@ -29,14 +29,13 @@ Swim::Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now)
 }
 
 void Swim::on_tick(Instant now, Outbox& out) {
-  begin_step(now);
   if (!view_.has_left()) {
     while (const auto step = prober_.advance(now)) take_step(*step, now, out);
     while (const auto step = relays_.advance(now)) take_step(*step, out);
     view_.on_tick(now, out);
     if (challenge_) serve_challenge(now, out);
     if (next_round_ <= now && has_live_peers()) start_round(now, out);
-    if (next_heal_ <= now) heal(now, out);
+    if (healing_.next <= now) heal(now, out);
   }
   if (farewell_) serve_farewell(now, out);
   if (next_gossip_ <= now && !view_.rumors().empty()) gossip(config_.gossip_fanout, now, out);
@@ -48,15 +47,14 @@ Instant Swim::next_deadline() const {
   if (!view_.rumors().empty()) next = next_gossip_;
   if (farewell_) next = std::min(next, farewell_->next_send);
   if (view_.has_left()) return next;
-  next = std::min(
-      {next, prober_.next_deadline(), relays_.next_deadline(), view_.next_deadline(), next_heal_});
+  next = std::min({next, prober_.next_deadline(), relays_.next_deadline(), view_.next_deadline(),
+                   healing_.next});
   if (has_live_peers()) next = std::min(next, next_round_);
   if (challenge_) next = std::min({next, challenge_->next_ping, challenge_->deadline});
   return next;
 }
 
 void Swim::woke(Instant now, Outbox& out) {
-  begin_step(now);
   if (!view_.has_left()) {
     view_.health().worsen();
     view_.postpone_suspicions(now);
@@ -74,7 +72,6 @@ void Swim::woke(Instant now, Outbox& out) {
 void Swim::heard_from(std::uint64_t short_id, Instant now) { view_.heard_from(short_id, now); }
 
 bool Swim::remove(std::uint64_t short_id, Instant now, Outbox& out) {
-  begin_step(now);
   const bool is_removed = !view_.has_left() && view_.remove(short_id, now, out);
   if (is_removed) gossip(config_.gossip_fanout, now, out);
   end_step(now);
@@ -95,7 +92,6 @@ void Swim::set_gossip(Endpoint gossip, Instant now, Outbox& out) {
 }
 
 void Swim::set_profile(Profile profile, Instant now, Outbox& out) {
-  begin_step(now);
   view_.set_profile(std::move(profile), now);
   gossip(config_.gossip_fanout, now, out);
   end_step(now);
@@ -103,15 +99,14 @@ void Swim::set_profile(Profile profile, Instant now, Outbox& out) {
 
 bool Swim::has_live_peers() const { return members().counts().live() > 1; }
 
-void Swim::begin_step(Instant now) {
-  assert(last_step_ <= now);
-  last_step_ = now;
-}
-
 /// What follows from whatever the step changed.
 void Swim::end_step(Instant now) {
-  const std::uint64_t failed = counters().failed_total;
-  if (std::exchange(failed_seen_, failed) != failed) hasten_healing(now);
+  // A dead member may be behind a partition, so dead members are asked forever, at growing
+  // intervals.
+  if (std::exchange(healing_.failed_total, counters().failed_total) != counters().failed_total) {
+    healing_.interval = config_.heal_interval_min;
+    healing_.next = std::min(healing_.next, now + healing_.interval);
+  }
   view_.counters().health_score = view_.health().score();
 }
 

@@ -108,11 +108,17 @@ class Swim {
     kChallenge,  // does the older member of this node's name live?
     kHolder,     // does the member live whose address a newcomer claims?
   };
+  /// A newcomer whose address a live member has, until that one has been asked.
+  struct Contest {
+    Claim newcomer;
+    bool first_hand = false;
+  };
   struct OpenStream {
     StreamPurpose purpose = StreamPurpose::kSync;
     std::uint64_t target = 0;  // short id; 0: any process
     Endpoint to{};
-    bool was_alone = false;  // sync: no other member was known when it began
+    bool was_alone = false;           // sync: no other member was known when it began
+    std::vector<Contest> contests{};  // holder: the answer settles these
   };
   /// An address that the user named.
   struct Seed {
@@ -134,11 +140,12 @@ class Swim {
     std::size_t acks_needed = 0;
     std::size_t acks = 0;
   };
-  /// A newcomer whose address a live member has, until that one has been asked.
-  struct Contest {
-    StreamToken question = 0;
-    Claim newcomer;
-    bool first_hand = false;
+  /// When dead members are asked again.
+  struct Healing {
+    Instant next = kNever;
+    Duration interval{0};
+    std::size_t turn = 0;
+    std::uint64_t failed_total = 0;  // as it was after the last step
   };
   struct Source {
     Endpoint from;
@@ -147,7 +154,6 @@ class Swim {
 
   // swim.cpp
   void set_profile(Profile profile, Instant now, Outbox& out);
-  void begin_step(Instant now);
   void end_step(Instant now);
   [[nodiscard]] bool has_live_peers() const;
 
@@ -156,8 +162,6 @@ class Swim {
   void on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now, Outbox& out);
   void on_ping_request(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now,
                        Outbox& out);
-  void on_relayed_ack(const Packet& packet, std::uint64_t sender, Instant now);
-  void on_leave_ack(std::uint32_t sequence, std::uint64_t sender);
   void believe_all(const std::vector<Claim>& claims, Source source, bool spread, Instant now,
                    Outbox& out);
   [[nodiscard]] bool is_heir(const std::vector<Claim>& claims, std::uint64_t sender,
@@ -171,20 +175,17 @@ class Swim {
   // swim_probing.cpp
   void start_round(Instant now, Outbox& out);
   void start_probe(std::uint64_t target, Instant now, Outbox& out);
-  [[nodiscard]] Duration timeout_for(const Member& member, Duration at_most) const;
   void send_ping(const Member& target, std::uint32_t sequence, Outbox& out);
   void take_step(const Prober::Step& step, Instant now, Outbox& out);
   void take_step(const Relays::Step& step, Outbox& out);
   void ask_helpers(const Member& target, const Probe& probe, Instant now, Outbox& out);
   void probe_succeeded(Instant now);
-  void measured(std::uint64_t short_id, Duration rtt);
   void probe_failed(const Probe& probe, Instant now, Outbox& out);
   void was_refused(const OpenStream& stream, std::string evidence, Instant now, Outbox& out);
   void verify(std::uint64_t suspect, bool by_stream, Instant now, Outbox& out);
   StreamToken begin_stream_probe(const Member& target, StreamPurpose purpose, Outbox& out);
   void ask_holder(const Claim& newcomer, bool first_hand, Outbox& out);
-  void settle_contests(StreamToken question, const OpenStream& stream, std::uint64_t replier,
-                       Instant now, Outbox& out);
+  void settle_contests(const OpenStream& stream, std::uint64_t replier, Instant now, Outbox& out);
   void challenge_namesake(Instant now, Outbox& out);
   void serve_challenge(Instant now, Outbox& out);
   void take_name(std::uint64_t from, std::string evidence, Instant now, Outbox& out);
@@ -193,8 +194,9 @@ class Swim {
                                                 std::uint64_t except = 0);
 
   // swim_streams.cpp
-  StreamToken open_stream(OpenStream stream, const StreamMessage& request, Duration timeout,
+  StreamToken open_stream(const OpenStream& stream, const StreamMessage& request, Duration timeout,
                           Outbox& out);
+  [[nodiscard]] std::optional<StreamMessage> read_stream(std::span<const std::byte> bytes);
   void start_sync(Endpoint to, std::uint64_t to_id, Outbox& out);
   void on_presence(const OpenStream& stream, std::uint64_t replier, Outbox& out);
   void on_probe_reply(const OpenStream& stream, std::uint64_t replier, Instant now, Outbox& out);
@@ -203,7 +205,6 @@ class Swim {
   void send_claims(const std::vector<Claim>& claims, Endpoint to, std::uint64_t to_id, Outbox& out);
   void compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint from, Instant now,
                       Outbox& out);
-  void hasten_healing(Instant now);
   void heal(Instant now, Outbox& out);
   [[nodiscard]] std::vector<Endpoint> heal_targets() const;
   void serve_farewell(Instant now, Outbox& out);
@@ -214,25 +215,19 @@ class Swim {
   RandomEngine random_;
   View view_;
   Prober prober_;
-  RoundTrip rtt_of_all_;
   Relays relays_;
   std::unordered_map<StreamToken, OpenStream> streams_;
   StreamToken last_token_ = 0;
   std::vector<Seed> seeds_;
-  std::vector<Contest> contests_;
   std::optional<Challenge> challenge_;
   std::optional<Farewell> farewell_;
 
-  Instant last_step_;
   Instant next_round_;
   Instant next_gossip_;
   Instant next_sync_;                // no sync over a digest before this
   Instant mismatch_since_ = kNever;  // first mismatch with nothing to gossip since a change or sync
-  Instant next_heal_ = kNever;
-  Duration heal_interval_{0};
-  std::size_t heal_turn_ = 0;
+  Healing healing_;
   Instant last_answer_;  // latest answer of any member to a probe or a request for help
-  std::uint64_t failed_seen_ = 0;
 };
 
 }  // namespace hogwild::membership

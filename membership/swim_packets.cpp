@@ -12,16 +12,7 @@ namespace {
 /// Ends first, because they make room for names and addresses; a suspicion after the introduction
 /// of its subject.
 int rank(const Claim& claim) {
-  switch (claim.state) {
-    case MemberState::kDead:
-    case MemberState::kLeft:
-      return 0;
-    case MemberState::kAlive:
-      return 1;
-    case MemberState::kSuspect:
-      return 2;
-  }
-  return 2;
+  return claim.state == MemberState::kAlive ? 1 : claim.state == MemberState::kSuspect ? 2 : 0;
 }
 
 bool is_doubt(const Claim& claim) {
@@ -37,7 +28,6 @@ bool doubts(const std::vector<Claim>& claims, std::uint64_t subject) {
 
 void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::byte> payload,
                      Instant now, Outbox& out) {
-  begin_step(now);
   ++view_.counters().packets_received_total;
   view_.counters().bytes_received_total += payload.size();
   const auto packet = decode_packet(payload);
@@ -62,7 +52,9 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
       if (prober_.on_nack(packet->sequence, sender, now)) last_answer_ = now;
       break;
     case PacketType::kRelayedAck:
-      on_relayed_ack(*packet, sender, now);
+      if (!prober_.on_relayed_ack(packet->sequence, sender)) break;
+      ++view_.counters().probes_relayed_total;
+      probe_succeeded(now);
       break;
     case PacketType::kGossip:
       if (!view_.has_left() && doubts(packet->claims, members().self().short_id())) {
@@ -75,7 +67,8 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
       send({.type = PacketType::kLeaveAck, .sequence = packet->sequence}, from, sender, out);
       break;
     case PacketType::kLeaveAck:
-      on_leave_ack(packet->sequence, sender);
+      if (!farewell_ || farewell_->sequence != packet->sequence) break;
+      farewell_->acks += std::erase(farewell_->waiting, sender);
       break;
   }
   end_step(now);
@@ -112,7 +105,7 @@ void Swim::on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Ins
          relay->asker_id, out);
   } else if (const auto answer = prober_.on_ack(packet.sequence, sender, now)) {
     ++view_.counters().probes_acked_total;
-    if (answer->rtt) measured(sender, *answer->rtt);
+    if (answer->rtt) view_.add_round_trip(sender, *answer->rtt);
     probe_succeeded(now);
   }
   compare_digest(packet.digest, sender, from, now, out);
@@ -131,7 +124,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
               .asker_id = sender,
               .asker_sequence = packet.sequence};
   if (can_help) {
-    relay.timeout = timeout_for(*target, limit);
+    relay.timeout = view_.timeout_for(*target, limit);
     relay.deadline = now + relay.timeout;
   }
   if (can_help && relays_.add(relay)) {
@@ -139,17 +132,6 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   } else {
     send({.type = PacketType::kNack, .sequence = packet.sequence}, from, sender, out);
   }
-}
-
-void Swim::on_relayed_ack(const Packet& packet, std::uint64_t sender, Instant now) {
-  if (!prober_.on_relayed_ack(packet.sequence, sender)) return;
-  ++view_.counters().probes_relayed_total;
-  probe_succeeded(now);
-}
-
-void Swim::on_leave_ack(std::uint32_t sequence, std::uint64_t sender) {
-  if (!farewell_ || farewell_->sequence != sequence) return;
-  farewell_->acks += std::erase(farewell_->waiting, sender);
 }
 
 /// Whether the sender took over the name of a dead member, as its introduction says.
@@ -208,9 +190,7 @@ void Swim::believe(const Claim& claim, const View::Context& context, Outbox& out
 /// can refute them.
 void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& out) {
   std::vector<std::byte> bytes = encode(packet);
-  const bool takes_claims = packet.type == PacketType::kPing || packet.type == PacketType::kAck ||
-                            packet.type == PacketType::kGossip || packet.type == PacketType::kLeave;
-  if (takes_claims) {
+  if (has_claims(packet.type)) {
     const Member* receiver = members().find(to_id);
     const bool is_doubted = receiver != nullptr && receiver->state != MemberState::kAlive;
     if (is_doubted) append(bytes, view_.claim_about(*receiver));

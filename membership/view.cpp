@@ -42,9 +42,7 @@ View::Outcome View::apply(const Claim& claim, const Context& context, Outbox& ou
     return claim.state == MemberState::kAlive ? admit(claim, context, out) : Outcome::kIgnored;
   }
   if (member->is_self) return apply_to_self(claim, context, out);
-  if (strength(claim) < strength(*member)) {
-    return Outcome::kIgnored;
-  }
+  if (strength(claim) < strength(*member)) return Outcome::kIgnored;
   switch (claim.state) {
     case MemberState::kAlive:
       return apply_alive(*member, claim, context, out);
@@ -190,6 +188,13 @@ bool View::begin_refusal_check(std::uint64_t short_id, Instant now) {
 void View::add_round_trip(std::uint64_t short_id, Duration sample) {
   Member* member = table_.find(short_id);
   if (member != nullptr) member->rtt.add(sample);
+  rtt_of_all_.add(sample);
+  counters_.rtt.add(sample);
+}
+
+Duration View::timeout_for(const Member& member, Duration at_most) const {
+  const RoundTrip& rtt = member.rtt.smoothed() ? member.rtt : rtt_of_all_;
+  return rtt.timeout(std::min(config_.probe_timeout_min, at_most), at_most);
 }
 
 void View::set_profile(Profile profile, Instant now) {

@@ -67,6 +67,8 @@ class View {
   /// interval, because such reports can be forged.
   [[nodiscard]] bool begin_refusal_check(std::uint64_t short_id, Instant now);
   void add_round_trip(std::uint64_t short_id, Duration sample);
+  /// How long to wait for an ack. A member that was never measured counts as one like all others.
+  [[nodiscard]] Duration timeout_for(const Member& member, Duration at_most) const;
   /// Changes the profile of this node. REQUIRES: id and name are as before.
   void set_profile(Profile profile, Instant now);
   /// This node has left: final.
@@ -146,6 +148,7 @@ class View {
   RumorQueue rumors_;
   std::map<std::uint64_t, Suspicion> suspicions_;  // by short id, of suspect members
   LocalHealth health_;
+  RoundTrip rtt_of_all_;
   SwimCounters counters_;
   Instant last_change_;
   Instant next_reap_ = kNever;

@@ -1,298 +1,198 @@
 #include "membership/wire.hpp"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cassert>
-#include <utility>
-
-#include "membership/byte_reader.hpp"
-#include "membership/byte_writer.hpp"
 
 namespace hogwild::membership {
-
 namespace {
+
+static_assert(std::endian::native == std::endian::little, "fields are copied as they are");
 
 constexpr std::size_t kSummaryBytes = 13;
 constexpr std::size_t kMaxPacketBytes = 65535;
 constexpr std::uint8_t kFamilyV4 = 4;
 constexpr std::uint8_t kFamilyV6 = 6;
 
-using Status = std::expected<void, DecodeError>;
-
-void append_profile(ByteWriter& writer, const Profile& profile) {
-  const auto address = std::as_bytes(std::span(profile.gossip.address));
-  const bool is_v4 = profile.gossip.is_v4();
-  writer.word(profile.start_time_unix_ms);
-  writer.word(is_v4 ? kFamilyV4 : kFamilyV6);
-  writer.raw(is_v4 ? address.last(4) : address);
-  writer.word(profile.gossip.port);
-  writer.word(static_cast<std::uint8_t>(profile.name.size()));
-  writer.raw(std::as_bytes(std::span(profile.name)));
-  writer.word(static_cast<std::uint8_t>(profile.meta.size()));
-  writer.raw(profile.meta);
+void put_all(std::vector<std::byte>& bytes, const auto& values) {
+  const auto raw = std::as_bytes(std::span(values));
+  bytes.insert(bytes.end(), raw.begin(), raw.end());
 }
 
-std::expected<Endpoint, DecodeError> read_endpoint(ByteReader& reader) {
-  const auto family = reader.word<std::uint8_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (family != kFamilyV4 && family != kFamilyV6) return std::unexpected(DecodeError::kBadValue);
-  const auto address = reader.raw(family == kFamilyV4 ? 4 : 16);
-  const auto port = reader.word<std::uint16_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  Endpoint endpoint =
-      family == kFamilyV4 ? Endpoint::v4({}, port) : Endpoint{.address = {}, .port = port};
-  std::ranges::transform(address,
-                         endpoint.address.end() - static_cast<std::ptrdiff_t>(address.size()),
-                         [](std::byte byte) { return std::to_integer<std::uint8_t>(byte); });
+/// Appends each field in its own width.
+void put(std::vector<std::byte>& bytes, auto... fields) {
+  (put_all(bytes, std::span(&fields, 1)), ...);
+}
+
+/// Takes fields off a message. It remembers the first error, and reads zeros from then on. So a
+/// decoder reads all fields and checks once.
+class Reader {
+ public:
+  explicit Reader(std::span<const std::byte> bytes) : bytes_(bytes) {}
+
+  void require(bool holds, DecodeError error) {
+    if (holds || error_) return;
+    error_ = error;
+    bytes_ = {};
+  }
+  void fill(std::span<std::byte> field) {
+    require(field.size() <= bytes_.size(), DecodeError::kTruncated);
+    if (error_) return;
+    std::ranges::copy(bytes_.first(field.size()), field.begin());
+    bytes_ = bytes_.subspan(field.size());
+  }
+  void get(auto&... fields) { (fill(std::as_writable_bytes(std::span(&fields, 1))), ...); }
+  template <typename Field>
+  Field next() {
+    Field field{};
+    get(field);
+    return field;
+  }
+  /// Reads a count of items that must all be there.
+  std::size_t count(std::size_t item_bytes) {
+    const auto items = next<std::uint32_t>();
+    require(items <= bytes_.size() / item_bytes, DecodeError::kTruncated);
+    return error_ ? 0 : items;
+  }
+  [[nodiscard]] bool empty() const { return bytes_.empty(); }
+  template <typename Message>
+  [[nodiscard]] std::expected<Message, DecodeError> result(Message message) const {
+    if (error_) return std::unexpected(*error_);
+    return message;
+  }
+
+ private:
+  std::span<const std::byte> bytes_;
+  std::optional<DecodeError> error_;
+};
+
+Endpoint read_endpoint(Reader& reader) {
+  const auto family = reader.next<std::uint8_t>();
+  const bool is_v4 = family == kFamilyV4;
+  reader.require(is_v4 || family == kFamilyV6, DecodeError::kBadValue);
+  Endpoint endpoint = Endpoint::v4({}, 0);
+  reader.fill(std::as_writable_bytes(std::span(endpoint.address).last(is_v4 ? 4 : 16)));
+  reader.get(endpoint.port);
   // A v4-mapped address has one spelling on the wire, so that equal endpoints have equal bytes.
-  const bool is_canonical = endpoint.is_v4() == (family == kFamilyV4);
-  if (!is_canonical || endpoint.is_unspecified()) return std::unexpected(DecodeError::kBadValue);
+  reader.require(endpoint.is_v4() == is_v4 && !endpoint.is_unspecified(), DecodeError::kBadValue);
   return endpoint;
 }
 
-/// What follows id and incarnation of an alive claim.
-Status read_profile(ByteReader& reader, Profile& profile) {
-  profile.start_time_unix_ms = reader.word<std::uint64_t>();
-  const auto endpoint = read_endpoint(reader);
-  if (!endpoint) return std::unexpected(endpoint.error());
-  profile.gossip = *endpoint;
-  const auto name_size = reader.word<std::uint8_t>();
-  const auto name = reader.raw(name_size);
-  const auto meta_size = reader.word<std::uint8_t>();
-  if (meta_size > kMaxMetaBytes) return std::unexpected(DecodeError::kBadCount);
-  const auto meta = reader.raw(meta_size);
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  profile.name.resize(name.size());
-  std::ranges::transform(name, profile.name.begin(),
-                         [](std::byte byte) { return std::to_integer<char>(byte); });
-  profile.meta.assign(meta.begin(), meta.end());
-  if (!is_valid_name(profile.name)) return std::unexpected(DecodeError::kBadName);
-  return {};
+/// Reads what follows the incarnation of an alive claim.
+void read_profile(Reader& reader, Profile& profile) {
+  reader.get(profile.start_time_unix_ms);
+  profile.gossip = read_endpoint(reader);
+  profile.name.resize(reader.next<std::uint8_t>());
+  reader.fill(std::as_writable_bytes(std::span(profile.name)));
+  profile.meta.resize(reader.next<std::uint8_t>());
+  reader.require(profile.meta.size() <= kMaxMetaBytes, DecodeError::kBadCount);
+  reader.fill(profile.meta);
+  reader.require(is_valid_name(profile.name), DecodeError::kBadName);
 }
 
-Status read_alive(ByteReader& reader, Claim& claim) {
-  Profile& profile = claim.profile.emplace();
-  const auto id = reader.raw(profile.id.bytes.size());
-  std::ranges::transform(id, profile.id.bytes.begin(),
-                         [](std::byte byte) { return std::to_integer<std::uint8_t>(byte); });
-  claim.subject = profile.id.short_id();
-  claim.incarnation = reader.word<std::uint32_t>();
-  return read_profile(reader, profile);
-}
-
-Status read_accusations(ByteReader& reader, Claim& claim) {
-  const auto count = reader.word<std::uint8_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (count == 0 || count > kMaxAccusations) return std::unexpected(DecodeError::kBadCount);
-  for (std::size_t i = 0; i < count; ++i) {
-    Accusation accusation;
-    accusation.accuser = reader.word<std::uint64_t>();
-    const auto refused = reader.word<std::uint8_t>();
-    accusation.refused = refused == 1;
-    if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-    const bool is_repeated =
-        std::ranges::count(claim.accusations, accusation.accuser, &Accusation::accuser) > 0;
-    if (refused > 1 || accusation.accuser == 0 || is_repeated)
-      return std::unexpected(DecodeError::kBadValue);
-    claim.accusations.push_back(accusation);
+void read_accusations(Reader& reader, std::vector<Accusation>& accusations) {
+  const auto count = reader.next<std::uint8_t>();
+  reader.require(count > 0 && count <= kMaxAccusations, DecodeError::kBadCount);
+  while (accusations.size() < std::min<std::size_t>(count, kMaxAccusations)) {
+    const auto accuser = reader.next<std::uint64_t>();
+    const auto refused = reader.next<std::uint8_t>();
+    const bool is_repeated = std::ranges::count(accusations, accuser, &Accusation::accuser) > 0;
+    reader.require(refused <= 1 && accuser != 0 && !is_repeated, DecodeError::kBadValue);
+    accusations.push_back({accuser, refused == 1});
   }
-  return {};
 }
 
-/// Reads the rest of a claim without a profile.
-Status read_doubt(ByteReader& reader, Claim& claim) {
-  claim.subject = reader.word<std::uint64_t>();
-  claim.incarnation = reader.word<std::uint32_t>();
-  if (claim.state == MemberState::kSuspect) return read_accusations(reader, claim);
-  if (claim.state == MemberState::kDead) claim.declared_by = reader.word<std::uint64_t>();
-  return {};
-}
-
-std::expected<Claim, DecodeError> read_claim(ByteReader& reader) {
-  const auto state = reader.word<std::uint8_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (state > static_cast<std::uint8_t>(MemberState::kLeft))
-    return std::unexpected(DecodeError::kUnknownType);
-  Claim claim;
-  claim.state = static_cast<MemberState>(state);
-  const Status status =
-      claim.state == MemberState::kAlive ? read_alive(reader, claim) : read_doubt(reader, claim);
-  if (!status) return std::unexpected(status.error());
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (claim.subject == 0 || claim.incarnation > kMaxIncarnation)
-    return std::unexpected(DecodeError::kBadValue);
-  return claim;
-}
-
-std::expected<std::vector<Claim>, DecodeError> read_claims(ByteReader& reader) {
+/// Reads claims to the end of the message. There must be none unless `are_allowed`.
+std::vector<Claim> read_claims(Reader& reader, bool are_allowed) {
+  reader.require(are_allowed || reader.empty(), DecodeError::kTrailing);
   std::vector<Claim> claims;
-  while (reader.left() > 0) {
-    auto claim = read_claim(reader);
-    if (!claim) return std::unexpected(claim.error());
-    claims.push_back(std::move(*claim));
+  while (!reader.empty()) {
+    Claim& claim = claims.emplace_back();
+    reader.get(claim.state);
+    reader.require(claim.state <= MemberState::kLeft, DecodeError::kUnknownType);
+    reader.get(claim.subject);
+    if (claim.state == MemberState::kAlive)
+      claim.profile.emplace().id = {claim.subject, reader.next<std::uint64_t>()};
+    reader.get(claim.incarnation);
+    if (claim.profile) read_profile(reader, *claim.profile);
+    if (claim.state == MemberState::kSuspect) read_accusations(reader, claim.accusations);
+    if (claim.state == MemberState::kDead) reader.get(claim.declared_by);
+    reader.require(claim.subject != 0 && claim.incarnation <= kMaxIncarnation,
+                   DecodeError::kBadValue);
   }
   return claims;
 }
-
-/// Reads a count of items of `item_bytes` each that must all be there.
-std::expected<std::size_t, DecodeError> read_count(ByteReader& reader, std::size_t item_bytes) {
-  const std::size_t count = reader.word<std::uint32_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (count > reader.left() / item_bytes) return std::unexpected(DecodeError::kTruncated);
-  return count;
-}
-
-Status read_summaries(ByteReader& reader, std::vector<Summary>& summaries) {
-  const auto count = read_count(reader, kSummaryBytes);
-  if (!count) return std::unexpected(count.error());
-  summaries.reserve(*count);
-  for (std::size_t i = 0; i < *count; ++i) {
-    Summary& summary = summaries.emplace_back();
-    summary.short_id = reader.word<std::uint64_t>();
-    summary.incarnation = reader.word<std::uint32_t>();
-    const auto state = reader.word<std::uint8_t>();
-    summary.state = static_cast<MemberState>(state);
-    const bool is_good = summary.short_id != 0 && summary.incarnation <= kMaxIncarnation &&
-                         state <= static_cast<std::uint8_t>(MemberState::kLeft);
-    if (!is_good) return std::unexpected(DecodeError::kBadValue);
-  }
-  return {};
-}
-
-Status read_ids(ByteReader& reader, std::vector<std::uint64_t>& ids) {
-  const auto count = read_count(reader, sizeof(std::uint64_t));
-  if (!count) return std::unexpected(count.error());
-  ids.resize(*count);
-  std::ranges::generate(ids, [&] { return reader.word<std::uint64_t>(); });
-  return {};
-}
-
-/// What comes before the claims of a stream message, by its type.
-Status read_fields(ByteReader& reader, StreamMessage& message) {
-  switch (message.type) {
-    case StreamType::kSyncRequest:
-      message.digest = reader.word<std::uint64_t>();
-      return read_summaries(reader, message.summaries);
-    case StreamType::kSyncReply:
-      message.member = reader.word<std::uint64_t>();
-      return read_ids(reader, message.wanted);
-    case StreamType::kProbe:
-    case StreamType::kProbeReply:
-      message.member = reader.word<std::uint64_t>();
-      if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-      return {};
-  }
-  return std::unexpected(DecodeError::kUnknownType);
-}
-
-bool has_claims(PacketType type) {
-  return type == PacketType::kPing || type == PacketType::kAck || type == PacketType::kGossip ||
-         type == PacketType::kLeave;
-}
-
-bool has_sequence(PacketType type) { return type != PacketType::kGossip; }
 
 bool has_digest(PacketType type) { return type == PacketType::kPing || type == PacketType::kAck; }
 
 }  // namespace
 
-std::string_view to_string(DecodeError error) {
-  switch (error) {
-    case DecodeError::kTruncated:
-      return "truncated";
-    case DecodeError::kTrailing:
-      return "trailing";
-    case DecodeError::kUnknownType:
-      return "unknown_type";
-    case DecodeError::kBadCount:
-      return "bad_count";
-    case DecodeError::kBadValue:
-      return "bad_value";
-    case DecodeError::kBadName:
-      return "bad_name";
-    case DecodeError::kTooLong:
-      return "too_long";
-  }
-  return "unknown";
+bool has_claims(PacketType type) {
+  return has_digest(type) || type == PacketType::kGossip || type == PacketType::kLeave;
 }
 
-void append_header(std::vector<std::byte>& bytes, const Packet& packet) {
-  ByteWriter writer(bytes);
-  writer.word(static_cast<std::uint8_t>(packet.type));
-  if (has_sequence(packet.type)) writer.word(packet.sequence);
-  if (has_digest(packet.type)) writer.word(packet.digest);
-  if (packet.type == PacketType::kPingRequest) writer.word(packet.target);
+std::string_view to_string(DecodeError error) {
+  constexpr std::array<std::string_view, kDecodeErrorCount> kNames = {
+      "truncated", "trailing", "unknown_type", "bad_count", "bad_value", "bad_name", "too_long"};
+  return kNames[static_cast<std::size_t>(error)];
 }
 
 void append(std::vector<std::byte>& bytes, const Claim& claim) {
   assert(claim.profile.has_value() == (claim.state == MemberState::kAlive));
   assert(claim.accusations.empty() == (claim.state != MemberState::kSuspect));
-  ByteWriter writer(bytes);
-  writer.word(static_cast<std::uint8_t>(claim.state));
-  if (claim.state == MemberState::kAlive) {
-    writer.raw(std::as_bytes(std::span(claim.profile->id.bytes)));
-    writer.word(claim.incarnation);
-    append_profile(writer, *claim.profile);
-    return;
+  if (const auto& profile = claim.profile) {
+    const bool is_v4 = profile->gossip.is_v4();
+    put(bytes, claim.state, profile->id.low, profile->id.high, claim.incarnation,
+        profile->start_time_unix_ms, is_v4 ? kFamilyV4 : kFamilyV6);
+    put_all(bytes, std::span(profile->gossip.address).last(is_v4 ? 4 : 16));
+    put(bytes, profile->gossip.port, static_cast<std::uint8_t>(profile->name.size()));
+    put_all(bytes, profile->name);
+    put(bytes, static_cast<std::uint8_t>(profile->meta.size()));
+    return put_all(bytes, profile->meta);
   }
-  writer.word(claim.subject);
-  writer.word(claim.incarnation);
-  if (claim.state == MemberState::kSuspect) {
-    writer.word(static_cast<std::uint8_t>(claim.accusations.size()));
-    for (const Accusation& accusation : claim.accusations) {
-      writer.word(accusation.accuser);
-      writer.word(static_cast<std::uint8_t>(accusation.refused ? 1 : 0));
-    }
-  }
-  if (claim.state == MemberState::kDead) writer.word(claim.declared_by);
+  put(bytes, claim.state, claim.subject, claim.incarnation);
+  if (claim.state == MemberState::kDead) put(bytes, claim.declared_by);
+  if (claim.state != MemberState::kSuspect) return;
+  put(bytes, static_cast<std::uint8_t>(claim.accusations.size()));
+  for (const Accusation& one : claim.accusations) put(bytes, one.accuser, one.refused);
 }
 
 std::vector<std::byte> encode(const Packet& packet) {
   std::vector<std::byte> bytes;
-  append_header(bytes, packet);
+  put(bytes, packet.type);
+  if (packet.type != PacketType::kGossip) put(bytes, packet.sequence);
+  if (has_digest(packet.type)) put(bytes, packet.digest);
+  if (packet.type == PacketType::kPingRequest) put(bytes, packet.target);
   for (const Claim& claim : packet.claims) append(bytes, claim);
   return bytes;
 }
 
 std::expected<Packet, DecodeError> decode_packet(std::span<const std::byte> bytes) {
-  if (bytes.size() > kMaxPacketBytes) return std::unexpected(DecodeError::kTooLong);
-  ByteReader reader(bytes);
-  const auto type = reader.word<std::uint8_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (type < static_cast<std::uint8_t>(PacketType::kPing) ||
-      type > static_cast<std::uint8_t>(PacketType::kLeaveAck)) {
-    return std::unexpected(DecodeError::kUnknownType);
-  }
-  Packet packet;
-  packet.type = static_cast<PacketType>(type);
-  if (has_sequence(packet.type)) packet.sequence = reader.word<std::uint32_t>();
-  if (has_digest(packet.type)) packet.digest = reader.word<std::uint64_t>();
-  if (packet.type == PacketType::kPingRequest) packet.target = reader.word<std::uint64_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  if (!has_claims(packet.type) && reader.left() > 0) return std::unexpected(DecodeError::kTrailing);
-  auto claims = read_claims(reader);
-  if (!claims) return std::unexpected(claims.error());
-  packet.claims = std::move(*claims);
-  return packet;
+  Reader reader(bytes);
+  reader.require(bytes.size() <= kMaxPacketBytes, DecodeError::kTooLong);
+  Packet packet{.type = reader.next<PacketType>()};
+  reader.require(packet.type >= PacketType::kPing && packet.type <= PacketType::kLeaveAck,
+                 DecodeError::kUnknownType);
+  if (packet.type != PacketType::kGossip) reader.get(packet.sequence);
+  if (has_digest(packet.type)) reader.get(packet.digest);
+  if (packet.type == PacketType::kPingRequest) reader.get(packet.target);
+  packet.claims = read_claims(reader, has_claims(packet.type));
+  return reader.result(std::move(packet));
 }
 
 std::vector<std::byte> encode(const StreamMessage& message) {
   std::vector<std::byte> bytes;
-  ByteWriter writer(bytes);
-  writer.word(static_cast<std::uint8_t>(message.type));
   if (message.type == StreamType::kSyncRequest) {
-    writer.word(message.digest);
-    writer.word(static_cast<std::uint32_t>(message.summaries.size()));
-    for (const Summary& summary : message.summaries) {
-      writer.word(summary.short_id);
-      writer.word(summary.incarnation);
-      writer.word(static_cast<std::uint8_t>(summary.state));
-    }
+    put(bytes, message.type, message.digest, static_cast<std::uint32_t>(message.summaries.size()));
+    for (const Summary& one : message.summaries)
+      put(bytes, one.short_id, one.incarnation, one.state);
   } else {
-    writer.word(message.member);
+    put(bytes, message.type, message.member);
   }
   if (message.type == StreamType::kSyncReply) {
-    writer.word(static_cast<std::uint32_t>(message.wanted.size()));
-    for (const std::uint64_t id : message.wanted) writer.word(id);
+    put(bytes, static_cast<std::uint32_t>(message.wanted.size()));
+    put_all(bytes, message.wanted);
   }
   for (const Claim& claim : message.claims) append(bytes, claim);
   return bytes;
@@ -300,21 +200,25 @@ std::vector<std::byte> encode(const StreamMessage& message) {
 
 std::expected<StreamMessage, DecodeError> decode_stream(std::span<const std::byte> bytes,
                                                         std::size_t max_bytes) {
-  if (bytes.size() > max_bytes) return std::unexpected(DecodeError::kTooLong);
-  ByteReader reader(bytes);
-  const auto type = reader.word<std::uint8_t>();
-  if (!reader.ok()) return std::unexpected(DecodeError::kTruncated);
-  StreamMessage message;
-  message.type = static_cast<StreamType>(type);
-  const Status status = read_fields(reader, message);
-  if (!status) return std::unexpected(status.error());
-  const bool is_probe =
-      message.type == StreamType::kProbe || message.type == StreamType::kProbeReply;
-  if (is_probe && reader.left() > 0) return std::unexpected(DecodeError::kTrailing);
-  auto claims = read_claims(reader);
-  if (!claims) return std::unexpected(claims.error());
-  message.claims = std::move(*claims);
-  return message;
+  Reader reader(bytes);
+  reader.require(bytes.size() <= max_bytes, DecodeError::kTooLong);
+  StreamMessage message{.type = reader.next<StreamType>()};
+  const StreamType type = message.type;
+  reader.require(type >= StreamType::kSyncRequest && type <= StreamType::kProbeReply,
+                 DecodeError::kUnknownType);
+  reader.get(type == StreamType::kSyncRequest ? message.digest : message.member);
+  if (type == StreamType::kSyncRequest) message.summaries.resize(reader.count(kSummaryBytes));
+  for (Summary& one : message.summaries) {
+    reader.get(one.short_id, one.incarnation, one.state);
+    reader.require(
+        one.short_id != 0 && one.incarnation <= kMaxIncarnation && one.state <= MemberState::kLeft,
+        DecodeError::kBadValue);
+  }
+  if (type == StreamType::kSyncReply) message.wanted.resize(reader.count(sizeof(std::uint64_t)));
+  for (std::uint64_t& id : message.wanted) reader.get(id);
+  message.claims =
+      read_claims(reader, type == StreamType::kSyncRequest || type == StreamType::kSyncReply);
+  return reader.result(std::move(message));
 }
 
 }  // namespace hogwild::membership

@@ -108,9 +108,7 @@ inline constexpr std::size_t kDecodeErrorCount = 7;
 
 [[nodiscard]] std::string_view to_string(DecodeError error);
 
-/// Appends the header of a packet, without claims. Used with append() and RumorQueue to fill the
-/// rest.
-void append_header(std::vector<std::byte>& bytes, const Packet& packet);
+[[nodiscard]] bool has_claims(PacketType type);
 /// Appends one claim. REQUIRES: the invariant of Claim.
 void append(std::vector<std::byte>& bytes, const Claim& claim);
 
