@@ -37,30 +37,25 @@ bool Checkpoints::save() {
     info_ = std::make_shared<const sgd::RunInfo>(*run.info());
   }
   is_saving_ = true;
-  struct Saved {
-    std::expected<std::size_t, std::string> bytes;
-    double seconds;
-  };
   node_.in_background(
       [info = info_, state = run.state(NodeBase::Clock::now()),
        path = checkpoint_path(node_.options.state), cluster = node_.options.cluster] {
         const Instant begin = NodeBase::Clock::now();
         auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*info, state));
-        return Saved{std::move(bytes),
-                     std::chrono::duration<double>(NodeBase::Clock::now() - begin).count()};
+        return std::pair(std::move(bytes), sgd::seconds_between(begin, NodeBase::Clock::now()));
       },
-      [this, saved, updates](const Saved& result) {
+      [this, saved, updates](const auto& result) {
+        const auto& [bytes, seconds] = result;
         is_saving_ = false;
-        counters_.seconds = result.seconds;
-        if (!result.bytes) return failed(result.bytes.error());
+        counters_.seconds = seconds;
+        if (!bytes) return failed(bytes.error());
         newest_ = saved;
         ++counters_.written_total;
         counters_.updates = updates;
-        counters_.bytes = *result.bytes;
+        counters_.bytes = *bytes;
         counters_.at = NodeBase::Clock::now();
-        node_.log.event(
-            LogLevel::kTraffic, "checkpoint_written",
-            {{"updates", updates}, {"bytes", *result.bytes}, {"seconds", result.seconds}});
+        node_.log.event(LogLevel::kTraffic, "checkpoint_written",
+                        {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
       });
   return true;
 }

@@ -71,10 +71,10 @@ struct NodeBase {
     leave(kFailed, "failed");
   }
 
-  /// A step of the run: `step(run, run_outbox)`.
-  template <typename Step>
-  void with_run(Step step) {
-    core->with_run(Clock::now(), outbox, std::move(step));
+  /// Calls `run.step(arguments..., now, outbox)`.
+  template <typename... Arguments>
+  void call_run(auto step, Arguments&&... arguments) {
+    core->call_run(Clock::now(), outbox, step, std::forward<Arguments>(arguments)...);
   }
   /// Calls `action` after `pause`, unless this node has ended by then.
   void after(Duration pause, std::function<void()> action) {

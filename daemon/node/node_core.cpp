@@ -11,6 +11,8 @@
 namespace hogwild::daemon {
 namespace {
 
+using membership::Swim;
+
 /// The same on every node and in every run (FNV-1a, and a mix of its bits).
 std::uint64_t key_of(std::string_view name) {
   std::uint64_t hash = 0xcbf29ce484222325U;
@@ -29,8 +31,7 @@ constexpr std::chrono::seconds kPieceTimeout{10};
 constexpr std::uint32_t kLargestReply = 2U << 20U;
 /// Peers whose traffic is remembered; those that are gone make room.
 constexpr std::size_t kMostPeers = 2048;
-/// The most hints per second to senders with a wrong key, so that many of them cause little work.
-constexpr std::uint32_t kMostHintsASecond = 20;
+constexpr double kMostHintsPerSecond = 20;
 constexpr std::size_t kMostRefusedBy = 16;
 constexpr std::chrono::minutes kToldEach{1};
 constexpr std::chrono::minutes kRefusedFor{1};  // since the last hint
@@ -41,6 +42,10 @@ struct PeerCounts {
   Receipt receipt;         ///< of its datagrams
 };
 static_assert(sizeof(PeerCounts) == 12);
+
+Endpoint data_endpoint_of(const membership::Member& member) {
+  return {member.profile.gossip.address, data_port_of(member.profile.meta)};
+}
 
 /// What is lost is asked for and sent again; both may wait, or be lost once more.
 bool is_repair(const sgd::PeerDatagram& datagram) {
@@ -56,7 +61,14 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
       swim_(options.swim, options.self, options.random_seed, now),
       run_(with_name_key(options.run, options.self.name), options.self.id.short_id(),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
-      rate_(options.most_bytes_per_second, now) {}
+      rate_(options.most_bytes_per_second, now),
+      hints_(kMostHintsPerSecond, kMostHintsPerSecond) {}
+
+void NodeCore::call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments) {
+  membership::Outbox wanted;
+  (swim_.*step)(std::forward<decltype(arguments)>(arguments)..., now, wanted);
+  route(wanted, now, out);
+}
 
 // ── In ──
 
@@ -68,9 +80,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   traffic_.received_bytes_total += datagram.size();
   if (sender == self_) return;
   if (opened->envelope.channel == Channel::kMembership) {
-    membership::Outbox wanted;
-    swim_.on_packet(from, sender, opened->payload, now, wanted);
-    return route(wanted, now, out);
+    return call_swim(now, out, &Swim::on_packet, from, sender, opened->payload);
   }
   const membership::Member* member = swim_.members().find(sender);
   if (member == nullptr || !member->is_live()) return;
@@ -90,9 +100,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
     peer.receipt = {counts.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.arrivals.heard(counts.receipt);
   }
-  with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.on_datagram(sender, payload, now, wanted);
-  });
+  call_run(now, out, &sgd::Run::on_datagram, sender, payload);
 }
 
 Bytes NodeCore::on_stream_request(Endpoint from, std::span<const std::byte> request, Instant now,
@@ -142,52 +150,42 @@ void NodeCore::on_stream_reply(
     }
   }
   if (open_stream.channel == Channel::kMembership) {
-    membership::Outbox wanted;
-    swim_.on_stream_reply(open_stream.token, reply, now, wanted);
-    return route(wanted, now, out);
+    return call_swim(now, out, &Swim::on_stream_reply, open_stream.token, reply);
   }
-  with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.on_reply(open_stream.token, reply ? std::optional(*reply) : std::nullopt, now, wanted);
-  });
+  call_run(now, out, &sgd::Run::on_reply, open_stream.token,
+           reply ? std::optional(*reply) : std::nullopt);
 }
 
 void NodeCore::refuse(Refusal reason, Endpoint from, Instant now, NodeOutbox& out) {
-  const auto index = static_cast<std::size_t>(reason);
-  ++traffic_.refused_total[index];
+  ++traffic_.refused_total[static_cast<std::size_t>(reason)];
   if (reason == Refusal::kOtherProcess) return;  // as after each restart at the same address
-  auto& told = told_[0][index];
+  report({.reason = reason, .from = from}, now, out);
+}
+
+void NodeCore::report(const RefusalEvent& event, Instant now, NodeOutbox& out) {
+  auto& told = told_[event.by_other ? 1 : 0][static_cast<std::size_t>(event.reason)];
   if (told && now - *told < kToldEach) return;
   told = now;
-  out.refusals.push_back({.reason = reason, .from = from});
+  out.refusals.push_back(event);
 }
 
 // Only over TCP, where the address has shown that it is the asker's; never longer than what was
 // asked.
 Bytes NodeCore::hint(std::span<const std::byte> request, Refusal reason, Instant now) {
   const auto hint = hint_about(request, reason);
-  if (!hint) return {};
-  if (now - hints_since_ >= std::chrono::seconds(1)) {
-    hints_since_ = now;
-    hints_given_ = 0;
-  }
-  if (hints_given_ >= kMostHintsASecond) return {};
-  ++hints_given_;
+  if (!hint || !hints_.take(now)) return {};
   const HintBytes bytes = encode(*hint);
   return {bytes.begin(), bytes.end()};
 }
 
 // Hints can be forged, so they are only counted and shown.
 void NodeCore::take_hint(const Hint& hint, Endpoint from, Instant now, NodeOutbox& out) {
-  const auto index = static_cast<std::size_t>(hint.reason);
-  ++traffic_.hints_total[index];
+  ++traffic_.hints_total[static_cast<std::size_t>(hint.reason)];
   forget_refusal(from);
   if (refused_by_.size() == kMostRefusedBy) refused_by_.erase(refused_by_.begin());
   refused_by_.push_back({from, hint.reason, hint.version, now});
-  auto& told = told_[1][index];
-  if (told && now - *told < kToldEach) return;
-  told = now;
-  out.refusals.push_back(
-      {.reason = hint.reason, .from = from, .by_other = true, .version = hint.version});
+  report({.reason = hint.reason, .from = from, .by_other = true, .version = hint.version}, now,
+         out);
 }
 
 void NodeCore::forget_refusal(Endpoint at) {
@@ -198,38 +196,25 @@ void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& o
   // Deltas go out all the time, so that it is their port that speaks first.
   for (const membership::Member& member : swim_.members().all()) {
     if (member.is_self || !member.is_live()) continue;
-    Endpoint data = member.profile.gossip;
-    data.port = data_port_of(member.profile.meta);
-    if (endpoint != member.profile.gossip && endpoint != data) continue;
-    membership::Outbox wanted;
-    swim_.on_port_unreachable(member.profile.gossip, now, wanted);
-    return route(wanted, now, out);
+    if (endpoint != member.profile.gossip && endpoint != data_endpoint_of(member)) continue;
+    return call_swim(now, out, &Swim::on_port_unreachable, member.profile.gossip);
   }
 }
 
-void NodeCore::woke(Instant now, NodeOutbox& out) {
-  membership::Outbox wanted;
-  swim_.woke(now, wanted);
-  route(wanted, now, out);
-}
+void NodeCore::woke(Instant now, NodeOutbox& out) { call_swim(now, out, &Swim::woke); }
 
 void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   std::erase_if(refused_by_, [&](const RefusedBy& past) { return now - past.last > kRefusedFor; });
   if (now >= swim_.next_deadline()) {
-    membership::Outbox wanted;
-    swim_.on_tick(now, wanted);
-    route(wanted, now, out);
+    call_swim(now, out, &Swim::on_tick);
   }
   if (now >= run_.next_deadline()) {
-    with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) { run.on_tick(now, wanted); });
+    call_run(now, out, &sgd::Run::on_tick);
   }
   adapt_rate(now);
   // The run first: what was published must be in other hands before this member goes.
-  if (is_leaving_ && !has_left_run_ && run_.has_left(now)) {
-    has_left_run_ = true;
-    membership::Outbox wanted;
-    swim_.leave(now, wanted);
-    route(wanted, now, out);
+  if (is_leaving_ && run_.has_left(now)) {
+    call_swim(now, out, &Swim::leave);
   }
 }
 
@@ -238,9 +223,7 @@ Instant NodeCore::next_deadline() const {
 }
 
 void NodeCore::join(Endpoint seed, Instant now, NodeOutbox& out) {
-  membership::Outbox wanted;
-  swim_.join(seed, now, wanted);
-  route(wanted, now, out);
+  call_swim(now, out, &Swim::join, seed);
 }
 
 bool NodeCore::remove(std::uint64_t short_id, Instant now, NodeOutbox& out) {
@@ -253,24 +236,18 @@ bool NodeCore::remove(std::uint64_t short_id, Instant now, NodeOutbox& out) {
 void NodeCore::set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out) {
   channel_.set_keys(std::move(keys));
   if (is_leaving_) return;
-  membership::Outbox wanted;
-  swim_.set_meta(std::move(meta), now, wanted);
-  route(wanted, now, out);
+  call_swim(now, out, &Swim::set_meta, std::move(meta));
 }
 
 void NodeCore::set_address(Endpoint gossip, Instant now, NodeOutbox& out) {
-  membership::Outbox wanted;
-  swim_.set_gossip(gossip, now, wanted);
-  route(wanted, now, out);
+  call_swim(now, out, &Swim::set_gossip, gossip);
 }
 
 void NodeCore::leave(Instant now, NodeOutbox& out) {
   if (is_leaving_) return;
   is_leaving_ = true;
-  with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) { run.leave(now, wanted); });
+  call_run(now, out, &sgd::Run::leave);
 }
-
-bool NodeCore::has_left(Instant now) const { return has_left_run_ && swim_.leave_complete(now); }
 
 // ── Out ──
 
@@ -283,7 +260,7 @@ void NodeCore::route(membership::Outbox& wanted, Instant now, NodeOutbox& out) {
     open_stream(stream.to, stream.to_id, Channel::kMembership, stream.token, stream.bytes,
                 stream.timeout, out);
   }
-  const bool may_have_changed = !wanted.events.empty();
+  if (wanted.events.empty()) return;
   for (membership::MemberEvent& event : wanted.events) {
     // It accepts messages again, after it had refused them.
     if (event.member.state == membership::MemberState::kAlive) {
@@ -291,19 +268,14 @@ void NodeCore::route(membership::Outbox& wanted, Instant now, NodeOutbox& out) {
     }
     out.member_events.push_back(std::move(event));
   }
-  if (may_have_changed) tell_run_of_members(now, out);
-}
 
-void NodeCore::tell_run_of_members(Instant now, NodeOutbox& out) {
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
     if (member.is_self || !(member.is_live() || member.is_lost)) continue;
     members.push_back({member.short_id(), member.profile.start_time_unix_ms,
                        key_of(member.profile.name), member.is_lost});
   }
-  with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.set_members(std::move(members), now, wanted);
-  });
+  call_run(now, out, &sgd::Run::set_members, members);
 }
 
 void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
@@ -330,7 +302,7 @@ void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
     std::ranges::rotate(wanted.broadcast_to,
                         wanted.broadcast_to.begin() +
                             static_cast<std::ptrdiff_t>(++flushes_ % wanted.broadcast_to.size()));
-    const auto parts = wrap_all(Channel::kReplication, wanted.broadcasts, out);
+    const auto parts = wrap_all(wanted.broadcasts, out);
     for (const sgd::PeerId peer : wanted.broadcast_to) {
       for (const Wrapped& part : parts) send_to_peer(peer, part, out);
     }
@@ -354,14 +326,13 @@ NodeCore::Wrapped NodeCore::wrap(Channel channel, std::uint64_t addressee,
   return {begin, size, size};
 }
 
-std::vector<NodeCore::Wrapped> NodeCore::wrap_all(Channel channel,
-                                                  const sgd::DatagramBatch& payloads,
+std::vector<NodeCore::Wrapped> NodeCore::wrap_all(const sgd::DatagramBatch& payloads,
                                                   NodeOutbox& out) {
   std::vector<Wrapped> parts;
   out.bytes.reserve(out.bytes.size() + payloads.total_bytes() +
                     payloads.size() * channel_.overhead());
   for (std::size_t i = 0; i < payloads.size(); ++i) {
-    const Wrapped one = wrap(channel, 0, payloads[i], out);
+    const Wrapped one = wrap(Channel::kReplication, 0, payloads[i], out);
     if (one.size == 0) continue;
     const bool fits = !parts.empty() && one.size <= parts.back().segment &&
                       parts.back().size % parts.back().segment == 0 &&
@@ -384,9 +355,9 @@ void NodeCore::send(Endpoint to, Channel channel, Wrapped datagrams, NodeOutbox&
 }
 
 void NodeCore::send_to_peer(std::uint64_t peer, Wrapped datagrams, NodeOutbox& out) {
-  if (datagrams.size == 0) return;
-  const auto to = data_endpoint(peer);
-  if (!to) return;
+  const membership::Member* receiver = swim_.members().find(peer);
+  const Endpoint to = receiver == nullptr ? Endpoint{} : data_endpoint_of(*receiver);
+  if (datagrams.size == 0 || to.port == 0) return;
   if (peers_.size() >= kMostPeers && !peers_.contains(peer)) {
     std::erase_if(peers_, [&](const auto& entry) {
       const membership::Member* member = swim_.members().find(entry.first);
@@ -399,7 +370,7 @@ void NodeCore::send_to_peer(std::uint64_t peer, Wrapped datagrams, NodeOutbox& o
   traffic.bytes_sent_total += datagrams.size;
   traffic_.delta_datagrams_sent_total += count;
   traffic_.delta_bytes_sent_total += datagrams.size;
-  send(*to, Channel::kReplication, datagrams, out);
+  send(to, Channel::kReplication, datagrams, out);
 }
 
 bool NodeCore::may_send(Instant now) {
@@ -437,15 +408,6 @@ void NodeCore::open_stream(Endpoint to, std::uint64_t addressee, Channel channel
   if (!channel_.seal_request(channel, addressee, request, message)) ++traffic_.unsealable_total;
   streams_[++last_token_] = {channel, token, to, SecureChannel::mark_of(message)};
   out.streams.push_back({last_token_, to, std::move(message), timeout, kLargestReply});
-}
-
-std::optional<Endpoint> NodeCore::data_endpoint(std::uint64_t peer) const {
-  const membership::Member* member = swim_.members().find(peer);
-  if (member == nullptr) return std::nullopt;
-  Endpoint to = member->profile.gossip;
-  to.port = data_port_of(member->profile.meta);
-  if (to.port == 0) return std::nullopt;
-  return to;
 }
 
 double NodeCore::lookahead(Instant now) const {

@@ -155,7 +155,7 @@ class NodeCore {
   bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
   /// Leaves the run, then the cluster. See has_left().
   void leave(Instant now, NodeOutbox& out);
-  [[nodiscard]] bool has_left(Instant now) const;
+  [[nodiscard]] bool has_left(Instant now) const { return swim_.leave_complete(now); }
 
   /// Whether the other members can receive more deltas now.
   [[nodiscard]] bool may_send(Instant now);
@@ -165,6 +165,13 @@ class NodeCore {
   void with_run(Instant now, NodeOutbox& out, Step step) {
     sgd::RunOutbox wanted;
     step(run_, wanted);
+    route(wanted, now, out);
+  }
+  /// The same for one function of the run: `run.step(arguments..., now, run_outbox)`.
+  template <typename... Arguments>
+  void call_run(Instant now, NodeOutbox& out, auto step, Arguments&&... arguments) {
+    sgd::RunOutbox wanted;
+    (run_.*step)(std::forward<Arguments>(arguments)..., now, wanted);
     route(wanted, now, out);
   }
 
@@ -183,9 +190,10 @@ class NodeCore {
   [[nodiscard]] std::string name_of(std::uint64_t short_id) const;
 
  private:
+  /// Calls `swim.step(arguments..., now, outbox)`, and sends what it wants.
+  void call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments);
   void route(membership::Outbox& wanted, Instant now, NodeOutbox& out);
   void route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out);
-  void tell_run_of_members(Instant now, NodeOutbox& out);
   /// Sealed datagrams in NodeOutbox::bytes, see OutDatagrams. size 0: sealing failed.
   struct Wrapped {
     std::size_t begin = 0;
@@ -196,8 +204,7 @@ class NodeCore {
   [[nodiscard]] Wrapped wrap(Channel channel, std::uint64_t addressee,
                              std::span<const std::byte> payload, NodeOutbox& out);
   /// Several, in as few parts as their sizes allow.
-  [[nodiscard]] std::vector<Wrapped> wrap_all(Channel channel, const sgd::DatagramBatch& payloads,
-                                              NodeOutbox& out);
+  [[nodiscard]] std::vector<Wrapped> wrap_all(const sgd::DatagramBatch& payloads, NodeOutbox& out);
   void send(Endpoint to, Channel channel, Wrapped datagrams, NodeOutbox& out);
   void send_to_peer(std::uint64_t peer, Wrapped datagrams, NodeOutbox& out);
   void adapt_rate(Instant now);
@@ -205,10 +212,10 @@ class NodeCore {
                    std::span<const std::byte> request, std::chrono::nanoseconds timeout,
                    NodeOutbox& out);
   void refuse(Refusal reason, Endpoint from, Instant now, NodeOutbox& out);
+  void report(const RefusalEvent& event, Instant now, NodeOutbox& out);
   [[nodiscard]] Bytes hint(std::span<const std::byte> request, Refusal reason, Instant now);
   void forget_refusal(Endpoint at);
   void take_hint(const Hint& hint, Endpoint from, Instant now, NodeOutbox& out);
-  [[nodiscard]] std::optional<Endpoint> data_endpoint(std::uint64_t peer) const;
 
   // Fixed after construction.
   std::uint64_t self_;
@@ -231,10 +238,8 @@ class NodeCore {
   std::vector<RefusedBy> refused_by_;
   /// When each reason was last reported: refused here, and by others.
   std::array<std::array<std::optional<Instant>, kRefusalCount>, 2> told_{};
-  Instant hints_since_{};  ///< the second in which hints_given_ are counted
-  std::uint32_t hints_given_ = 0;
+  sgd::Budget hints_;  ///< to senders with a wrong key, so that many of them cause little work
   bool is_leaving_ = false;
-  bool has_left_run_ = false;
 };
 
 }  // namespace hogwild::daemon

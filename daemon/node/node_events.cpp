@@ -200,10 +200,6 @@ void Node::run_joined() {
 }
 
 void Node::evaluate(sgd::EvaluationRequest request) {
-  struct Measured {
-    sgd::EvaluationReport report;
-    double seconds;
-  };
   const auto& run = *base_.run().joined();
   base_.in_background(
       [request = std::move(request), info = run.info, rule = base_.rule,
@@ -213,14 +209,12 @@ void Node::evaluate(sgd::EvaluationRequest request) {
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
         auto report = evaluate_state(request, info, *rule, data.get(), threads);
-        return Measured{std::move(report),
-                        std::chrono::duration<double>(Clock::now() - start).count()};
+        return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
-      [this](const Measured& measured) {
-        backend_->time_evaluation(measured.seconds);
-        base_.with_run([&](sgd::Run& at, sgd::RunOutbox& wanted) {
-          at.evaluated(measured.report, Clock::now(), wanted);
-        });
+      [this](const auto& measured) {
+        const auto& [report, seconds] = measured;
+        backend_->time_evaluation(seconds);
+        base_.call_run(&sgd::Run::evaluated, report);
       });
 }
 

@@ -83,9 +83,7 @@ void NodeTraining::note_waiting(Instant now) {
   if (waiting_ratio_ < kMostWaiting || std::exchange(has_told_, true)) return;
   node_.log.event(LogLevel::kEvaluations, "network_is_full",
                   {{"waiting_ratio", waiting_ratio_},
-                   {"hint",
-                    "workers wait for the network: more nodes will not "
-                    "help"}});
+                   {"hint", "workers wait for the network: more nodes will not help"}});
 }
 
 Instant NodeTraining::next_deadline() const {
@@ -119,9 +117,8 @@ void NodeTraining::set_pace(Instant now) {
 void NodeTraining::work_round(Instant now) {
   sgd::RoundBoard& board = *session_->rounds;
   if (!board.is_running()) set_pace(now);
-  node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.work_round(session_->own, board, may_publish(), now, wanted);
-  });
+  node_.core->call_run(now, node_.outbox, &sgd::Run::work_round, session_->own, board,
+                       may_publish());
 }
 
 void NodeTraining::flush(Instant now) {
@@ -131,9 +128,9 @@ void NodeTraining::flush(Instant now) {
   next_flush_ = now + (interval.in_updates ? kSoon : milliseconds(interval.amount));
   const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_held_back_;
   const bool publishes = is_due && may_publish();
-  node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
+  node_.core->with_run(now, node_.outbox, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
     if (publishes) run.flush(session_->own, now, wanted);
-    feed(now);
+    feed(now);  // before the deltas are sealed, so that the workers go on meanwhile
   });
   set_pace(now);
 }
@@ -145,9 +142,7 @@ void NodeTraining::workers_left() {
   updates_before_ += session_->own.examples_made();
   // The session ends with the call: what its workers left is published in it.
   const auto session = std::move(session_);
-  node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.workers_stopped(&session->own, NodeBase::Clock::now(), wanted);
-  });
+  node_.call_run(&sgd::Run::workers_stopped, &session->own);
   // After an overflow nothing more is published, and this node leaves.
   if (has_fault) {
     node_.fail("training left the range of its numbers: values of the rows are too large");

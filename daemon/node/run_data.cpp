@@ -44,9 +44,7 @@ void RunData::load(const sgd::RunSettings& settings) {
   LearnOptions learn = node_.options.learn;
   if (learn.train.empty() || node_.options.mode == NodeMode::kIdle) {
     // Test data alone is laid out once the run has told its feature order.
-    return node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-      run.data_loaded({}, NodeBase::Clock::now(), wanted);
-    });
+    return node_.call_run(&sgd::Run::data_loaded, sgd::LocalData{});
   }
   begin([learn = std::move(learn), initial = initial_,
          settings](sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
@@ -143,9 +141,7 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
   }
   sgd::LocalData data = describe(*loaded);
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
-  node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.data_loaded(std::move(data), NodeBase::Clock::now(), wanted);
-  });
+  node_.call_run(&sgd::Run::data_loaded, std::move(data));
   offer();
   // Two islands may have met while a part was laid out for the run of one.
   const sgd::RunInfo* info = node_.run().info();

@@ -246,9 +246,7 @@ void RunResults::uploads_done(UploadOutcome outcome) {
     write_in_time(STDOUT_FILENO, val_stats_csv(node_.run().history()));
   }
   upload_errors_ = std::move(outcome.errors);
-  node_.with_run([&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.set_links(std::move(outcome.links), NodeBase::Clock::now(), wanted);
-  });
+  node_.call_run(&sgd::Run::set_links, std::move(outcome.links));
 }
 
 // ── What stays ──
