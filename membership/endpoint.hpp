@@ -2,9 +2,7 @@
 
 #include <array>
 #include <compare>
-#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <string>
 
 namespace hogwild::membership {
@@ -28,8 +26,3 @@ struct Endpoint {
 [[nodiscard]] std::string to_string(const Endpoint& endpoint);
 
 }  // namespace hogwild::membership
-
-template <>
-struct std::hash<hogwild::membership::Endpoint> {
-  std::size_t operator()(const hogwild::membership::Endpoint& endpoint) const noexcept;
-};

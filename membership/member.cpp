@@ -1,6 +1,58 @@
 #include "membership/member.hpp"
 
+#include <algorithm>
+#include <tuple>
+
 namespace hogwild::membership {
+
+std::string to_string(const NodeId& id) {
+  return short_id_to_string(id.high) + short_id_to_string(id.low);
+}
+
+std::string short_id_to_string(std::uint64_t short_id) {
+  std::string text(16, '0');
+  for (std::size_t i = 16; i-- > 0; short_id >>= 4U) text[i] = "0123456789abcdef"[short_id & 15U];
+  return text;
+}
+
+bool is_valid_name(std::string_view name) {
+  const auto is_allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+           c == '_' || c == '-';
+  };
+  return !name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, is_allowed);
+}
+
+bool is_valid(const Profile& profile) {
+  return is_valid_name(profile.name) && profile.meta.size() <= kMaxMetaBytes &&
+         profile.id.short_id() != 0 && !profile.gossip.is_unspecified();
+}
+
+bool started_before(const Profile& a, const Profile& b) {
+  return std::tie(a.start_time_unix_ms, a.id) < std::tie(b.start_time_unix_ms, b.id);
+}
+
+void RoundTrip::add(Duration sample) {
+  sample = std::max(sample, Duration::zero());
+  if (!has_sample_) {
+    has_sample_ = true;
+    smoothed_ = sample;
+    deviation_ = sample / 2;
+    return;
+  }
+  const Duration error = sample - smoothed_;
+  deviation_ += (std::chrono::abs(error) - deviation_) / 4;
+  smoothed_ += error / 8;
+}
+
+std::optional<Duration> RoundTrip::smoothed() const {
+  return has_sample_ ? std::optional(smoothed_) : std::nullopt;
+}
+
+Duration RoundTrip::timeout(Duration at_least, Duration at_most) const {
+  if (!has_sample_) return at_most;
+  return std::clamp(smoothed_ + 4 * deviation_, at_least, at_most);
+}
 
 std::string_view to_string(MemberState state) {
   constexpr std::array kNames = {"alive", "suspect", "dead", "left"};

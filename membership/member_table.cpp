@@ -5,10 +5,9 @@
 #include <cassert>
 #include <utility>
 
-#include "membership/claim.hpp"
+#include "membership/member.hpp"
 
 namespace hogwild::membership {
-
 namespace {
 
 /// The finalizer of splitmix64 (Steele, Lea, Flood 2014): every input bit reaches every output bit.
@@ -85,6 +84,33 @@ void MemberTable::count(const Member& member, bool add) {
   if (member.is_live()) digest_ += add ? digest : ~digest + 1;
   const std::array by_state = {&counts_.alive, &counts_.suspect, &counts_.dead, &counts_.left};
   *by_state[static_cast<std::size_t>(member.state)] += one;
+}
+
+void Burials::add(Burial burial) {
+  const std::uint64_t id = burial.short_id;
+  if (by_id_.insert_or_assign(id, burial).second) order_.push_back(id);
+  while (by_id_.size() > kMaxBurials) {
+    by_id_.erase(order_.front());
+    order_.pop_front();
+  }
+}
+
+void Burials::remove(std::uint64_t short_id) {
+  if (by_id_.erase(short_id) > 0) std::erase(order_, short_id);
+}
+
+const Burial* Burials::find(std::uint64_t short_id) const {
+  const auto found = by_id_.find(short_id);
+  return found == by_id_.end() ? nullptr : &found->second;
+}
+
+void Burials::prune(Instant oldest) {
+  std::erase_if(order_, [&](std::uint64_t id) {
+    const auto found = by_id_.find(id);
+    if (found->second.since >= oldest) return false;
+    by_id_.erase(found);
+    return true;
+  });
 }
 
 }  // namespace hogwild::membership

@@ -4,7 +4,6 @@
 #include <utility>
 
 namespace hogwild::membership {
-
 namespace {
 
 /// An answer may be waiting in a socket behind a timer that is served this late; no verdict can
@@ -15,6 +14,22 @@ bool is_late(const Probe& probe, Instant now) {
 }
 
 }  // namespace
+
+std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
+  std::uint64_t chosen = 0;
+  Instant oldest = kNever;
+  std::size_t ties = 0;
+  for (const Member& member : table.all()) {
+    if (member.is_self || !member.is_live()) continue;
+    const Instant since = std::max(member.last_heard, member.probe_turn);
+    if (since > oldest) continue;
+    ties = since < oldest ? 1 : ties + 1;
+    oldest = since;
+    std::uniform_int_distribution<std::size_t> draw(1, ties);
+    if (draw(random) == 1) chosen = member.short_id();
+  }
+  return chosen;
+}
 
 std::optional<std::uint32_t> Prober::start(std::uint64_t target, Duration timeout, Instant now) {
   if (is_probing(target) || probes_.size() >= kMaxProbes) return std::nullopt;
@@ -128,6 +143,42 @@ Probe Prober::remove(Probe& probe) {
   if (&probe != &probes_.back()) probe = std::move(probes_.back());
   probes_.pop_back();
   return removed;
+}
+
+bool Relays::add(Relay relay) {
+  if (relays_.size() >= kMaxRelays) return false;
+  relays_.push_back(relay);
+  return true;
+}
+
+std::optional<Relay> Relays::on_ack(std::uint32_t sequence, std::uint64_t sender) {
+  const auto relay = std::ranges::find_if(relays_, [&](const Relay& candidate) {
+    return candidate.sequence == sequence && candidate.target == sender;
+  });
+  if (relay == relays_.end()) return std::nullopt;
+  const Relay answered = *relay;
+  relays_.erase(relay);
+  return answered;
+}
+
+std::optional<Relays::Step> Relays::advance(Instant now) {
+  const auto due =
+      std::ranges::find_if(relays_, [&](const Relay& relay) { return relay.deadline <= now; });
+  if (due == relays_.end()) return std::nullopt;
+  if (!due->resent) {
+    due->resent = true;
+    due->deadline = now + due->timeout;
+    return Step{StepType::kResend, *due};
+  }
+  const Relay ended = *due;
+  relays_.erase(due);
+  return Step{StepType::kNack, ended};
+}
+
+Instant Relays::next_deadline() const {
+  Instant next = kNever;
+  for (const Relay& relay : relays_) next = std::min(next, relay.deadline);
+  return next;
 }
 
 }  // namespace hogwild::membership

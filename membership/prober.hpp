@@ -3,14 +3,27 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <random>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "membership/endpoint.hpp"
 #include "membership/instant.hpp"
+#include "membership/member_table.hpp"
 #include "membership/outbox.hpp"
 
 namespace hogwild::membership {
+
+using RandomEngine = std::mt19937_64;
+
+/// The member to probe next: the live one that was neither heard nor probed for the longest time.
+/// Random among equal ones. 0 if no other member is alive.
+///
+/// SWIM, 4.3, bounds the time until a member is probed by a shuffled order. This order has the same
+/// bound, and all nodes probe a member soon after it falls silent. Failed probes count, too, so
+/// that a suspect does not delay others. Cost: O(members).
+[[nodiscard]] std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random);
 
 /// One question "do you live?" on its way through its stages.
 struct Probe {
@@ -105,6 +118,42 @@ class Prober {
   Duration indirect_timeout_;
   std::vector<Probe> probes_;
   std::uint32_t sequence_;
+};
+
+/// A ping sent on behalf of another member.
+struct Relay {
+  std::uint32_t sequence = 0;        // of our ping
+  std::uint64_t target = 0;          // short id
+  Endpoint asker{};                  // where the answer goes
+  std::uint64_t asker_id = 0;        // short id
+  std::uint32_t asker_sequence = 0;  // what it is called there
+  Duration timeout{0};
+  Instant deadline{};
+  bool resent = false;
+};
+
+/// The pings that this node has under way as a helper (SWIM, 3.1; nack of Lifeguard).
+/// Invariant: at most kMaxRelays; more are refused, as if the request had been lost.
+class Relays {
+ public:
+  static constexpr std::size_t kMaxRelays = 64;
+
+  enum class StepType { kResend, kNack };
+  struct Step {
+    StepType type = StepType::kNack;
+    Relay relay;
+  };
+
+  /// False if there are too many.
+  bool add(Relay relay);
+  /// The relay that an ack answers; it is over.
+  std::optional<Relay> on_ack(std::uint32_t sequence, std::uint64_t sender);
+  /// What is due: a second ping, then a nack and the end. Call until empty.
+  [[nodiscard]] std::optional<Step> advance(Instant now);
+  [[nodiscard]] Instant next_deadline() const;
+
+ private:
+  std::vector<Relay> relays_;
 };
 
 }  // namespace hogwild::membership

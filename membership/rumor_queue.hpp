@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "membership/claim.hpp"
+#include "membership/member.hpp"
 
 namespace hogwild::membership {
 

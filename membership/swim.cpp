@@ -15,16 +15,14 @@ Duration random_up_to(Duration limit, RandomEngine& random) {
 }  // namespace
 
 Swim::Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now)
-    : config_(config),
-      random_(seed),
+    : random_(seed),
       view_(config, std::move(self), now),
-      prober_(config.indirect_timeout, static_cast<std::uint32_t>(random_())),
+      prober_(kIndirectTimeout, static_cast<std::uint32_t>(random_())),
 
-      next_round_(now + random_up_to(config.probe_interval, random_)),
+      next_round_(now + random_up_to(kProbeInterval, random_)),
       next_gossip_(now),
       next_sync_(now),
       last_answer_(now) {
-  assert(validate(config_).empty());
   assert(is_valid(members().self().profile));
 }
 
@@ -38,7 +36,7 @@ void Swim::on_tick(Instant now, Outbox& out) {
     if (healing_.next <= now) heal(now, out);
   }
   if (farewell_) serve_farewell(now, out);
-  if (next_gossip_ <= now && !view_.rumors().empty()) gossip(config_.gossip_fanout, now, out);
+  if (next_gossip_ <= now && !view_.rumors().empty()) gossip(kGossipFanout, now, out);
   end_step(now);
 }
 
@@ -73,7 +71,7 @@ void Swim::heard_from(std::uint64_t short_id, Instant now) { view_.heard_from(sh
 
 bool Swim::remove(std::uint64_t short_id, Instant now, Outbox& out) {
   const bool is_removed = !view_.has_left() && view_.remove(short_id, now, out);
-  if (is_removed) gossip(config_.gossip_fanout, now, out);
+  if (is_removed) gossip(kGossipFanout, now, out);
   end_step(now);
   return is_removed;
 }
@@ -93,7 +91,7 @@ void Swim::set_gossip(Endpoint gossip, Instant now, Outbox& out) {
 
 void Swim::set_profile(Profile profile, Instant now, Outbox& out) {
   view_.set_profile(std::move(profile), now);
-  gossip(config_.gossip_fanout, now, out);
+  gossip(kGossipFanout, now, out);
   end_step(now);
 }
 
@@ -104,7 +102,7 @@ void Swim::end_step(Instant now) {
   // A dead member may be behind a partition, so dead members are asked forever, at growing
   // intervals.
   if (std::exchange(healing_.failed_total, counters().failed_total) != counters().failed_total) {
-    healing_.interval = config_.heal_interval_min;
+    healing_.interval = kHealIntervalMin;
     healing_.next = std::min(healing_.next, now + healing_.interval);
   }
   view_.counters().health_score = view_.health().score();

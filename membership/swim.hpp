@@ -12,12 +12,10 @@
 #include "membership/counters.hpp"
 #include "membership/endpoint.hpp"
 #include "membership/instant.hpp"
+#include "membership/member.hpp"
 #include "membership/member_table.hpp"
 #include "membership/outbox.hpp"
-#include "membership/probe_order.hpp"
 #include "membership/prober.hpp"
-#include "membership/profile.hpp"
-#include "membership/relays.hpp"
 #include "membership/view.hpp"
 #include "membership/wire.hpp"
 
@@ -31,11 +29,11 @@ namespace hogwild::membership {
 /// The caller passes a `now` that never goes back, calls on_tick() at next_deadline(), which each
 /// call may change, sends the content of the Outbox, and answers each StreamRequest exactly once
 /// with on_stream_reply(). It checks the envelope of packets first (magic, version, cluster, key).
-/// Invariants: those of View; no packet is longer than config.max_payload_bytes; no call blocks, or
+/// Invariants: those of View; no packet is longer than kMaxPayloadBytes; no call blocks, or
 /// throws anything but bad_alloc.
 class Swim {
  public:
-  /// REQUIRES: validate(config) is empty, is_valid(self). `seed` drives shuffles and jitter alone.
+  /// REQUIRES:  is_valid(self). `seed` drives shuffles and jitter alone.
   Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now);
 
   /// Handles one datagram. What cannot be decoded is dropped and counted.
@@ -89,7 +87,7 @@ class Swim {
 
   [[nodiscard]] const MemberTable& members() const { return view_.table(); }
   [[nodiscard]] const SwimCounters& counters() const { return view_.counters(); }
-  [[nodiscard]] const SwimConfig& config() const { return config_; }
+  [[nodiscard]] const SwimConfig& config() const { return view_.config(); }
   /// How much is kept besides the members: each is bounded by their number.
   struct Load {
     std::size_t rumors = 0;
@@ -208,9 +206,6 @@ class Swim {
   void heal(Instant now, Outbox& out);
   [[nodiscard]] std::vector<Endpoint> heal_targets() const;
   void serve_farewell(Instant now, Outbox& out);
-
-  // Fixed after construction.
-  SwimConfig config_;
 
   RandomEngine random_;
   View view_;

@@ -117,7 +117,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   const Member* target = members().find(packet.target);
   const bool can_help = target != nullptr && !target->is_self;
   // A helper gives up early enough for its nack to count.
-  const Duration limit = std::min(config_.probe_timeout_max, config_.indirect_timeout * 2 / 5);
+  const Duration limit = std::min(kProbeTimeoutMax, kIndirectTimeout * 2 / 5);
   Relay relay{.sequence = prober_.next_sequence(),
               .target = packet.target,
               .asker = from,
@@ -194,8 +194,8 @@ void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& 
     const Member* receiver = members().find(to_id);
     const bool is_doubted = receiver != nullptr && receiver->state != MemberState::kAlive;
     if (is_doubted) append(bytes, view_.claim_about(*receiver));
-    view_.counters().rumors_sent_total += view_.rumors().fill(
-        bytes, config_.max_payload_bytes, view_.rumor_sends(), is_doubted ? to_id : 0);
+    view_.counters().rumors_sent_total +=
+        view_.rumors().fill(bytes, kMaxPayloadBytes, view_.rumor_sends(), is_doubted ? to_id : 0);
   }
   ++view_.counters().packets_sent_total;
   view_.counters().bytes_sent_total += bytes.size();
@@ -203,7 +203,7 @@ void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& 
 }
 
 void Swim::gossip(std::size_t fanout, Instant now, Outbox& out) {
-  next_gossip_ = now + config_.gossip_interval;
+  next_gossip_ = now + kGossipInterval;
   const std::vector<std::uint64_t> peers = pick(MemberState::kSuspect, fanout);
   if (peers.empty()) view_.rumors().clear();
   for (const std::uint64_t peer : peers) {

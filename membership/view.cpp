@@ -181,7 +181,7 @@ void View::probed(std::uint64_t short_id, Instant now) {
 bool View::begin_refusal_check(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
   if (member == nullptr || now < member->next_refusal_check) return false;
-  member->next_refusal_check = now + config_.probe_interval;
+  member->next_refusal_check = now + kProbeInterval;
   return true;
 }
 
@@ -194,7 +194,7 @@ void View::add_round_trip(std::uint64_t short_id, Duration sample) {
 
 Duration View::timeout_for(const Member& member, Duration at_most) const {
   const RoundTrip& rtt = member.rtt.smoothed() ? member.rtt : rtt_of_all_;
-  return rtt.timeout(std::min(config_.probe_timeout_min, at_most), at_most);
+  return rtt.timeout(std::min(kProbeTimeoutMin, at_most), at_most);
 }
 
 void View::set_profile(Profile profile, Instant now) {
@@ -216,8 +216,7 @@ void View::leave(Instant now) {
 
 std::uint32_t View::rumor_sends() const {
   // bit_width(n) is ceil(log2(n + 1)).
-  return config_.rumor_send_factor *
-         static_cast<std::uint32_t>(std::bit_width(table_.counts().live()));
+  return kRumorSendFactor * static_cast<std::uint32_t>(std::bit_width(table_.counts().live()));
 }
 
 const Member* View::older_namesake() const {

@@ -6,11 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "membership/burials.hpp"
-#include "membership/claim.hpp"
 #include "membership/config.hpp"
 #include "membership/counters.hpp"
-#include "membership/local_health.hpp"
+#include "membership/member.hpp"
 #include "membership/member_table.hpp"
 #include "membership/outbox.hpp"
 #include "membership/rumor_queue.hpp"
@@ -104,6 +102,7 @@ class View {
   /// seconds.
   [[nodiscard]] bool is_storm(Instant now) const;
 
+  [[nodiscard]] const SwimConfig& config() const { return config_; }
   [[nodiscard]] const MemberTable& table() const { return table_; }
   [[nodiscard]] const Burials& burials() const { return burials_; }
   [[nodiscard]] RumorQueue& rumors() { return rumors_; }

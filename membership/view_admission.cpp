@@ -59,7 +59,7 @@ bool View::make_room(Instant now, Outbox& out) {
 Duration View::draw_turn(std::uint64_t short_id) const {
   const std::uint64_t lot = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;
   const auto share = static_cast<Duration::rep>(lot >> 54U);  // of 1024
-  return config_.probe_interval * share / 16;
+  return kProbeInterval * share / 16;
 }
 
 /// Whether a newcomer may have its address. Of two processes at one address only one can be there,

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/claim.hpp"
+#include "membership/member.hpp"
 
 namespace hogwild::membership {
 

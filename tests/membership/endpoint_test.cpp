@@ -30,16 +30,6 @@ BOOST_AUTO_TEST_CASE(nobody_can_dial_any_address_or_port_zero) {
   BOOST_TEST(!Endpoint::v4({10, 0, 0, 1}, 1).is_unspecified());
 }
 
-BOOST_AUTO_TEST_CASE(hashes_of_different_endpoints_differ) {
-  const std::hash<Endpoint> hash;
-  const auto hashed = [&](std::uint8_t host, std::uint16_t port) {
-    return hash(Endpoint::v4({10, 0, 0, host}, port));
-  };
-  BOOST_TEST(hashed(1, 1) != hashed(1, 2));
-  BOOST_TEST(hashed(1, 1) != hashed(2, 1));
-  BOOST_TEST(hashed(1, 1) == hashed(1, 1));
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::membership

@@ -1,7 +1,6 @@
 #include <boost/test/unit_test.hpp>
 
-#include "membership/node_id.hpp"
-#include "membership/profile.hpp"
+#include "membership/member.hpp"
 #include "tests/membership/test_members.hpp"
 
 namespace hogwild::membership {

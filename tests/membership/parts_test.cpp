@@ -3,13 +3,10 @@
 #include <boost/test/unit_test.hpp>
 #include <set>
 
-#include "membership/burials.hpp"
-#include "membership/config.hpp"
 #include "membership/counters.hpp"
-#include "membership/local_health.hpp"
-#include "membership/probe_order.hpp"
-#include "membership/relays.hpp"
-#include "membership/round_trip.hpp"
+#include "membership/member.hpp"
+#include "membership/member_table.hpp"
+#include "membership/prober.hpp"
 #include "membership/rumor_queue.hpp"
 #include "membership/suspicion.hpp"
 #include "membership/wire.hpp"
@@ -265,19 +262,6 @@ BOOST_AUTO_TEST_CASE(requests_beyond_the_bound_are_refused) {
   Relays relays;
   for (std::uint32_t i = 0; i < Relays::kMaxRelays; ++i) BOOST_TEST(relays.add({.sequence = i}));
   BOOST_TEST(!relays.add({.sequence = 1000}));
-}
-
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(config)
-
-BOOST_AUTO_TEST_CASE(defaults_are_valid_and_all_violations_are_told_at_once) {
-  BOOST_TEST(validate(SwimConfig{}).empty());
-  SwimConfig config;
-  config.probe_interval = 0ms;
-  config.gossip_fanout = 0;
-  config.max_payload_bytes = 100;
-  BOOST_TEST(validate(config).size() == 3U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -181,7 +181,7 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>&
 void SimCluster::carry_out(NodeIndex node, Outbox& out) {
   for (const MemberEvent& event : out.events) note(node, event);
   for (const Datagram& datagram : out.datagrams) {
-    if (datagram.bytes.size() > options_.config.max_payload_bytes ||
+    if (datagram.bytes.size() > kMaxPayloadBytes ||
         datagram.bytes.size() + kEnvelopeBytes > kMostPacketBytes) {
       fail(node, "packet too long");
     }
@@ -246,7 +246,7 @@ void SimCluster::serve_stream(NodeIndex from, NodeIndex to, const StreamRequest&
   const Endpoint source{.address = nodes_[from].endpoint.address, .port = 50000};
   const std::uint64_t sender = nodes_[from].id;
   step(to, [this, from, to, source, sender, request](Swim& swim, Outbox& out) {
-    const auto message = decode_stream(request.bytes, options_.config.max_stream_bytes);
+    const auto message = decode_stream(request.bytes, kMaxStreamBytes);
     std::vector<std::byte> reply;
     if (request.to_id == 0 || request.to_id == nodes_[to].id) {
       if (message) note_claims(to, sender, message->claims);

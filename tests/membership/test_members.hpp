@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "membership/claim.hpp"
+#include "membership/member.hpp"
 
 namespace hogwild::membership {
 
