@@ -139,8 +139,9 @@ void BlockPlan::skip_to(std::uint64_t epoch) {
 }
 
 void BlockPlan::take_left_over(const BlockTally& tally,
-                               const std::function<Share(std::uint64_t)>& share_of) {
-  std::uint64_t past = epoch();
+                               const std::function<Share(std::uint64_t)>& share_of,
+                               std::optional<std::uint64_t> tallied) {
+  std::uint64_t past = tallied.value_or(epoch());
   for (const auto& [member, sharer] : sharers_) {
     if (member != self_) past = std::min(past, sharer.epoch);
   }

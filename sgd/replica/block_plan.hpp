@@ -59,9 +59,11 @@ class BlockPlan {
   };
   /// Takes this member's share of the blocks that are left of epochs that all members have passed.
   /// `share_of` returns which part of an epoch's trained blocks this member trained.
-  /// REQUIRES: `tally` has all blocks that the members trained in these epochs.
+  /// REQUIRES: `tally` has all blocks that the members trained in these epochs. If it lacks some of
+  /// this member's own, `tallied` is the first epoch that they may be of.
   void take_left_over(const BlockTally& tally,
-                      const std::function<Share(std::uint64_t epoch)>& share_of);
+                      const std::function<Share(std::uint64_t epoch)>& share_of,
+                      std::optional<std::uint64_t> tallied = {});
   struct Finished {
     std::uint64_t index = 0;
     std::uint8_t times = 0;

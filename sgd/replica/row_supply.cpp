@@ -75,7 +75,14 @@ bool RowSupply::update_plan(Instant now) {
     }
   } else {
     plan_.set_sharers(sharers(now));
-    plan_.take_left_over(tally, [this](std::uint64_t epoch) { return share_of(epoch); });
+    // By rounds, a part that came late is not in the tally yet. All members must share out the same
+    // blocks.
+    const Replica& replica = run_.replica;
+    const bool is_late =
+        run_.rounds && replica.applied_through(replica.self()) < replica.last_seq();
+    plan_.take_left_over(
+        tally, [this](std::uint64_t epoch) { return share_of(epoch); },
+        is_late ? std::optional(replica.epoch_of(replica.self())) : std::nullopt);
   }
   return false;
 }
