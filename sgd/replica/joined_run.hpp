@@ -53,6 +53,11 @@ struct LocalData {
   std::string recipe{};  ///< of a run that this member creates, see RunInfo
   std::string names{};   ///< the same
 
+  /// Whether a Founding is enough to begin a run of these data. A starting point, constants of
+  /// other members' rows, a recipe and names travel only in snapshots.
+  [[nodiscard]] bool needs_no_snapshot() const {
+    return constants && !initial && !part && recipe.empty() && names.empty();
+  }
   [[nodiscard]] SurveyShare surveyed() const { return part ? part->share : SurveyShare{}; }
 };
 

@@ -148,8 +148,8 @@ bool Fetcher::pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& ou
   return true;
 }
 
-Instant Fetcher::next_deadline() const {
-  Instant next = Instant::max();
+Instant Fetcher::next_deadline(Instant now) const {
+  Instant next = next_begin_ > now ? next_begin_ : Instant::max();
   for (const auto& [content, transfer] : transfers_) {
     if (transfer.token == 0 && !transfer.is_complete()) next = std::min(next, transfer.next);
   }

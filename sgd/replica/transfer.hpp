@@ -112,8 +112,8 @@ class Fetcher {
   [[nodiscard]] bool pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out);
   /// pursue() begins no fetch before `time`.
   void wait_until(Instant time) { next_begin_ = std::max(next_begin_, time); }
-  /// When step() may have something to do.
-  [[nodiscard]] Instant next_deadline() const;
+  /// When step() or pursue() may have something to do.
+  [[nodiscard]] Instant next_deadline(Instant now) const;
 
   /// What the reply to a request brings. It may be nothing for now.
   [[nodiscard]] std::optional<Arrival> on_reply(std::uint64_t token,
