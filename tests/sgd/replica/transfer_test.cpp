@@ -89,6 +89,14 @@ BOOST_FIXTURE_TEST_CASE(five_gigabytes_go_on_after_the_stored_part_with_any_dono
   }
 }
 
+BOOST_FIXTURE_TEST_CASE(a_state_may_have_more_than_four_gigabytes, Asking) {
+  Donor donor(1, 0);
+  donor.offer(5, Content::kState, offer_of(9, 5'000'000'000));
+  fetcher.begin({Content::kState, 5});
+  for (int piece = 0; piece < 2; ++piece) BOOST_TEST(!exchange(donor, Content::kState));
+  BOOST_TEST(ask(Content::kState).offset == 2 * kPieceBytes);
+}
+
 BOOST_FIXTURE_TEST_CASE(other_contents_begin_anew, Asking) {
   Donor donor = donor_of(9);
   for (const std::uint64_t have : {std::uint64_t{1000}, kBytes + 5}) {
