@@ -91,7 +91,7 @@ struct Accusation {
   friend bool operator==(const Accusation&, const Accusation&) = default;
 };
 
-/// One row of the member table: who it is, what is believed about it, what was measured here.
+/// One row of the member table: a profile, its state in this view, and what was measured here.
 struct Member {
   Profile profile;
   MemberState state = MemberState::kAlive;
@@ -125,7 +125,7 @@ struct Claim {
   std::uint32_t incarnation = 0;
   std::optional<Profile> profile{};       // alive
   std::vector<Accusation> accusations{};  // suspect
-  std::uint64_t declared_by = 0;          // dead: short id of who ended the suspicion
+  std::uint64_t declared_by = 0;          // dead: the member that ended the suspicion
 
   friend bool operator==(const Claim&, const Claim&) = default;
 };

@@ -18,7 +18,6 @@ Swim::Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now)
     : random_(seed),
       view_(config, std::move(self), now),
       prober_(kIndirectTimeout, static_cast<std::uint32_t>(random_())),
-
       next_round_(now + random_up_to(kProbeInterval, random_)),
       next_gossip_(now),
       next_sync_(now),

@@ -121,7 +121,7 @@ class Swim {
   /// An address that the user named.
   struct Seed {
     Endpoint endpoint;
-    std::uint64_t reached = 0;  // short id of who answered there last
+    std::uint64_t reached = 0;  // short id of the process that answered there last
   };
   /// This node asks the older member of its name whether it lives. Answered: both times are kNever.
   struct Challenge {

@@ -215,8 +215,8 @@ LearnOptions RunData::learn_of(const sgd::RunInfo& info) const {
   return learn;
 }
 
-// Each has its own rows, and gives none away. Who has none holds the run's state, and may measure
-// it.
+// Each member has its own rows, and gives none away. A member without rows holds the state, and may
+// measure it.
 void RunData::get_part(const sgd::RunInfo& info) {
   if (is_loading() || laid_out_for_ == info.id) return;
   if (data_ && !data_->text.empty()) {
@@ -338,7 +338,7 @@ std::shared_ptr<const TrainingData> RunData::of_run() const {
   return data_ && data_->changed && is_changed ? data_->changed : data_;
 }
 
-// What anybody can make needs no giving.
+// Data that every node can generate are not offered.
 void RunData::offer() {
   const sgd::RunInfo* info = node_.run().info();
   if (info == nullptr || !data_ || offered_run_ == info->id || info->is_of_parts()) return;

@@ -5,8 +5,8 @@
 namespace hogwild::daemon {
 namespace {
 
-// A line costs 10 us of this and the log's thread together. Who watches wants detail; all_logs.txt
-// alone must not slow down twenty nodes on one machine.
+// A line costs 10 us of this and the log's thread together. A user who watches wants detail, but
+// all_logs.txt alone must not slow down twenty nodes on one machine.
 constexpr std::chrono::milliseconds kShownPause{1};
 constexpr std::chrono::milliseconds kKeptPause{20};
 

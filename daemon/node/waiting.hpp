@@ -25,7 +25,7 @@ class Waiting {
  private:
   void look();
   void look_again(Duration pause);
-  /// It has met nobody.
+  /// It has met no other node.
   [[nodiscard]] bool is_alone() const;
   [[nodiscard]] std::string why_alone() const;
 
@@ -33,7 +33,7 @@ class Waiting {
   const RunData& data_;
   const SeedFinder* seeds_ = nullptr;
   Instant begun_at_{};
-  bool is_first_ = false;  ///< of its cluster: there is nobody to join
+  bool is_first_ = false;  ///< of its cluster: there is no other node to join
   std::string told_;
   Instant told_at_{};
 };

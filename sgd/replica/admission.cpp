@@ -249,7 +249,7 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   return std::move(*info);
 }
 
-// The founders that started first, in this order. Later ones change nobody's share.
+// The founders that started first, in this order. Later ones change no share.
 std::vector<PeerId> Admission::surveyors_of(std::vector<PeerId> founders,
                                             std::uint32_t expected) const {
   std::ranges::stable_sort(founders, {}, [this](PeerId id) {
@@ -326,7 +326,7 @@ bool Admission::has_parts_of(const std::vector<PeerId>& members) {
   return missing.empty();
 }
 
-bool Admission::take_part(PeerId of, PartSummary part) {
+bool Admission::store_part(PeerId of, PartSummary part) {
   if (own_.data->text_id != 0) {                         // follow_survey() checks the share
     if (own_.data->has_test) part.test_fingerprint = 0;  // other test data are refused at joining
     parts_.insert_or_assign(of, std::move(part));

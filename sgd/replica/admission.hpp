@@ -58,7 +58,7 @@ class Admission {
   /// The member whose part is needed for a run that this member creates, or 0.
   [[nodiscard]] PeerId wanted_part() const { return wanted_part_; }
   /// False if it cannot be of one run with this member's own: then it is left out.
-  bool take_part(PeerId of, PartSummary part);
+  bool store_part(PeerId of, PartSummary part);
 
   // ── A checkpoint ──
   void offer(Snapshot checkpoint) { checkpoint_ = std::move(checkpoint); }

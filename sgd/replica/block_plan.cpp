@@ -29,11 +29,7 @@ std::uint64_t BlockPlan::block_count_of(std::uint64_t rows) {
 }
 
 BlockPlan::BlockPlan(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
-    : rows_(rows),
-      seed_(seed),
-      self_(self),
-
-      block_count_(block_count_of(rows)) {
+    : rows_(rows), seed_(seed), self_(self), block_count_(block_count_of(rows)) {
   assert(rows > 0);
 }
 
@@ -43,7 +39,6 @@ void BlockPlan::start(std::uint64_t epoch, Sharers sharers) {
   open_epoch_ = epoch;
   next_.clear();
   taken_.clear();
-
   begin_epoch(epoch);
 }
 

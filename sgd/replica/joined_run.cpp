@@ -123,7 +123,6 @@ double JoinedRun::most_updates() const {
 
 std::string_view JoinedRun::met_stop_rule(Instant now) const {
   const RunSettings& settings = info.settings;
-
   const auto rows = static_cast<double>(info.trained_rows());
   if (settings.epochs > 0 && static_cast<double>(examples()) >= settings.epochs * rows &&
       !owes_epoch()) {

@@ -231,7 +231,7 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
       !std::ranges::all_of(constants.metric, is_possible)) {
     return std::unexpected("the members report numbers of rows or values that no data can have");
   }
-  constants.positives.assign(constants.labels.column_count(), 0);  // nobody tells them
+  constants.positives.assign(constants.labels.column_count(), 0);  // summaries do not have them
   return constants;
 }
 

@@ -225,8 +225,8 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
       std::min<std::uint64_t>(rows_ahead(queue, now) / block_rows, queue.capacity());
   const double lookahead_now = lookahead(now);
   const auto known = static_cast<double>(run_.examples());
-  // Near the end nobody has more than would be this member's share of what is left: the rows that
-  // come last are taken back. So are those of a member that turns out to be slow.
+  // Near the end, a member gets no more than its share of what is left. Surplus rows are taken
+  // back, and so are those of a member that turns out to be slow.
   double most = run_.most_updates() - unheard_updates(lookahead_now, kLongestUnheardAtEnd, now);
   if (lookahead_now > 1) {
     const bool has_numbers = is_numeric(run_.info.settings.loss);

@@ -77,7 +77,7 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
     case Content::kPart: {
       auto part = decode<PartSummary>(arrived->bytes);
       if (!part || run_) break;
-      if (admission_.take_part(arrived->from, std::move(*part))) return;
+      if (admission_.store_part(arrived->from, std::move(*part))) return;
       return own_.peers.reject(arrived->from, Rejection::kState);
     }
     case Content::kBestState: {

@@ -42,14 +42,14 @@ BOOST_AUTO_TEST_CASE(what_any_user_gave_counts_and_the_first_member_before_other
   BOOST_TEST(agree(settings, Standing::kDead)->settings.epochs == 7.0);
 }
 
-BOOST_AUTO_TEST_CASE(who_started_later_is_told_how_it_contradicts) {
+BOOST_AUTO_TEST_CASE(a_member_that_started_later_is_told_how_it_contradicts) {
   UserSettings settings(kSelf, {}, {{"epochs", "5"}, {"train", "a.svm"}});
   BOOST_TEST(settings.hear(kLast, {{"epochs", "20"}}).empty());
   const std::string why = settings.hear(kFirst, {{"epochs", "20"}, {"train", "b.svm"}});
   BOOST_TEST(why == "--epochs is 5 here and 20 on a node that started before");
 }
 
-BOOST_AUTO_TEST_CASE(what_this_members_data_were_not_loaded_for_is_left_to_who_has_them) {
+BOOST_AUTO_TEST_CASE(what_this_members_data_were_not_loaded_for_is_left_to_a_member_that_has_them) {
   UserSettings settings(kSelf, {}, {});
   BOOST_TEST(settings.hear(kFirst, {{"features", "500"}, {"epochs", "20"}}).empty());
   BOOST_TEST(!agree(settings, Standing::kCreates).has_value());
