@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <span>
 #include <string_view>
 
@@ -16,11 +15,5 @@ struct EmbeddedFile {
 };
 
 [[nodiscard]] std::span<const EmbeddedFile> embedded_files();
-
-/// The embedded file of that name, or nullptr.
-[[nodiscard]] inline const EmbeddedFile* find_asset(std::string_view name) {
-  const auto found = std::ranges::find(embedded_files(), name, &EmbeddedFile::name);
-  return found == embedded_files().end() ? nullptr : &*found;
-}
 
 }  // namespace hogwild::http

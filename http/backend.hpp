@@ -1,77 +1,81 @@
 #pragma once
 
-#include <cstdint>
 #include <expected>
-#include <filesystem>
 #include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "http/message.hpp"
+#include "http/body.hpp"
 #include "http/metrics.hpp"
 #include "http/status.hpp"
+#include "http/url.hpp"
 
 namespace hogwild::http {
 
-enum class ModelFormat { kLiblinear, kCsv, kBinary };
+/// Which requests a node accepts.
+struct Access {
+  /// The bearer token that changes need. Without one, all changes are refused.
+  std::optional<std::string> token;
+  /// Names that a Host header may have besides `localhost` and any address.
+  std::vector<std::string> hosts;
+};
 
-using Done = std::expected<void, Refusal>;
-using ModelBytes = std::expected<SharedBytes, Refusal>;
-/// What rows to predict are: svmlight lines, or raw data as the model was trained on.
+/// Why a node refuses a request. Its state is unchanged.
+struct Problem {
+  enum Code : unsigned { kInvalid = 400, kNotFound = 404, kConflict = 409, kUnavailable = 503 };
+  Code status = kUnavailable;
+  std::string detail;  ///< One sentence for people.
+};
+
+enum class ModelFormat { kLiblinear, kCsv, kBinary };
+/// Rows to predict are svmlight lines, or raw data like those that the model was trained on.
 enum class RowForm { kSvmlight, kCsv, kText };
 struct PredictionQuery {
+  std::string rows;
   RowForm from = RowForm::kSvmlight;
   bool with_probabilities = false;
 };
-/// Lines of predictions, one per row.
-using Predictions = std::expected<std::string, Refusal>;
 
-/// What the router asks of the node: values to show, and the few things that can be done to it.
+using Done = std::expected<void, Problem>;
+using ModelBytes = std::expected<SharedBytes, Problem>;
+/// One line per row.
+using Predictions = std::expected<std::string, Problem>;
+
+/// What the router needs from a node: values to show, and a few actions.
 ///
-/// Threads: everything is called on the network thread and returns within microseconds; slow work
-/// belongs to export_model() and predict(), whose completions may come from any thread.
+/// Threads: everything is called on the network thread and must not block. Slow work belongs to
+/// export_model() and predict(), which call their completion once, from any thread.
 class Backend {
  public:
   virtual ~Backend() = default;
 
-  // What is shown
   [[nodiscard]] virtual NodeStatus status() const = 0;
   [[nodiscard]] virtual MemberList members() const = 0;
   [[nodiscard]] virtual History history() const = 0;
   [[nodiscard]] virtual Deltas deltas() const = 0;
   [[nodiscard]] virtual ModelSummary model_summary() const = 0;
-  /// Writes what /metrics shows.
   virtual void metrics(Exposition& out) const = 0;
   [[nodiscard]] virtual Health health() const = 0;
   /// Oldest first.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
   [[nodiscard]] virtual Settings config() const = 0;
+  /// Clients may download the files that it lists.
   [[nodiscard]] virtual ReportStatus report() const = 0;
-  /// Where the run's file of that name is; nothing for any name that is not in report(). `name`
-  /// comes from the network and may hold anything: look it up, never join it to a path.
-  [[nodiscard]] virtual std::optional<std::filesystem::path> report_file(
-      std::string_view name) const = 0;
 
-  /// Calls `completion` once, from any thread, with the current model as a file of `format`.
+  /// Identifies the current model, and changes with it. Empty without a model.
+  [[nodiscard]] virtual std::string model_tag() const = 0;
   virtual void export_model(ModelFormat format,
                             std::move_only_function<void(ModelBytes)> completion) = 0;
-
-  /// Names what export_model() would export now: differs where the model does. Empty without one.
-  [[nodiscard]] virtual std::string model_tag() const = 0;
-  /// Calls `completion` once, from any thread, with a line "label score" for each of `rows`, by the
-  /// current model.
-  virtual void predict(std::string rows, const PredictionQuery& query,
+  virtual void predict(PredictionQuery query,
                        std::move_only_function<void(Predictions)> completion) = 0;
 
-  // What is done
-  /// Ends the run of the whole cluster; `reason` becomes its stop_reason.
+  /// Ends the run of the whole cluster. `reason` becomes its stop_reason.
   virtual Done request_stop(std::string_view reason) = 0;
   /// This node leaves the cluster and ends.
   virtual Done request_leave() = 0;
-  /// Joins through the peer at `host` and `port`.
-  virtual Done request_join(std::string_view host, std::uint16_t port) = 0;
+  virtual Done request_join(const HostPort& peer) = 0;
   /// REQUIRES: 0 <= level <= 3.
   virtual Done set_log_level(int level) = 0;
   /// Forgets a member that is dead or has left.

@@ -10,24 +10,22 @@
 #include <string>
 #include <string_view>
 
-#include "http/host_port.hpp"
+#include "http/url.hpp"
 
 namespace hogwild::http {
 
 /// One request to a node, for the thin commands.
 struct ClientRequest {
   HostPort server;
-  std::string method = "GET";
   std::string target = "/";
   std::string accept = "text/plain";
-  std::string body{};  ///< JSON; not sent if it is empty.
+  std::optional<std::string> body{};  ///< JSON. With a body, the request is a POST.
   std::optional<std::string> token{};
   bool is_tls = false;
   std::filesystem::path authorities{};  ///< With TLS: the trusted authorities, see client_tls().
 };
 
 struct ClientLimits {
-  std::chrono::milliseconds resolve{5'000};
   std::chrono::milliseconds connect{5'000};  ///< For each address.
   std::chrono::milliseconds exchange{30'000};
   std::size_t answer_bytes_max = 64 * 1024 * 1024;

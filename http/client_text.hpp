@@ -1,7 +1,6 @@
 #pragma once
 
 #include <boost/json/value.hpp>
-#include <cstddef>
 #include <map>
 #include <optional>
 #include <string>
@@ -27,15 +26,14 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
 /// Seconds since the instant that `text` (UTC, ISO 8601) names.
 [[nodiscard]] std::optional<double> age_of(const boost::json::value& text, WallTime now);
 
-/// `/v1/status` as a summary, lines of at most 80 columns where no single fact is wider; the node
-/// speaks `scheme`.
+/// `/v1/status` as a summary of 80 columns. `scheme` is that of the node's URL.
 [[nodiscard]] std::string status_summary(const boost::json::value& status,
                                          std::string_view scheme = "http");
 
 /// `/v1/status` as one line of `key=value`, to be appended to others: the time first.
 [[nodiscard]] std::string status_line(const boost::json::value& status, WallTime now);
 
-/// What became of each member since the last answer, a line each: all of them after the first.
+/// One line for each member whose state has changed since the last answer.
 class MemberChanges {
  public:
   [[nodiscard]] std::vector<std::string> lines(const boost::json::value& members, WallTime now);

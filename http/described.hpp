@@ -10,7 +10,6 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "http/json_text.hpp"
 #include "http/status.hpp"
@@ -23,10 +22,6 @@ concept Described = boost::describe::has_describe_members<T>::value;
 template <typename T>
 concept Optional = requires(T value) {
   value.has_value();
-};
-template <typename T>
-concept Variant = requires(T value) {
-  value.valueless_by_exception();
 };
 template <typename T>
 concept Text = std::convertible_to<T, std::string_view>;
@@ -56,7 +51,7 @@ void append_json(std::string& out, const T& value) {
     }
     out += close;
   };
-  if constexpr (std::same_as<T, std::monostate> || std::is_null_pointer_v<T>) {
+  if constexpr (std::is_null_pointer_v<T>) {
     out += "null";
   } else if constexpr (std::same_as<T, bool>) {
     out += value ? "true" : "false";
@@ -71,11 +66,9 @@ void append_json(std::string& out, const T& value) {
   } else if constexpr (std::floating_point<T>) {
     out += number_text(value);
   } else if constexpr (Optional<T>) {
-    value ? append_json(out, *value) : append_json(out, std::monostate());
+    value ? append_json(out, *value) : append_json(out, nullptr);
   } else if constexpr (std::same_as<T, boost::json::value>) {
     boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
-  } else if constexpr (Variant<T>) {
-    std::visit([&out](const auto& held) { append_json(out, held); }, value);
   } else if constexpr (Described<T>) {
     char before = '{';
     for_each_member<T>([&](auto member) {
@@ -106,19 +99,6 @@ template <typename T>
 
 [[nodiscard]] inline std::string json_of(const Settings& settings) {
   return json_of(Config(settings));
-}
-
-/// The same as a value, whose numbers are exact: Boost's reader may miss the last bit.
-[[nodiscard]] inline boost::json::value to_value(const SettingValue& setting) {
-  return std::visit(
-      [](const auto& held) -> boost::json::value {
-        if constexpr (std::same_as<std::remove_cvref_t<decltype(held)>, std::monostate>) {
-          return nullptr;
-        } else {
-          return boost::json::value_from(held);
-        }
-      },
-      setting);
 }
 
 /// The schema (JSON Schema 2020-12) of what json_of() gives for a T; `about` has a sentence for

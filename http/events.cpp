@@ -1,21 +1,15 @@
 #include "http/events.hpp"
 
-#include <algorithm>
-#include <memory>
-#include <utility>
+#include <fmt/format.h>
 
-#include "http/ascii.hpp"
+#include <algorithm>
+
+#include "http/text.hpp"
 
 namespace hogwild::http {
 
-std::string event_text(std::string_view id, const Event& event) {
-  std::string text;
-  if (!id.empty()) text.append("id: ").append(id).append("\n");
-  return text.append("event: ")
-      .append(event.type)
-      .append("\ndata: ")
-      .append(event.data)
-      .append("\n\n");
+std::string event_text(std::string_view type, std::string_view data) {
+  return fmt::format("event: {}\ndata: {}\n\n", type, data);
 }
 
 bool EventReader::read(std::string_view piece, const Handler& handle) {
@@ -38,31 +32,21 @@ bool EventReader::read(std::string_view piece, const Handler& handle) {
   return rest_.size() <= kLongest;
 }
 
-EventLog::EventLog(std::string instance, std::size_t most)
-    : instance_(std::move(instance)), most_(most) {}
-
-void EventLog::publish(const Event& event) {
-  ++newest_;
-  const std::string id = instance_ + '-' + std::to_string(newest_);
-  events_.push_back(std::make_shared<const std::string>(event_text(id, event)));
-  if (events_.size() > most_) events_.pop_front();
+void EventLog::publish(std::string_view type, std::string_view data) {
+  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, ++newest_, event_text(type, data)));
+  if (events_.size() > kMostEvents) events_.pop_front();
 }
 
 std::uint64_t EventLog::resume(std::string_view last_event_id) const {
-  const auto dash = last_event_id.rfind('-');
-  if (dash == std::string_view::npos || last_event_id.substr(0, dash) != instance_) {
-    return newest_ + 1;
-  }
-  const auto number = parse_whole<std::uint64_t>(last_event_id.substr(dash + 1), 0, newest_);
+  if (!last_event_id.starts_with(prefix_)) return newest_ + 1;
+  const auto number = parse_whole<std::uint64_t>(last_event_id.substr(prefix_.size()), 0, newest_);
   return number.value_or(newest_) + 1;
 }
 
-SharedBytes EventLog::take(std::uint64_t& number) const {
-  number = std::max(number, oldest());
-  if (number > newest_) return nullptr;
-  const auto& event = events_[static_cast<std::size_t>(number - oldest())];
-  ++number;
-  return event;
+std::string EventLog::take(std::uint64_t& number) const {
+  const std::uint64_t oldest = newest_ + 1 - events_.size();
+  number = std::max(number, oldest);
+  return number > newest_ ? "" : events_[number++ - oldest];
 }
 
 }  // namespace hogwild::http

@@ -12,8 +12,6 @@
 #include <memory>
 #include <thread>
 
-#include "http/await.hpp"
-
 namespace hogwild::http {
 namespace {
 
@@ -62,7 +60,8 @@ asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds l
   asio::steady_timer timer(co_await asio::this_coro::executor);
   auto pause = kFirstLook;
   for (auto waited = pause; !lookup->is_there.load(std::memory_order_acquire); waited += pause) {
-    if (waited > limit) co_return std::unexpected("cannot resolve " + at.host + ": no answer in time");
+    if (waited > limit)
+      co_return std::unexpected("cannot resolve " + at.host + ": no answer in time");
     timer.expires_after(pause);
     co_await timer.async_wait(kAwait);
     pause = std::min(pause * 2, kLastLook);
@@ -71,11 +70,11 @@ asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds l
   co_return std::unexpected("cannot resolve " + at.host + ": " + lookup->found.error());
 }
 
-FoundEndpoints look_up_now(const HostPort& at, std::chrono::milliseconds limit) {
+FoundEndpoints look_up_now(const HostPort& at) {
   asio::io_context context;
   FoundEndpoints found;
   asio::co_spawn(
-      context, look_up(at, limit),
+      context, look_up(at, std::chrono::seconds(2)),
       [&](const std::exception_ptr&, FoundEndpoints result) { found = std::move(result); });
   context.run();
   return found;

@@ -1,15 +1,23 @@
 #pragma once
 
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <chrono>
 #include <expected>
 #include <string>
 #include <vector>
 
-#include "http/host_port.hpp"
+#include "http/url.hpp"
+
+// At -O1, GCC 12 inlines one half of how Asio allocates coroutine frames, and sees a mismatch.
+#pragma GCC diagnostic ignored "-Wmismatched-new-delete"
 
 namespace hogwild::http {
+
+/// For co_await: the error is the first element of a tuple, not an exception.
+inline constexpr auto kAwait = boost::asio::as_tuple(boost::asio::use_awaitable);
 
 /// At least one address with its port, in the system's order of preference. The error names the
 /// host.
@@ -21,7 +29,7 @@ using FoundEndpoints = std::expected<std::vector<boost::asio::ip::tcp::endpoint>
 /// caller nor the end of the process waits for that thread.
 boost::asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds limit);
 
-/// The same, but blocks the caller.
-[[nodiscard]] FoundEndpoints look_up_now(const HostPort& at, std::chrono::milliseconds limit);
+/// The same, but blocks the caller, for at most 2 seconds.
+[[nodiscard]] FoundEndpoints look_up_now(const HostPort& at);
 
 }  // namespace hogwild::http

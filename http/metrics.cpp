@@ -1,9 +1,9 @@
 #include "http/metrics.hpp"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cassert>
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
@@ -13,23 +13,6 @@
 #include "http/text.hpp"
 
 namespace hogwild::http {
-
-Histogram::Histogram(std::vector<double> bounds)
-    : Histogram(bounds, std::vector<std::uint64_t>(bounds.size() + 1), 0) {}
-
-Histogram::Histogram(std::vector<double> bounds, std::vector<std::uint64_t> counts, double sum)
-    : bounds_(std::move(bounds)), counts_(std::move(counts)), sum_(sum) {
-  assert(counts_.size() == bounds_.size() + 1);
-  assert(std::ranges::all_of(bounds_, [](double bound) { return std::isfinite(bound); }));
-  assert(std::ranges::adjacent_find(bounds_, std::greater_equal<>{}) == bounds_.end());
-}
-
-void Histogram::observe(double value) {
-  if (std::isnan(value)) return;
-  const auto bucket = std::ranges::lower_bound(bounds_, value) - bounds_.begin();
-  ++counts_[static_cast<std::size_t>(bucket)];
-  sum_ += value;
-}
 
 namespace {
 
@@ -42,73 +25,51 @@ std::string value_text(double value) {
 std::string escaped(std::string_view label) {
   std::string out;
   for (const char c : valid_utf8(label)) {
-    if (c == '\\' || c == '"') out += '\\';
-    if (c == '\n') {
-      out += "\\n";
-    } else {
-      out += c;
-    }
+    if (c == '\\' || c == '"' || c == '\n') out += '\\';
+    out += c == '\n' ? 'n' : c;
   }
   return out;
 }
 
 }  // namespace
 
-Exposition& Exposition::counter(std::string_view name, std::string_view help) {
-  return begin(name, "counter", help);
-}
-
-Exposition& Exposition::gauge(std::string_view name, std::string_view help) {
-  return begin(name, "gauge", help);
+void Histogram::observe(double value) {
+  if (std::isnan(value)) return;
+  ++counts[static_cast<std::size_t>(std::ranges::lower_bound(bounds, value) - bounds.begin())];
+  sum += value;
 }
 
 Exposition& Exposition::sample(double value, Labels labels) {
-  line("", value_text(value), labels);
-  return *this;
-}
-
-Exposition& Exposition::sample(std::uint64_t value, Labels labels) {
-  line("", std::to_string(value), labels);
-  return *this;
+  return line("", value_text(value), labels);
 }
 
 Exposition& Exposition::histogram(std::string_view name, std::string_view help,
                                   const Histogram& histogram) {
   begin(name, "histogram", help);
+  const auto& [bounds, counts, sum] = histogram;
   std::uint64_t total = 0;
-  for (std::size_t i = 0; i < histogram.counts().size(); ++i) {
-    total += histogram.counts()[i];
-    const bool is_last = i == histogram.bounds().size();
-    const auto bound = is_last ? std::string("+Inf") : value_text(histogram.bounds()[i]);
+  for (std::size_t i = 0; i < counts.size(); ++i) {
+    total += counts[i];
+    const std::string bound = value_text(i < bounds.size() ? bounds[i] : INFINITY);
     line("_bucket", std::to_string(total), {{"le", bound}});
   }
-  line("_sum", value_text(histogram.sum()), {});
-  line("_count", std::to_string(total), {});
-  return *this;
+  return line("_sum", value_text(sum), {}).line("_count", std::to_string(total), {});
 }
 
 Exposition& Exposition::begin(std::string_view name, std::string_view kind, std::string_view help) {
   name_ = name;
-  pending_head_ = "# HELP " + name_ + ' ' + std::string(help) + "\n# TYPE " + name_ + ' ' +
-                  std::string(kind) + '\n';
+  pending_head_ = fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, kind);
   return *this;
 }
 
-void Exposition::line(std::string_view suffix, std::string_view value, Labels labels) {
-  text_ += pending_head_;
-  pending_head_.clear();
-  text_ += name_;
-  text_ += suffix;
+Exposition& Exposition::line(std::string_view suffix, std::string_view value, Labels labels) {
+  text_.append(std::exchange(pending_head_, {})).append(name_).append(suffix);
   char separator = '{';
   for (const auto& [label, content] : labels) {
-    text_ += separator;
-    text_ += std::string(label) + "=\"" + escaped(content) + '"';
-    separator = ',';
+    text_ += fmt::format("{}{}=\"{}\"", std::exchange(separator, ','), label, escaped(content));
   }
-  if (separator == ',') text_ += '}';
-  text_ += ' ';
-  text_ += value;
-  text_ += '\n';
+  text_.append(separator == ',' ? "} " : " ").append(value) += '\n';
+  return *this;
 }
 
 void add_process_metrics(Exposition& out) {
@@ -143,9 +104,9 @@ void add_process_metrics(Exposition& out) {
       .sample(field(24) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)));
   out.gauge("process_virtual_memory_bytes", "Virtual memory.").sample(field(23));
   out.gauge("process_open_fds", "Open file descriptors.")
-      .sample(static_cast<std::uint64_t>(open_fds - 1));  // without the one that counted
+      .sample(open_fds - 1);  // without the one that counted
   out.gauge("process_max_fds", "Maximum number of open file descriptors.")
-      .sample(static_cast<std::uint64_t>(::sysconf(_SC_OPEN_MAX)));
+      .sample(::sysconf(_SC_OPEN_MAX));
   out.gauge("process_threads", "Threads of the process.").sample(field(20));
 }
 

@@ -4,10 +4,7 @@
 #include <boost/json.hpp>
 #include <utility>
 
-#include "http/ascii.hpp"
 #include "http/described.hpp"
-#include "http/json_text.hpp"
-#include "http/message.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -122,82 +119,58 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"updates_total", "Rows processed by the cluster."},
 };
 
-/// The value of `name` in the pairs, or an empty text.
-std::string_view value_of(std::span<const std::pair<std::string_view, std::string_view>> pairs,
-                          std::string_view name) {
-  for (const auto& [first, second] : pairs) {
-    if (first == name) return second;
+std::string_view about(std::string_view name) {
+  for (const auto& [member, text] : kAbout) {
+    if (member == name) return text;
   }
   return {};
 }
-
-std::string_view about(std::string_view name) { return value_of(kAbout, name); }
 
 json::value reference_to(std::string_view schema) {
   return {{"$ref", "#/components/schemas/" + std::string(schema)}};
 }
 
-/// What paths answer: a schema of the document, or a media type. Others: text/plain.
-constexpr std::pair<std::string_view, std::string_view> kAnswers[] = {
-    {"/", "text/*"},
-    {"/assets/{file}", "*/*"},
-    {"/v1/config", "Config"},
-    {"/v1/deltas", "Deltas"},
-    {"/v1/events", "text/event-stream"},
-    {"/v1/logs", "Logs"},
-    {"/v1/members", "Members"},
-    {"/v1/model", "Model"},
-    {"/v1/model.bin", "application/octet-stream"},
-    {"/v1/model.csv", "text/csv"},
-    {"/v1/openapi.json", "application/json"},
-    {"/v1/report", "Report"},
-    {"/v1/report/{file}", "*/*"},
-    {"/v1/status", "Status"},
-    {"/v1/training/history", "History"},
-};
-
-json::object content_of(const Endpoint& endpoint) {
-  if (!endpoint.is_open) return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
+json::object content_of(const Route& route) {
+  if (route.is_change()) return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
   const json::value any = json::object();
-  const std::string_view answer = value_of(kAnswers, endpoint.pattern);
-  if (answer.empty()) return {{kTextType, any}};
-  if (answer.find('/') != std::string_view::npos) return {{answer, any}};
-  json::object content = {{kJsonType, {{"schema", reference_to(answer)}}}, {kTextType, any}};
-  if (answer == "History") content[kCsvType] = any;
+  if (route.answer.contains('/')) return {{route.answer, any}};
+  json::object content = {{kJsonType, {{"schema", reference_to(route.answer)}}},
+                          {"text/plain", any}};
+  if (route.answer == "History") content["text/csv"] = any;
   return content;
 }
 
-json::array parameters_of(const Endpoint& endpoint) {
+json::array parameters_of(const Route& route) {
   static const json::value kSchemas = json::parse(kParameters);
   json::array parameters;
-  for (const auto name : endpoint.parameters) {
+  for (const auto name : route.parameters) {
     if (name.empty()) continue;
     parameters.push_back({{"name", name}, {"in", "query"}, {"schema", kSchemas.at(name)}});
   }
-  if (const auto brace = endpoint.pattern.find('{'); brace != std::string_view::npos) {
-    const auto name = endpoint.pattern.substr(brace + 1, endpoint.pattern.size() - brace - 2);
+  if (const auto brace = route.pattern.find('{'); brace != std::string_view::npos) {
+    const auto name = route.pattern.substr(brace + 1, route.pattern.size() - brace - 2);
     parameters.push_back(
         {{"name", name}, {"in", "path"}, {"required", true}, {"schema", {{"type", "string"}}}});
   }
   return parameters;
 }
 
-json::object operation_of(const Endpoint& endpoint) {
+json::object operation_of(const Route& route) {
   const json::value problem = {
       {"description", "An error."},
       {"content",
        {{"application/problem+json", {{"schema", reference_to("Problem")}}},
-        {kTextType, json::object()}}}};  // the checks that fail
-  json::object operation = {{"summary", endpoint.about},
-                            {"parameters", parameters_of(endpoint)},
-                            {"responses",
-                             {{"2XX", {{"description", "OK"}, {"content", content_of(endpoint)}}},
-                              {"default", problem}}}};
-  if (!endpoint.is_open) operation["security"] = {{{"token", json::array()}}};
-  if (endpoint.method != "GET" && endpoint.method != "DELETE") {
-    const auto type = endpoint.is_open ? kTextType : kJsonType;
+        {"text/plain", json::object()}}}};  // the checks that fail
+  json::object operation = {
+      {"summary", route.about},
+      {"parameters", parameters_of(route)},
+      {"responses",
+       {{"2XX", {{"description", "OK"}, {"content", content_of(route)}}}, {"default", problem}}}};
+  if (route.is_change()) operation["security"] = {{{"token", json::array()}}};
+  if (route.method != "GET" && route.method != "DELETE") {
+    const auto type = route.is_change() ? kJsonType : "text/plain";
     operation["requestBody"] = {
-        {"description", endpoint.is_open ? "Rows" : "The parameters, instead of the query."},
+        {"description", route.is_change() ? "The parameters, instead of the query." : "Rows"},
         {"content", {{type, json::object()}}}};
   }
   return operation;
@@ -205,7 +178,7 @@ json::object operation_of(const Endpoint& endpoint) {
 
 }  // namespace
 
-std::string openapi_document(std::span<const Endpoint> endpoints) {
+std::string openapi_document(std::span<const Route> routes) {
   json::value document = json::parse(kFrame);
   json::object& schemas = document.at("components").at("schemas").as_object();
   schemas["Status"] = schema_of<NodeStatus>(about);
@@ -218,15 +191,13 @@ std::string openapi_document(std::span<const Endpoint> endpoints) {
   // The data of events, by their types: "status" has the schema Status.
   schemas["member"] = schema_of<MemberStatus>(about);
   schemas["coordinator"] = schema_of<Leaders>(about);
-  schemas["evaluation"] = schema_of<HistoryPoint>(about);
+  schemas["evaluation"] = schema_of<HistoryRow>(about);
   schemas["finished"] = schema_of<Finished>(about);
   json::object paths;
-  for (const Endpoint& endpoint : endpoints) {
-    std::string method(endpoint.method);
+  for (const Route& route : routes) {
+    std::string method(route.method);
     std::ranges::transform(method, method.begin(), ascii_lower);
-    json::value& path = paths[endpoint.pattern];
-    if (path.is_null()) path.emplace_object();
-    path.as_object()[method] = operation_of(endpoint);
+    paths[route.pattern].emplace_object()[method] = operation_of(route);
   }
   document.as_object()["paths"] = std::move(paths);
   return json_text(document) + '\n';

@@ -7,8 +7,7 @@
 
 namespace hogwild::http {
 
-/// What programs need to know of `endpoints`: an OpenAPI 3.1 document, with a schema for each
-/// answer in JSON.
-[[nodiscard]] std::string openapi_document(std::span<const Endpoint> endpoints);
+/// An OpenAPI 3.1 document of `routes`, with a schema for each JSON answer.
+[[nodiscard]] std::string openapi_document(std::span<const Route> routes);
 
 }  // namespace hogwild::http

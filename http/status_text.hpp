@@ -1,9 +1,7 @@
 #pragma once
 
 #include <boost/json/value.hpp>
-#include <span>
 #include <string>
-#include <string_view>
 
 #include "http/status.hpp"
 
@@ -22,10 +20,6 @@ namespace hogwild::http {
 [[nodiscard]] std::string text_of(const Settings& settings);
 /// One value in a cell: lists joined by commas, objects as key=value. Null is an empty text.
 [[nodiscard]] std::string cell_of(const boost::json::value& value);
-
-/// "[+]name ok" or "[-]name failed: reason" a line, as Kubernetes components answer.
-[[nodiscard]] std::string health_text(std::string_view endpoint,
-                                      std::span<const HealthCheck> checks);
 
 /// Comma-separated with a header line; unknown is an empty field.
 [[nodiscard]] std::string history_csv(const History& history);

@@ -40,17 +40,10 @@ std::expected<TlsContext, std::string> server_tls(const std::filesystem::path& c
     return std::unexpected("cannot use the certificate " + certificate.string() + ": " +
                            error.message());
   }
-  // Fails too where the key is not that of the certificate.
+  // Also fails if the key is not that of the certificate.
   context->use_private_key_file(key.string(), ssl::context::pem, error);
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
   return context;
-}
-
-void expect_host(SSL* connection, const std::string& host) {
-  auto* expected = SSL_get0_param(connection);
-  if (X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) == 1) return;
-  X509_VERIFY_PARAM_set1_host(expected, host.c_str(), 0);  // A name, then.
-  SSL_set_tlsext_host_name(connection, host.c_str());
 }
 
 }  // namespace hogwild::http

@@ -19,7 +19,4 @@ using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
 [[nodiscard]] std::expected<TlsContext, std::string> server_tls(
     const std::filesystem::path& certificate, const std::filesystem::path& key);
 
-/// Makes the handshake of `connection` fail unless the certificate is valid for `host`.
-void expect_host(SSL* connection, const std::string& host);
-
 }  // namespace hogwild::http

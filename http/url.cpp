@@ -1,5 +1,6 @@
 #include "http/url.hpp"
 
+#include <fmt/format.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
@@ -7,254 +8,262 @@
 #include <boost/asio/ip/network_v4.hpp>
 #include <boost/asio/ip/network_v6.hpp>
 #include <charconv>
+#include <cstdlib>
 #include <initializer_list>
-#include <utility>
 
-#include "http/ascii.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::http {
-
 namespace {
 
 namespace ip = boost::asio::ip;
 
-constexpr std::uint16_t kHttpPort = 80;
-constexpr std::uint16_t kHttpsPort = 443;
+constexpr std::size_t kLongestHost = 253;        // RFC 1035
+constexpr std::uint16_t kUsualProxyPort = 1080;  // as in curl
 
-bool is_unreserved(char c) {
-  return is_digit(c) || (ascii_lower(c) >= 'a' && ascii_lower(c) <= 'z') || c == '-' || c == '.' ||
-         c == '_' || c == '~';
+std::uint16_t usual_port(bool is_tls) { return is_tls ? 443 : 80; }
+
+/// Nothing if `host` is a name, or has a zone (fe80::1%eth0), which other machines cannot use.
+std::optional<ip::address> address_of(const std::string& host) {
+  boost::system::error_code error;
+  const auto address = ip::make_address(host, error);
+  if (error || host.contains('%')) return std::nullopt;
+  return address;
+}
+
+/// Nothing if a '%' is not followed by two hex digits, or if the result has a control character.
+std::optional<std::string> percent_decoded(std::string_view text) {
+  std::string out;
+  for (; !text.empty(); text.remove_prefix(text.front() == '%' ? 3 : 1)) {
+    auto byte = static_cast<unsigned char>(text.front());
+    if (byte == '%' &&
+        (text.size() < 3 || std::from_chars(&text[1], &text[2] + 1, byte, 16).ptr <= &text[2])) {
+      return std::nullopt;
+    }
+    out += static_cast<char>(byte);
+    if (is_control(out.back())) return std::nullopt;
+  }
+  return out;
 }
 
 }  // namespace
 
-std::string Url::authority() const {
-  const std::string text = server.text();
-  const bool is_usual = server.port == (is_tls ? kHttpsPort : kHttpPort);
-  return is_usual ? text.substr(0, text.rfind(':')) : text;
+// ── Hosts and ports ──
+
+std::string HostPort::text() const {
+  return (host.contains(':') ? '[' + host + ']' : host) + ':' + std::to_string(port);
 }
 
-std::string Url::target(std::string_view name) const { return path + '/' + percent_encode(name); }
+bool HostPort::is_address() const { return address_of(host).has_value(); }
+
+bool HostPort::is_loopback() const {
+  const auto address = address_of(host);
+  return address ? address->is_loopback() : host == "localhost";
+}
+
+bool HostPort::is_any_address() const {
+  const auto address = address_of(host);
+  return address && address->is_unspecified();
+}
+
+std::expected<HostPort, std::string> parse_host_port(std::string_view text,
+                                                     std::optional<std::uint16_t> default_port) {
+  constexpr const char* kRightForm = "expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420";
+  if (text.contains("://")) return std::unexpected("expected HOST:PORT, not a URL");
+  std::string host;
+  if (text.starts_with('[')) {
+    if (!text.contains(']')) return std::unexpected("the bracket is not closed");
+    host = take_until(text, ']').substr(1);
+    const auto address = address_of(host);
+    if (!address || !address->is_v6()) {
+      return std::unexpected("the brackets contain no IPv6 address");
+    }
+  } else {
+    host = text.substr(0, text.rfind(':'));
+    text.remove_prefix(host.size());
+    if (host.contains(':')) {
+      return std::unexpected("an IPv6 address needs brackets, such as [::1]:7420");
+    }
+    if (host.empty() || host.size() > kLongestHost || !std::ranges::all_of(host, is_name_letter)) {
+      return std::unexpected(kRightForm);
+    }
+  }
+  if (text.empty() && default_port) return HostPort{host, *default_port};
+  if (!text.starts_with(':')) return std::unexpected(kRightForm);
+  const auto port = parse_whole<std::uint16_t>(text.substr(1), 0, UINT16_MAX);
+  if (!port) return std::unexpected("the port is not a number from 0 to 65535");
+  return HostPort{host, *port};
+}
+
+std::expected<HostPort, std::string> parse_destination(std::string_view text,
+                                                       std::optional<std::uint16_t> default_port) {
+  auto parsed = parse_host_port(text, default_port);
+  if (!parsed || parsed->port != 0) return parsed;
+  return std::unexpected("port 0 cannot be reached");
+}
+
+// ── URLs ──
+
+UrlParts::UrlParts(std::string_view text) {
+  if (const auto end = text.find("://"); end != std::string_view::npos) {
+    scheme = text.substr(0, end);
+    text.remove_prefix(end + 3);
+  }
+  // The password of a proxy may contain a '?'.
+  const auto user_end = text.substr(0, text.find('/')).rfind('@');
+  authority = text.substr(0, text.find_first_of("/?", user_end + 1));
+  rest = text.substr(authority.size());
+}
+
+bool UrlParts::is_tls() const { return ascii_iequal(scheme, "https"); }
+
+bool UrlParts::is_web() const { return is_tls() || ascii_iequal(scheme, "http"); }
+
+std::string Url::authority() const {
+  const std::string text = server.text();
+  return server.port == usual_port(is_tls) ? text.substr(0, text.rfind(':')) : text;
+}
+
+std::string Url::target(std::string_view name) const {
+  std::string out = path + '/';
+  for (const char c : name) {
+    const bool is_unreserved = is_name_letter(c) || c == '~';
+    out += is_unreserved ? std::string(1, c) : fmt::format("%{:02X}", static_cast<std::uint8_t>(c));
+  }
+  return out;
+}
 
 std::string Url::link(std::string_view name) const {
   return (is_tls ? "https://" : "http://") + authority() + target(name);
 }
 
 std::expected<Url, std::string> parse_url(std::string_view text) {
-  Url url;
   if (!std::ranges::all_of(text, is_visible)) {
     return std::unexpected("it must be printable ASCII without spaces");
   }
-  const auto scheme_end = text.find("://");
-  const auto scheme = text.substr(0, scheme_end);
-  const bool is_http = ascii_iequal(scheme, "http");
-  url.is_tls = ascii_iequal(scheme, "https");
-  if (scheme_end == std::string_view::npos || (!is_http && !url.is_tls)) {
-    return std::unexpected("it must begin with http:// or https://");
-  }
-  text.remove_prefix(scheme_end + 3);
-  if (text.find_first_of("?#") != std::string_view::npos) {
+  const UrlParts parts(text);
+  if (!parts.is_web()) return std::unexpected("it must begin with http:// or https://");
+  if (text.contains('?') || text.contains('#')) {
     return std::unexpected("it must not contain '?' or '#'");
   }
-  const auto path_begin = std::min(text.find('/'), text.size());
-  const auto authority = text.substr(0, path_begin);
-  if (authority.empty()) return std::unexpected("it has no host");
-  if (authority.find('@') != std::string_view::npos) {
+  if (parts.authority.empty()) return std::unexpected("it has no host");
+  if (parts.authority.contains('@')) {
     return std::unexpected("it must not contain a user name or password");
   }
-  auto server = parse_destination(authority, url.is_tls ? kHttpsPort : kHttpPort);
-  if (!server) return std::unexpected(std::move(server.error()));
-  url.server = std::move(*server);
-  url.path = text.substr(path_begin);
-  while (url.path.ends_with('/')) url.path.pop_back();
-  return url;
+  const auto server = parse_destination(parts.authority, usual_port(parts.is_tls()));
+  if (!server) return std::unexpected(server.error());
+  return Url{parts.is_tls(), *server,
+             std::string(parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1))};
 }
 
-std::string percent_encode(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    if (is_unreserved(c)) {
-      out += c;
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out += '%';
-      out += kHex[byte >> 4];
-      out += kHex[byte & 15];
-    }
-  }
-  return out;
-}
-
-namespace {
-
-/// Decoded text without control characters.
-std::optional<std::string> clean_text(std::string_view text) {
-  auto decoded = percent_decode(text);
-  if (!decoded || std::ranges::any_of(*decoded, is_control)) return std::nullopt;
-  return decoded;
-}
-
-/// Splits "http://authority/path?query"; leaves `text` beginning with '/' or '?'.
-std::optional<std::string> take_authority(std::string_view& text) {
-  for (const std::string_view scheme : {"http://", "https://"}) {
-    if (!ascii_iequal(text.substr(0, scheme.size()), scheme)) continue;
-    text.remove_prefix(scheme.size());
-    const auto end = std::min(text.find_first_of("/?"), text.size());
-    const std::string authority(text.substr(0, end));
-    text.remove_prefix(end);
-    return authority;
-  }
-  return std::nullopt;
-}
-
-}  // namespace
-
-std::optional<std::string_view> Target::find(std::string_view name) const {
+std::optional<std::string_view> RequestTarget::find(std::string_view name) const {
   for (const auto& [key, value] : query) {
     if (key == name) return value;
   }
   return std::nullopt;
 }
 
-std::optional<std::string> percent_decode(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    unsigned byte = 0;
-    const char* const digits = text.data() + i + 1;
-    if (text.size() - i < 3 || std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) {
-      return std::nullopt;
-    }
-    out += static_cast<char>(byte);
-    i += 2;
+std::optional<RequestTarget> parse_target(std::string_view text) {
+  RequestTarget target;
+  if (const UrlParts parts(text); parts.is_web()) {
+    target.authority = parts.authority;
+    text = parts.rest;
+  } else if (!text.starts_with('/')) {
+    return std::nullopt;
   }
-  return out;
-}
-
-std::optional<Target> parse_target(std::string_view text) {
-  Target target;
-  target.authority = take_authority(text);
-  std::string_view raw_path = take_until(text, '?');
-  if (raw_path.empty() && target.authority) raw_path = "/";
-  if (!raw_path.starts_with('/')) return std::nullopt;
-  auto path = clean_text(raw_path);
+  const auto path = percent_decoded(take_until(text, '?'));
   if (!path) return std::nullopt;
-  target.path = std::move(*path);
-
+  target.path = path->empty() ? "/" : *path;
   while (!text.empty()) {
-    std::string_view value = take_until(text, '&');
-    if (value.empty()) continue;
-    const std::string_view raw_name = take_until(value, '=');
-    auto name = clean_text(raw_name);
-    std::string spaced(value);
+    std::string_view parameter = take_until(text, '&');
+    if (parameter.empty()) continue;
+    auto name = percent_decoded(take_until(parameter, '='));
+    std::string spaced(parameter);
     std::ranges::replace(spaced, '+', ' ');
-    auto decoded = clean_text(spaced);
-    if (!name || !decoded) return std::nullopt;
-    target.query.emplace_back(std::move(*name), std::move(*decoded));
+    auto value = percent_decoded(spaced);
+    if (!name || !value) return std::nullopt;
+    target.query.emplace_back(std::move(*name), std::move(*value));
   }
   return target;
 }
 
+// ── Proxies ──
+
 namespace {
 
-constexpr std::uint16_t kHttpProxyPort = 1080;  // As curl has it where none is given.
-
 std::string base64(std::string_view text) {
-  std::string out(4 * ((text.size() + 2) / 3) + 1, '\0');  // EVP_EncodeBlock ends it with a zero.
-  const int length = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                                     reinterpret_cast<const unsigned char*>(text.data()),
-                                     static_cast<int>(text.size()));
-  out.resize(static_cast<std::size_t>(length));
+  std::string out(4 * ((text.size() + 2) / 3), '\0');
+  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                  reinterpret_cast<const unsigned char*>(text.data()),
+                  static_cast<int>(text.size()));
   return out;
 }
 
 /// Whether `host` is an address in a block such as 10.0.0.0/8.
 bool is_in_block(const std::string& host, const std::string& block) {
+  const auto address = address_of(host);
+  if (!address) return false;
   boost::system::error_code error;
-  const auto address = ip::make_address(host, error);
-  if (error) return false;
-  const auto has = [&](const auto& network, const auto& alone) {
-    return !error && alone.canonical() == network.canonical();
+  const auto has = [&]<typename Network>(const Network& network, const auto& alone) {
+    return !error && Network(alone, network.prefix_length()).canonical() == network.canonical();
   };
-  if (address.is_v4()) {
-    const auto network = ip::make_network_v4(block, error);
-    return has(network, ip::network_v4(address.to_v4(), network.prefix_length()));
-  }
-  const auto network = ip::make_network_v6(block, error);
-  return has(network, ip::network_v6(address.to_v6(), network.prefix_length()));
+  return address->is_v4() ? has(ip::make_network_v4(block, error), address->to_v4())
+                          : has(ip::make_network_v6(block, error), address->to_v6());
 }
 
 /// Whether `list`, the value of no_proxy, has `host` in it.
 bool is_listed(const std::string& host, std::string_view list) {
   while (!list.empty()) {
-    const auto end = std::min(list.find_first_of(", \t"), list.size());
-    auto entry = list.substr(0, end);
-    list.remove_prefix(std::min(end + 1, list.size()));
+    auto entry = list.substr(0, list.find_first_of(", \t"));
+    list.remove_prefix(std::min(entry.size() + 1, list.size()));
     if (entry == "*") return true;
     if (entry.starts_with('.')) entry.remove_prefix(1);
     if (entry.starts_with('[') && entry.ends_with(']')) entry = entry.substr(1, entry.size() - 2);
     if (entry.empty()) continue;
     if (ascii_iequal(host, entry) || is_in_block(host, std::string(entry))) return true;
-    const std::string below = '.' + std::string(entry);  // what is below a name, not an address
-    if (host.size() > below.size() && !HostPort{std::string(entry)}.is_address() &&
-        ascii_iequal(std::string_view(host).substr(host.size() - below.size()), below)) {
+    const std::string domain = '.' + std::string(entry);
+    if (host.size() > domain.size() && !address_of(std::string(entry)) &&
+        ascii_iequal(host.substr(host.size() - domain.size()), domain)) {
       return true;
     }
   }
   return false;
 }
 
-/// Name and value of the first variable that is set and not empty.
-std::optional<std::pair<const char*, std::string_view>> first_set(
-    const Environment& environment, std::initializer_list<const char*> names) {
+/// Name and value of the first variable that is set and not empty. Both are empty if none is.
+std::pair<std::string_view, std::string_view> first_set(std::initializer_list<const char*> names) {
   for (const char* const name : names) {
-    const char* const value = environment(name);
-    if (value != nullptr && *value != '\0') return std::pair{name, std::string_view(value)};
+    const char* const value = std::getenv(name);
+    if (value != nullptr && *value != '\0') return {name, value};
   }
-  return std::nullopt;
+  return {};
 }
 
-std::expected<Proxy, std::string> parse_proxy(std::string_view text) {
-  const auto scheme_end = text.find("://");
-  if (scheme_end != std::string_view::npos) {
-    if (!ascii_iequal(text.substr(0, scheme_end), "http")) {
-      return std::unexpected("only proxies at http:// are supported");
-    }
-    text.remove_prefix(scheme_end + 3);
+std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
+  if (!url.scheme.empty() && !ascii_iequal(url.scheme, "http")) {
+    return std::unexpected("only proxies at http:// are supported");
   }
-  text = text.substr(0, text.find('/'));
-  Proxy proxy;
-  if (const auto at = text.rfind('@'); at != std::string_view::npos) {
-    const std::string user(text.substr(0, at));
-    proxy.authorization = "Basic " + base64(percent_decode(user).value_or(user));
-    text.remove_prefix(at + 1);
-  }
-  auto server = parse_destination(text, kHttpProxyPort);
-  if (!server) return std::unexpected(std::move(server.error()));
-  proxy.server = std::move(*server);
-  return proxy;
+  const auto at = url.authority.rfind('@');
+  const auto server = parse_destination(url.authority.substr(at + 1), kUsualProxyPort);
+  if (!server) return std::unexpected(server.error());
+  if (at == std::string_view::npos) return Proxy{*server};
+  const std::string user(url.authority.substr(0, at));
+  return Proxy{*server, "Basic " + base64(percent_decoded(user).value_or(user))};
 }
 
 }  // namespace
 
-std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url,
-                                                            const Environment& environment) {
-  auto found = url.is_tls ? first_set(environment, {"https_proxy", "HTTPS_PROXY"})
-                          : first_set(environment, {"http_proxy"});
-  if (!found) found = first_set(environment, {"all_proxy", "ALL_PROXY"});
-  if (!found) return std::nullopt;
-  const auto exempt = first_set(environment, {"no_proxy", "NO_PROXY"});
-  if (exempt && is_listed(url.server.host, exempt->second)) return std::nullopt;
-  auto proxy = parse_proxy(found->second);
-  if (!proxy) {
-    return std::unexpected("the proxy of " + std::string(found->first) +
-                           " in the environment cannot be used: " + proxy.error());
+std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url) {
+  const auto [name, value] =
+      url.is_tls ? first_set({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"})
+                 : first_set({"http_proxy", "all_proxy", "ALL_PROXY"});
+  if (name.empty() || is_listed(url.server.host, first_set({"no_proxy", "NO_PROXY"}).second)) {
+    return std::nullopt;
   }
-  return std::optional(std::move(*proxy));
+  auto proxy = parse_proxy(UrlParts(value));
+  if (proxy) return std::move(*proxy);
+  return std::unexpected(
+      fmt::format("the proxy of {} in the environment cannot be used: {}", name, proxy.error()));
 }
 
 }  // namespace hogwild::http

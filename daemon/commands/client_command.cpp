@@ -12,7 +12,6 @@
 #include <thread>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/commands/find_node.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
@@ -38,13 +37,9 @@ struct Failure {
   bool is_gone = false;  ///< No node is there.
 };
 
-http::WallTime wall_now() {
-  return std::chrono::time_point_cast<std::chrono::milliseconds>(std::chrono::system_clock::now());
-}
-
 /// What a refusal means, and what can be done about it.
-Failure refusal(const ClientOptions& options, const http::ClientResponse& response) {
-  std::string text = options.node.text() + ": " + http::problem_detail(response);
+Failure refusal(const Options& options, const http::ClientResponse& response) {
+  std::string text = options.nodes[0].text() + ": " + http::problem_detail(response);
   if (response.status == 401) {
     text += options.http_token_file.empty()
                 ? "; add --http-token-file FILE (event=token_made in the node's log has its path)"
@@ -57,17 +52,16 @@ Failure refusal(const ClientOptions& options, const http::ClientResponse& respon
 
 /// Requests to one node.
 struct NodeClient {
-  const ClientOptions& options;
+  const Options& options;
   std::optional<std::string> token{};
 
   /// Returns the body of the answer. With `body` the request is a POST.
   [[nodiscard]] std::expected<std::string, Failure> ask(
       std::string target, std::string accept, std::optional<std::string> body = {}) const {
-    auto answer = http::fetch({.server = options.node,
-                               .method = body ? "POST" : "GET",
+    auto answer = http::fetch({.server = options.nodes[0],
                                .target = std::move(target),
                                .accept = std::move(accept),
-                               .body = body.value_or(""),
+                               .body = std::move(body),
                                .token = token,
                                .is_tls = options.is_tls,
                                .authorities = options.ca_file});
@@ -88,7 +82,8 @@ struct NodeClient {
     if (!body) return std::unexpected(body.error());
     json::value value = http::parse_json(*body);
     if (value.is_object()) return value;
-    return std::unexpected(Failure{options.node.text() + " answers, but not as a hogwild node"});
+    return std::unexpected(
+        Failure{options.nodes[0].text() + " answers, but not as a hogwild node"});
   }
 };
 
@@ -111,7 +106,8 @@ std::expected<std::string, Failure> screen(const NodeClient& node, Command comma
   return http::status_summary(*status, node.options.is_tls ? "https" : "http");
 }
 
-int show_once(const NodeClient& node, const ClientOptions& options) {
+int show_once(const NodeClient& node) {
+  const Options& options = node.options;
   std::expected<std::string, Failure> text;
   if (options.format == OutputFormat::kJson) {
     text = node.ask(target_of(options.command), "application/json");
@@ -128,16 +124,17 @@ int show_once(const NodeClient& node, const ClientOptions& options) {
 
 // ── Again and again ──
 
-/// Shows a node as it goes; show() is called once for each time that something is to be shown.
+/// Asks a node again and again. Redraws a terminal, and appends lines to anything else.
 class Watch {
  public:
-  Watch(const NodeClient& node, const ClientOptions& options)
-      : node_(node), options_(options), terminal_(terminal_size(STDOUT_FILENO)) {}
+  explicit Watch(const NodeClient& node)
+      : node_(node), options_(node.options), terminal_(terminal_size(STDOUT_FILENO)) {}
 
   int run() {
     const bool is_redrawn = terminal_ && options_.format == OutputFormat::kText;
-    if (is_redrawn) say(stdout, "\x1b[2J");
-    if (is_redrawn) {  // the prompt comes below what was drawn
+    if (is_redrawn) {
+      say(stdout, "\x1b[2J");
+      // The prompt comes below what was drawn.
       static_cast<void>(std::signal(SIGINT, [](int) {
         static_cast<void>(!::write(STDOUT_FILENO, "\n", 1));
         ::_exit(kInterrupted);
@@ -187,9 +184,9 @@ class Watch {
       const auto answer = node_.get_json(target_of(options_.command));
       if (!answer) return std::unexpected(answer.error());
       if (options_.command == kMembersCommand) {
-        for (const auto& line : changes_.lines(*answer, wall_now())) print_line(line);
+        for (const auto& line : changes_.lines(*answer, http::wall_now())) print_line(line);
       } else {
-        print_line(http::status_line(*answer, wall_now()));
+        print_line(http::status_line(*answer, http::wall_now()));
       }
     }
     std::fflush(stdout);
@@ -199,12 +196,12 @@ class Watch {
   [[nodiscard]] int node_has_ended(bool is_redrawn) const {
     if (is_redrawn) say(stdout, "\n");
     std::fflush(stdout);
-    say(stderr, "hogwild {}: {} has ended\n", words_of(options_.command), options_.node.text());
+    say(stderr, "hogwild {}: {} has ended\n", words_of(options_.command), options_.nodes[0].text());
     return kDone;
   }
 
   const NodeClient& node_;
-  const ClientOptions& options_;
+  const Options& options_;
   std::optional<TerminalSize> terminal_;
   std::string frame_;
   http::MemberChanges changes_;
@@ -215,16 +212,17 @@ class Watch {
 
 /// The token that a node on this machine has made for this user. Nothing: --http-token-file must
 /// name it.
-std::optional<std::string> token_of_node(const ClientOptions& options) {
-  if (!options.node.is_loopback()) return std::nullopt;
+std::optional<std::string> token_of_node(const Options& options) {
+  if (!options.nodes[0].is_loopback()) return std::nullopt;
   const auto config = NodeClient{options}.get_json("/v1/config");
   if (!config) return std::nullopt;
   const json::value& file = http::part(*config, {"settings", "http-token-file"});
-  return file.is_string() ? own_token(std::string(file.get_string()), options.node.port)
+  return file.is_string() ? own_token(std::string(file.get_string()), options.nodes[0].port)
                           : std::nullopt;
 }
 
-int act(const NodeClient& node, const ClientOptions& options) {
+int act(const NodeClient& node) {
+  const Options& options = node.options;
   const bool is_stop = options.command == kStopCommand;
   std::string body;
   if (!options.reason.empty()) body = http::json_text(json::object{{"reason", options.reason}});
@@ -237,15 +235,15 @@ int act(const NodeClient& node, const ClientOptions& options) {
   } else if (is_stop) {
     print_line("the run ends: its nodes write the result, and exit unless they serve it");
   } else {
-    print_line(options.node.text() + " leaves its cluster and exits");
+    print_line(options.nodes[0].text() + " leaves its cluster and exits");
   }
   return kDone;
 }
 
 }  // namespace
 
-int run_client(ClientOptions options) {
-  if (options.node.port == 0) options.node = find_node();
+int run_client(Options options) {
+  if (options.nodes.empty()) options.nodes = {find_node()};
   std::optional<std::string> token;
   if (!options.http_token_file.empty()) {
     token = read_token(options.http_token_file);
@@ -259,8 +257,8 @@ int run_client(ClientOptions options) {
   const bool is_change = options.command == kStopCommand || options.command == kLeaveCommand;
   if (is_change && !token) token = token_of_node(options);
   const NodeClient node{options, std::move(token)};
-  if (is_change) return act(node, options);
-  return options.watch ? Watch(node, options).run() : show_once(node, options);
+  if (is_change) return act(node);
+  return options.watch ? Watch(node).run() : show_once(node);
 }
 
 }  // namespace hogwild::daemon

@@ -38,7 +38,7 @@ std::expected<void, std::string> write_text(const sgd::Dataset& dataset, OutputF
   return file.commit();
 }
 
-/// Writes the weights of rows beside their text, where they are found again.
+/// Writes the weights of rows beside their text. The reader looks for them there.
 std::expected<void, std::string> write_weights(const sgd::Dataset& dataset,
                                                const std::filesystem::path& text) {
   const bool is_named = !text.empty() && text != "-";
@@ -116,7 +116,7 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
   return kDone;
 }
 
-/// What numbers stand for, where labels were names.
+/// Prints the number of each class, if labels were names.
 void print_classes(const sgd::Recipe& recipe) {
   constexpr std::size_t kMostPrinted = 20;
   const std::size_t count = std::min(recipe.classes.size(), kMostPrinted);
@@ -128,7 +128,7 @@ void print_classes(const sgd::Recipe& recipe) {
   }
 }
 
-/// What was decided when raw data were read.
+/// Prints the decisions about raw data, and writes the recipe if `fit` is not null.
 std::expected<void, std::string> finish_recipe(const sgd::RawReading& raw, OutputFile* fit) {
   for (const std::string& note : raw.notes) say(stderr, "{}\n", note);
   constexpr std::size_t kManyClasses = 20;
@@ -145,7 +145,7 @@ std::expected<void, std::string> finish_recipe(const sgd::RawReading& raw, Outpu
 }
 
 /// Lays rows out for training where they are written: a cache may be larger than the memory.
-int write_cache(const sgd::DataSource& source, const DataOptions& options, sgd::RawReading& raw,
+int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawReading& raw,
                 OutputFile* fit, OutputFile& output) {
   raw.names.emplace();
   std::expected<sgd::TrainingSet, sgd::DataError> set;
@@ -156,7 +156,7 @@ int write_cache(const sgd::DataSource& source, const DataOptions& options, sgd::
     LoadDisplay display;
     // Training with either kind of loss takes labels that can be both.
     set = sgd::load_training(
-        source, options.threads, display.progress(), &raw,
+        source, options.learn.threads, display.progress(), &raw,
         {.kind = {}, .room = std::move(*room), .file = file, .default_part = sgd::DataPart::kTest});
   }
   if (!set) return complain("data convert", set.error().message(), kBadData);
@@ -171,9 +171,9 @@ int write_cache(const sgd::DataSource& source, const DataOptions& options, sgd::
   if (!written) return complain("data", written.error(), kFailed);
   if (!raw.names->empty()) set->names = sgd::join_names(*raw.names, set->order);
   if (file) {
-    sgd::complete_cache(*set, options.threads, *file);
+    sgd::complete_cache(*set, options.learn.threads, *file);
   } else {
-    written = sgd::write_cache(*set, options.threads,
+    written = sgd::write_cache(*set, options.learn.threads,
                                [&output](std::string_view bytes) { return output.write(bytes); });
   }
   if (written) written = output.commit();
@@ -182,11 +182,11 @@ int write_cache(const sgd::DataSource& source, const DataOptions& options, sgd::
 
 }  // namespace
 
-int run_data(const DataOptions& options) {
-  sgd::RawReading raw{.options = options.raw};
-  std::optional<sgd::RawForm> form = options.from;
-  if (!options.recipe.empty()) {
-    auto recipe = sgd::load_recipe(options.recipe.string());
+int run_data(const Options& options) {
+  sgd::RawReading raw{.options = options.learn.raw};
+  std::optional<sgd::RawForm> form = options.learn.from;
+  if (!options.learn.recipe.empty()) {
+    auto recipe = sgd::load_recipe(options.learn.recipe.string());
     if (!recipe) return complain("data", recipe.error().message(), kBadData);
     form = form.value_or(recipe->form);
     raw.recipe = std::move(*recipe);
@@ -194,34 +194,26 @@ int run_data(const DataOptions& options) {
   const auto source = sgd::parse_data_source(options.data, form);
   if (!source) return complain("data", source.error(), kUsage);
   const bool writes = options.command != kDataInfoCommand;
-  if (options.command == kDataSynthCommand && !source->is_synthetic()) {
-    return complain("data synth",
-                    "'" + options.data + "' is no built-in data set; expected synth:rcv1", kUsage);
-  }
   const auto output = OutputFile::open(writes ? options.output : std::filesystem::path(),
                                        OutputFile::Form::kByName);
   if (!output) return complain("data", output.error(), kFailed);
-  std::unique_ptr<OutputFile> fit;
-  if (!options.fit.empty()) {
-    auto opened = OutputFile::open(options.fit);
-    if (!opened) return complain("data", opened.error(), kFailed);
-    fit = std::move(*opened);
-  }
+  const auto fit = OutputFile::open_if_named(options.fit);
+  if (!fit) return complain("data", fit.error(), kFailed);
   if (options.output.extension() == ".hwd") {
-    return write_cache(*source, options, raw, fit.get(), **output);
+    return write_cache(*source, options, raw, fit->get(), **output);
   }
   auto room = writes ? room_for_rows(*source) : sgd::RowRoom{};
   if (!room) return complain("data", room.error(), kFailed);
   const auto dataset = [&] {
     LoadDisplay display;
-    return sgd::load_data(*source, sgd::DataPart::kTest, options.threads, display.progress(), &raw,
-                          {.room = std::move(*room), .has_entries = writes});
+    return sgd::load_data(*source, sgd::DataPart::kTest, options.learn.threads, display.progress(),
+                          &raw, {.room = std::move(*room), .has_entries = writes});
   }();
   if (!dataset) return complain("data", dataset.error().message(), kBadData);
-  if (const auto written = finish_recipe(raw, fit.get()); !written) {
+  if (const auto written = finish_recipe(raw, fit->get()); !written) {
     return complain("data", written.error(), kFailed);
   }
-  if (!writes) return print_info(*dataset, options.json);
+  if (!writes) return print_info(*dataset, options.format == OutputFormat::kJson);
   auto written = write_text(*dataset, **output);
   if (written) written = write_weights(*dataset, options.output);
   return written ? kDone : complain("data", written.error(), kFailed);

@@ -1,11 +1,9 @@
-#include "daemon/commands/find_node.hpp"
-
 #include <boost/json.hpp>
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "daemon/options/options.hpp"
+#include "daemon/commands/commands.hpp"
 #include "http/client.hpp"
 #include "http/json_text.hpp"
 
@@ -30,10 +28,10 @@ std::pair<int, std::string> rank_of(const json::value& status) {
 
 }  // namespace
 
-http::HostPort find_node() {
+HostPort find_node() {
   http::ClientRequest request{.server = {"127.0.0.1", kDefaultHttpPort}};
   request.target = "/v1/status";
-  http::HostPort best = request.server;
+  HostPort best = request.server;
   std::pair<int, std::string> best_rank(-1, "");
   std::string best_run;
   for (int i = 0; i < kMostNodes; ++i, request.server.port += 2) {

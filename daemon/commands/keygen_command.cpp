@@ -9,7 +9,6 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/net/cluster_key.hpp"
-#include "daemon/net/key_rotation.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -27,7 +26,7 @@ void print_new_key() {
 
 }  // namespace
 
-int run_keygen(const KeygenOptions& options) {
+int run_keygen(const Options& options) {
   const std::pair<const std::filesystem::path&, RotationStep> steps[] = {
       {options.add_to, RotationStep::kAdd},
       {options.promote_in, RotationStep::kPromote},

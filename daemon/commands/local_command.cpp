@@ -36,7 +36,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// How long nodes may take to leave when they are told to, and how long the result may take to be
+/// How long nodes may take to leave after SIGTERM, and how long the result may take to be
 /// shown when the nodes have ended.
 constexpr seconds kPatience{15};
 constexpr seconds kLongestResult{5};
@@ -49,7 +49,7 @@ class Children {
  public:
   struct Ended {
     pid_t id;
-    int exit_code;  ///< as a shell says it
+    int exit_code;  ///< as a shell reports it
   };
 
   Children() {
@@ -70,7 +70,7 @@ class Children {
     return id;
   }
 
-  /// The next process that has ended. Nothing where a signal says that all should end, or where
+  /// The next process that has ended. Nothing if a signal asks for the end, or if
   /// `limit` passes.
   std::optional<Ended> wait(std::optional<seconds> limit = {}) {
     for (;;) {
@@ -99,7 +99,7 @@ class Children {
     while (!running_.empty() && ::waitpid(running_.back(), nullptr, 0) > 0) running_.pop_back();
   }
 
-  /// Whether a signal says that all should end.
+  /// Whether a signal asks for the end.
   [[nodiscard]] bool should_end() {
     sigset_t ending = awaited_;
     ::sigdelset(&ending, SIGCHLD);
@@ -129,7 +129,7 @@ std::string quoted(const std::string& text) {
   return word + "'";
 }
 
-/// Where a node listens, as it tells this process through a pipe.
+/// Where a node listens, as it reports to this process through a pipe.
 struct Ports {
   unsigned node = 0;
   std::uint16_t gossip = 0;
@@ -138,8 +138,8 @@ struct Ports {
 
 class LocalSwarm {
  public:
-  explicit LocalSwarm(const LocalOptions& options)
-      : options_(options.node), is_demo_(options.is_demo), nodes_(options.nodes) {}
+  explicit LocalSwarm(const Options& options)
+      : options_(options), is_demo_(options.command == kDemoCommand), nodes_(options.node_count) {}
 
   int run() {
     if (const auto claimed = claim_directory(); !claimed) {
@@ -157,7 +157,7 @@ class LocalSwarm {
     if (const int code = share_data(); code != kDone) return end(code);
     if (const int code = start_nodes(); code != kDone) return end(code);
     show_nodes();
-    watcher_ = children_.start([this] { return run_watch(watch_options()); });
+    watcher_ = children_.start([this] { return watch(); });
     return follow();
   }
 
@@ -167,8 +167,8 @@ class LocalSwarm {
     Ports ports{};
   };
 
-  /// The directory of the results belongs to one run at a time; where it is taken, the next one
-  /// with a number is.
+  /// The directory of the results belongs to one run at a time. If it is in use, a number is
+  /// added to its name.
   std::expected<void, std::string> claim_directory() {
     const std::filesystem::path wanted = options_.out.empty() ? "hogwild-out" : options_.out;
     options_.out = wanted;
@@ -203,8 +203,8 @@ class LocalSwarm {
       }
       options_.on_finish = OnFinish::kServe;
     }
-    // Everybody tells everybody: so many nodes on so few CPUs would do nothing else each 5 ms, the
-    // default. 20,000 datagrams a second for each CPU leave most of it to training.
+    // Each node sends to all others. At the default of 5 ms, many nodes on few CPUs would do
+    // nothing else. 20,000 datagrams per second and CPU leave most of the time for training.
     const auto most = nodes_.size() * nodes_.size() / (20 * std::max(1U, options_.learn.threads));
     if (is_given("broadcast-interval") || options_.mode != NodeMode::kAsync || most <= 5) return;
     options_.broadcast_interval = {.updates = 0, .time = milliseconds(most)};
@@ -335,14 +335,14 @@ class LocalSwarm {
       }
       ::close(pipe[0]);
       if (nodes_[0].ports.gossip != 0) continue;
-      const auto ended = children_.wait();  // it has said why
+      const auto ended = children_.wait();  // It has printed the reason.
       return ended ? ended->exit_code : kFailed;
     }
     return kDone;
   }
 
-  [[nodiscard]] NodeOptions node_options(std::size_t index, int pipe) const {
-    NodeOptions node = options_;
+  [[nodiscard]] Options node_options(std::size_t index, int pipe) const {
+    Options node = options_;
     node.name = fmt::format("node-{}", index + 1);
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
@@ -391,20 +391,17 @@ class LocalSwarm {
     }
   }
 
-  [[nodiscard]] WatchOptions watch_options() const {
-    WatchOptions watch;
+  [[nodiscard]] int watch() const {
+    std::vector<HostPort> endpoints;
     for (const Node& node : nodes_) {
-      if (node.ports.http != 0) watch.nodes.push_back({"127.0.0.1", node.ports.http});
+      if (node.ports.http != 0) endpoints.push_back({"127.0.0.1", node.ports.http});
     }
-    watch.is_tls = !options_.http_cert.empty();
-    watch.ca_file = options_.http_cert;
-    watch.log_level = options_.log.level;
-    return watch;
+    return watch_own_nodes(options_, endpoints);
   }
 
   // ── The end ──
 
-  /// Until all have ended, or a signal says that they should.
+  /// Until all have ended, or a signal asks for the end.
   int follow() {
     int watched = -1;
     int failure = kDone;         // of the first node that failed
@@ -427,16 +424,17 @@ class LocalSwarm {
         continue;
       }
       if (failure == kDone) failure = ended->exit_code;
-      // That a node was killed is told as the others see it.
+      // The watcher reports a killed node when the others notice it.
       if (watched < 0 && ended->exit_code > 128 && options_.log.level > 0) continue;
       say(stdout, "node-{} ended without a result, exit code {}\n", node - nodes_.begin() + 1,
           ended->exit_code);
     }
     if (children_.signal() != 0 || watched == kDone) return end(kDone);
     if (done == nullptr) return end(failure);
-    // The run was over before it could be followed: its files tell the result.
-    const auto name = fmt::format("node-{}", done - nodes_.data() + 1);
-    return end(run_report({.directory = options_.out / name, .upload = {}, .ca_file = {}}));
+    // The run was over before it could be followed: its files have the result.
+    Options report;
+    report.out = options_.out / fmt::format("node-{}", done - nodes_.data() + 1);
+    return end(run_report(report));
   }
 
   /// Leaves nothing running. The exit code is `code`, or that of the signal that came.
@@ -453,7 +451,7 @@ class LocalSwarm {
     return signal != 0 ? 128 + signal : code;
   }
 
-  NodeOptions options_;
+  Options options_;
   bool is_demo_;
   std::vector<Node> nodes_;
   unsigned cpus_ = 0;  ///< to be shared out; 0: each node has as many threads as were asked for
@@ -463,6 +461,6 @@ class LocalSwarm {
 
 }  // namespace
 
-int run_local(const LocalOptions& options) { return LocalSwarm(options).run(); }
+int run_local(const Options& options) { return LocalSwarm(options).run(); }
 
 }  // namespace hogwild::daemon

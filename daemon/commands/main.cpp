@@ -12,7 +12,6 @@
 #include <new>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
@@ -68,28 +67,41 @@ void settle_signals() {
   ::sigaction(SIGBUS, &bus_error, nullptr);
 }
 
-int run(const PrintedText& answer) {
-  say(stdout, "{}", answer.text);
+int run(const Options& options) {
+  const auto with_memory_watch = [&](auto command) {
+    const auto watch = watch_memory();
+    return command(options);
+  };
+  switch (options.command) {
+    case kNodeCommand:
+      return run_node(options);
+    case kLocalCommand:
+    case kDemoCommand:
+      return run_local(options);
+    case kTrainCommand:
+      return with_memory_watch(run_train);
+    case kPredictCommand:
+      return with_memory_watch(run_predict);
+    case kDataInfoCommand:
+    case kDataConvertCommand:
+    case kDataSynthCommand:
+      return with_memory_watch(run_data);
+    case kStatusCommand:
+    case kMembersCommand:
+    case kStopCommand:
+    case kLeaveCommand:
+      return run_client(options);
+    case kWatchCommand:
+      return run_watch(options);
+    case kReportCommand:
+      return run_report(options);
+    case kKeygenCommand:
+      return run_keygen(options);
+    case kPrintCommand:
+      say(stdout, "{}", options.text);
+  }
   return kDone;
 }
-int run(const NodeOptions& options) { return run_node(options); }
-int run(const TrainOptions& options) {
-  const auto watch = watch_memory();
-  return run_train(options);
-}
-int run(const PredictOptions& options) {
-  const auto watch = watch_memory();
-  return run_predict(options);
-}
-int run(const DataOptions& options) {
-  const auto watch = watch_memory();
-  return run_data(options);
-}
-int run(const ClientOptions& options) { return run_client(options); }
-int run(const WatchOptions& options) { return run_watch(options); }
-int run(const LocalOptions& options) { return run_local(options); }
-int run(const KeygenOptions& options) { return run_keygen(options); }
-int run(const ReportOptions& options) { return run_report(options); }
 
 /// Looks for `--log-format json` before all options are understood: errors of these are JSON, too.
 bool wants_json(const std::vector<std::string>& given) {
@@ -103,17 +115,18 @@ bool wants_json(const std::vector<std::string>& given) {
 int run_command_line(int count, char** arguments) {
   const std::vector<std::string> given(arguments + 1, arguments + count);
   prints_json_errors = wants_json(given);
-  const auto invocation = parse_options(given, process_environment(), allowed_cpus());
-  if (!invocation) {
-    const std::string why = invocation.error().text();
+  std::vector<std::string> environment;
+  for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
+  const auto options = parse_options(given, environment, allowed_cpus());
+  if (!options) {
+    const std::string why = options.error().text();
     if (prints_json_errors) return complain(given.empty() ? "" : given.front(), why, kUsage);
     say(stderr, "{}", why);
     return kUsage;
   }
-  const int code = std::visit([](const auto& options) { return run(options); }, *invocation);
+  const int code = run(*options);
   // These two print progress there; their results are files.
-  const bool prints_result = !std::holds_alternative<NodeOptions>(*invocation) &&
-                             !std::holds_alternative<TrainOptions>(*invocation);
+  const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;
   const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
   if (is_printed || !prints_result || code != kDone) return code;
   if (errno == EPIPE) end_of_pipe();

@@ -32,8 +32,8 @@
 namespace hogwild::daemon {
 namespace {
 
-/// A token is as secret as a password, but many are made by hand: told, not refused. So is the key
-/// of a certificate.
+/// Warns if other users can read a token or the key of a certificate. Users often make these files
+/// by hand, so the node accepts them anyway.
 void check_token_file(const std::filesystem::path& path, Logging& log) {
   struct stat status {};
   if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
@@ -71,28 +71,23 @@ std::string http_files_complaint(const NodeOptions& options) {
   return {};
 }
 
-struct CheckpointFailure {
-  int exit_code;
-  std::string reason;
-};
-
-/// What --state has of a run.
-std::expected<std::optional<sgd::Snapshot>, CheckpointFailure> find_checkpoint(
+/// The checkpoint in --state, if there is one.
+std::expected<std::optional<sgd::Snapshot>, DataFailure> find_checkpoint(
     const NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
   auto file = read_checkpoint(path);
-  if (!file) return std::unexpected(CheckpointFailure{kBadData, file.error()});
+  if (!file) return std::unexpected(DataFailure{kBadData, file.error()});
   if (!*file) return std::nullopt;
   if ((*file)->cluster != options.cluster) {
-    return std::unexpected(CheckpointFailure{
+    return std::unexpected(DataFailure{
         kRefused,
         fmt::format("{} belongs to cluster {}, but --cluster is {}; expected another --state",
                     path.string(), (*file)->cluster, options.cluster)});
   }
   auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
   if (!checkpoint) {
-    return std::unexpected(CheckpointFailure{
+    return std::unexpected(DataFailure{
         kBadData,
         path.string() +
             ": not a state that this version of the program can read; remove it to begin anew"});
@@ -104,9 +99,9 @@ std::expected<std::optional<sgd::Snapshot>, CheckpointFailure> find_checkpoint(
 /// get the lines of the log alone.
 class RunView {
  public:
-  /// Changes `options` so that the node tells where it listens, and logs what nobody else shows.
-  /// REQUIRES: this process has one thread.
-  explicit RunView(NodeOptions& options) {
+  /// Changes `options` so that the node reports its port, and logs only what the view does not
+  /// show. REQUIRES: this process has one thread.
+  explicit RunView(Options& options) {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.given.contains("log-format")) return;
     if (!terminal_size(STDOUT_FILENO) || !terminal_size(STDERR_FILENO)) return;
@@ -123,15 +118,9 @@ class RunView {
     if (::pipe2(port, O_CLOEXEC) != 0) return;
     watcher_ = start_child([&options, &port]() -> int {
       ::close(port[1]);
-      WatchOptions watch;
-      watch.nodes = {options.http};
-      watch.log_level = options.log.level;
-      if (options.http.is_any_address()) watch.nodes[0].host = "127.0.0.1";
-      watch.is_tls = !options.http_cert.empty();
-      watch.ca_file = options.http_cert;
-      auto& number = watch.nodes[0].port;
-      if (::read(port[0], &number, sizeof number) != sizeof number) return kFailed;
-      const int exit_code = run_watch(watch);
+      HostPort node{options.http.is_any_address() ? "127.0.0.1" : options.http.host};
+      if (::read(port[0], &node.port, sizeof node.port) != sizeof node.port) return kFailed;
+      const int exit_code = watch_own_nodes(options, {node});
       if (exit_code == kDone && options.on_finish == OnFinish::kServe) {
         say(stdout, "Serving the result; Ctrl-C ends it\n");
       }
@@ -148,7 +137,7 @@ class RunView {
       ::close(pipe);
     };
   }
-  /// Lets the result be shown, or tells what is there without one.
+  /// Waits for the view to show the result. Without a result, names the files.
   void end(int exit_code) const {
     if (watcher_ <= 0) return;
     std::error_code error;
@@ -188,14 +177,13 @@ class RunView {
 
 }  // namespace
 
-int run_node(const NodeOptions& given) {
-  // A node that hears it opens its log again. Until there is one, the signal waits.
+int run_node(Options options) {
+  // SIGHUP makes a node open its log again. The signal waits until the node handles it.
   sigset_t hang_up;
   ::sigemptyset(&hang_up);
   ::sigaddset(&hang_up, SIGHUP);
   ::pthread_sigmask(SIG_BLOCK, &hang_up, nullptr);
   const auto watch = watch_memory();
-  NodeOptions options = given;
   if (options.learn.exits_with_parent) end_with_parent();
   RunView view(options);
   auto service = ServiceManager::from_environment();
@@ -211,8 +199,7 @@ int run_node(const NodeOptions& given) {
     return complain("node", complaint, kUsage);
   }
   for (const auto& path : {options.model, options.weights}) {  // fail now, not after the run
-    if (path.empty()) continue;
-    if (const auto file = OutputFile::open(path); !file) {
+    if (const auto file = OutputFile::open_if_named(path); !file) {
       return complain("node", file.error(), kFailed);
     }
   }
@@ -226,7 +213,8 @@ int run_node(const NodeOptions& given) {
   if (!initial) return complain("node", initial.error().message, initial.error().exit_code);
   auto checkpoint = find_checkpoint(options);
   if (!checkpoint) {
-    return complain("node", "--state " + checkpoint.error().reason, checkpoint.error().exit_code);
+    return complain("node", "--state " + checkpoint.error().message.text,
+                    checkpoint.error().exit_code);
   }
   std::unique_ptr<Node> node;
   try {

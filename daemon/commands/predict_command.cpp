@@ -66,8 +66,8 @@ void measure_numbers(const sgd::RegressionTally& tally, boost::json::object& rep
   report["measures"] = measures.rows > 0 ? measures_json(measures, {}) : boost::json::value();
 }
 
-sgd::PredictionForm form_of(const PredictOptions& options) {
-  if (options.probabilities) return sgd::PredictionForm::kProbabilities;
+sgd::PredictionForm form_of(const Options& options) {
+  if (options.learn.probabilities) return sgd::PredictionForm::kProbabilities;
   return options.scores ? sgd::PredictionForm::kScores : sgd::PredictionForm::kLabels;
 }
 
@@ -104,7 +104,7 @@ Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw, bool is_t
 }
 
 /// Whether the predictions are to be columns of the table that they are for.
-bool writes_table(const PredictOptions& options, const sgd::DataSource& data,
+bool writes_table(const Options& options, const sgd::DataSource& data,
                   const sgd::LinearModel& model, const sgd::Recipe& recipe) {
   const auto output = sgd::parse_data_source(options.output.string());
   return recipe.form == sgd::RawForm::kCsv && output && output->is_raw() && !model.is_multilabel &&
@@ -113,7 +113,7 @@ bool writes_table(const PredictOptions& options, const sgd::DataSource& data,
 
 }  // namespace
 
-int run_predict(const PredictOptions& options) {
+int run_predict(const Options& options) {
   const auto model = sgd::load_model(options.model.string());
   if (!model) return complain("predict", model.error().message(), kBadData);
   sgd::RawReading raw;
@@ -122,23 +122,20 @@ int run_predict(const PredictOptions& options) {
     if (!recipe) return complain("predict", recipe.error().message(), kBadData);
     raw.recipe = std::move(*recipe);
   }
-  // A table for a model of tables has no name to tell its form if it comes through a pipe.
+  // A pipe has no name that shows its form. For a model of tables, assume a table.
   const bool is_piped_table =
       options.data == "-" && raw.recipe && raw.recipe->form == sgd::RawForm::kCsv;
-  const auto source = sgd::parse_data_source(
-      options.data, is_piped_table && !options.from ? sgd::RawForm::kCsv : options.from);
+  const auto source = sgd::parse_data_source(options.data, is_piped_table && !options.learn.from
+                                                               ? sgd::RawForm::kCsv
+                                                               : options.learn.from);
   if (!source) return complain("predict", source.error(), kUsage);
-  if (options.probabilities) {
+  if (options.learn.probabilities) {
     if (auto complaint = sgd::probability_complaint(*model); !complaint.empty()) {
       return complain("predict", options.model.string() + ": " + complaint, kBadData);
     }
   }
-  std::unique_ptr<OutputFile> report;
-  if (!options.report.empty()) {
-    auto opened = OutputFile::open(options.report);
-    if (!opened) return complain("predict", opened.error(), kFailed);
-    report = std::move(*opened);
-  }
+  const auto report = OutputFile::open_if_named(options.report);
+  if (!report) return complain("predict", report.error(), kFailed);
   std::vector<std::string> classes;
   bool is_table = false;
   if (source->is_raw() && raw.recipe) {
@@ -163,7 +160,7 @@ int run_predict(const PredictOptions& options) {
   if (is_table && sgd::mappable_beginning(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
-  auto tally = predict(*source, raw, is_table, predictor, options.threads, write);
+  auto tally = predict(*source, raw, is_table, predictor, options.learn.threads, write);
   if (!tally) {
     const bool may_be_raw = tally.error().is_of_data && !source->is_raw() && raw.recipe;
     return complain(
@@ -189,8 +186,8 @@ int run_predict(const PredictOptions& options) {
   } else {
     measure_classes(std::move(*tally), predictor, classes, facts);
   }
-  if (!report) return kDone;
-  const auto reported = report->commit(http::json_text(facts) + "\n");
+  if (*report == nullptr) return kDone;
+  const auto reported = (*report)->commit(http::json_text(facts) + "\n");
   return reported ? kDone : complain("predict", reported.error(), kFailed);
 }
 

@@ -2,8 +2,6 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/json.hpp>
-#include <fstream>
-#include <iterator>
 #include <optional>
 #include <random>
 
@@ -13,9 +11,9 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/report/run_upload.hpp"
 #include "http/client_text.hpp"
 #include "http/json_text.hpp"
+#include "http/uploader.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -24,13 +22,6 @@ namespace json = boost::json;
 using http::number;
 using http::word;
 
-/// All of a file; nothing where it cannot be read.
-std::optional<std::string> content_of(const std::filesystem::path& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return std::nullopt;
-  return std::string(std::istreambuf_iterator<char>(file), {});
-}
-
 /// The report of a finished run, from its files.
 struct RunDirectory {
   std::filesystem::path path;
@@ -38,12 +29,12 @@ struct RunDirectory {
 
   [[nodiscard]] std::string json_text() const { return http::json_text(report) + "\n"; }
   [[nodiscard]] std::string html_text() const {
-    return html_report(report, content_of(path / "val_stats.csv").value_or(""),
-                       content_of(path / "train_stats.csv").value_or(""), present_files(path));
+    return html_report(report, read_file(path / "val_stats.csv").value_or(""),
+                       read_file(path / "train_stats.csv").value_or(""), present_files(path));
   }
 
   /// Takes over what has been sent to `url` so far.
-  void note(const std::string& url, const UploadOutcome& sofar) {
+  void note(const std::string& url, const http::UploadOutcome& sofar) {
     json::object& members = report.get_object();
     json::value& links = members["links"];
     if (!links.is_object()) links.emplace_object();
@@ -93,8 +84,8 @@ void show(const RunDirectory& run) {
   }
 }
 
-int upload(RunDirectory& run, const ReportOptions& options) {
-  auto where = upload_options(options.upload, options.ca_file, std::random_device{}());
+int upload(RunDirectory& run, const Options& options) {
+  auto where = http::upload_options(options.upload, options.ca_file, std::random_device{}());
   if (!where) return complain("report", where.error(), kFailed);
   std::vector<http::Upload> files;
   double bytes = 0;
@@ -105,20 +96,18 @@ int upload(RunDirectory& run, const ReportOptions& options) {
   }
   say(stderr, "sending {} files of {} ({}) to {}{}\n", files.size() + 2, run.path.string(),
       http::short_number(bytes, "B"), options.upload,
-      where->proxy ? " through the proxy " + where->proxy->authority() : "");
+      where->proxy ? " through the proxy " + where->proxy->server.text() : "");
   boost::asio::io_context context;
-  UploadOutcome outcome;
-  RunUpload sender(
-      context, std::move(*where),
-      [&](const UploadOutcome& sofar) {
-        run.note(options.upload, sofar);
-        return run.html_text();
-      },
-      [&](const UploadOutcome& sofar) {
-        run.note(options.upload, sofar);
-        return run.json_text();
-      });
-  sender.start(std::move(files), [&](UploadOutcome ended) { outcome = std::move(ended); });
+  http::UploadOutcome outcome;
+  for (const auto& [name, text] : {std::pair("report.html", &RunDirectory::html_text),
+                                   {"report.json", &RunDirectory::json_text}}) {
+    files.push_back({.name = name, .make = [&, text](const http::UploadOutcome& sofar) {
+                       run.note(options.upload, sofar);
+                       return (run.*text)();
+                     }});
+  }
+  const http::Uploader sender(context, std::move(*where), std::move(files),
+                              [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
   for (const auto& [name, link] : outcome.links) say(stdout, "{}  {}\n", name, link);
   for (const auto& [name, reason] : outcome.errors) {
@@ -132,15 +121,15 @@ int upload(RunDirectory& run, const ReportOptions& options) {
 
 }  // namespace
 
-int run_report(const ReportOptions& options) {
-  const std::string file = options.directory / "report.json";
-  const auto text = content_of(file);
+int run_report(const Options& options) {
+  const std::string file = options.out / "report.json";
+  const auto text = read_file(file);
   if (!text) {
     return complain("report",
                     file + " cannot be read: expected the --out directory of a run that ended",
                     kBadData);
   }
-  RunDirectory run{options.directory, http::parse_json(*text)};
+  RunDirectory run{options.out, http::parse_json(*text)};
   if (!run.report.is_object()) {
     return complain("report", file + " is not the report of a run", kBadData);
   }

@@ -81,7 +81,7 @@ class Interruption {
 /// What standard output gets. It gets nothing if a file is written there.
 enum class Shown : std::uint8_t { kNothing, kText, kJson };
 
-Shown shown_for(const TrainOptions& options) {
+Shown shown_for(const Options& options) {
   if (options.log.level == 0 || options.model == "-" || options.weights == "-" ||
       options.report == "-") {
     return Shown::kNothing;
@@ -100,7 +100,7 @@ struct Outputs {
 
 /// Everything that is known before the first update.
 struct Job {
-  const TrainOptions& options;
+  const Options& options;
   Shown shown = shown_for(options);
   LearnOptions learn = options.learn;  ///< completed by the model of --init
   Outputs outputs{};
@@ -120,8 +120,7 @@ Step open_outputs(Job& job) {
   for (const auto& [path, file] : {std::pair(&job.options.model, &job.outputs.model),
                                    std::pair(&job.options.weights, &job.outputs.weights),
                                    std::pair(&job.options.report, &job.outputs.report)}) {
-    if (path->empty()) continue;
-    auto opened = OutputFile::open(*path);
+    auto opened = OutputFile::open_if_named(*path);
     if (!opened) return failure(kFailed, opened.error());
     *file = std::move(*opened);
   }
@@ -469,10 +468,10 @@ boost::json::object report_of(const Job& job, const Trained& trained, const Resu
       {"updates", trained.progress.updates},
       {"epochs", job.epochs_of(trained.progress.updates)},
       {"nonzeros", trained.progress.nonzeros},
-      {"train_accuracy", json_number(trained.fit.accuracy())},
+      {"train_accuracy", trained.fit.accuracy()},
       {"train_loss", trained.fit.mean_loss},
-      {"test_accuracy", json_number(trained.test_accuracy())},
-      {"test_loss", json_number(trained.test_loss())},
+      {"test_accuracy", trained.test_accuracy()},
+      {"test_loss", trained.test_loss()},
       {"objective", trained.objective},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},
@@ -481,8 +480,8 @@ boost::json::object report_of(const Job& job, const Trained& trained, const Resu
   if (test) report["measures"] = measures_json(result.measures, train.labels.labels);
   if (trained.fit.regression) report["train_rmse"] = trained.fit.regression->rmse;
   if (train.labels.is_multilabel) {
-    report["micro_f1"] = json_number(test ? test->f1->micro : sgd::kUnknown);
-    report["macro_f1"] = json_number(test ? test->f1->macro : sgd::kUnknown);
+    report["micro_f1"] = test ? test->f1->micro : sgd::kUnknown;
+    report["macro_f1"] = test ? test->f1->macro : sgd::kUnknown;
     report["unknown_test_labels"] = job.data.unknown_test_labels;
   }
   return report;
@@ -512,7 +511,7 @@ int save(Job& job, const Trained& trained, const Result& result) {
 
 }  // namespace
 
-int run_train(const TrainOptions& options) {
+int run_train(const Options& options) {
   // What was freed is used again: new pages cost more than all else that is done with them. (A node
   // gives them back, since it lives long.)
   constexpr int kNever = std::numeric_limits<int>::max();

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/commands/find_node.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
@@ -31,7 +30,7 @@ using http::number;
 using http::part;
 using http::word;
 
-/// A node tells its status once a second.
+/// A node sends its status once per second.
 constexpr std::chrono::seconds kLongestSilence{5};
 /// How long all nodes may be out of reach, but not gone.
 constexpr std::chrono::seconds kLongestAbsence{60};
@@ -67,7 +66,7 @@ void show_holders(const json::value& status) {
       nodes, unreached);
 }
 
-/// `from` is the node that says so, `seconds` the time that training took.
+/// `from` is the node that reports it, `seconds` the time that training took.
 void show_result(const HostPort& from, const json::value& status, const json::value& report,
                  std::optional<double> seconds) {
   const std::string objective = http::decimals(status, {"result", "objective"}, 5);
@@ -75,11 +74,10 @@ void show_result(const HostPort& from, const json::value& status, const json::va
     say(stdout, "\n{:11}{}   (objective {})\n", http::measure_of(word(status, {"run", "loss"})),
         http::kNoTestData, objective);
   } else if (const auto rmse = number(status, {"result", "rmse"})) {
-    const auto mean_rmse = number(status, {"result", "mean_rmse"}).value_or(std::nan(""));
     say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-        http::rounded_text(*rmse),
-        http::rounded_text(number(status, {"result", "mae"}).value_or(std::nan(""))),
-        http::decimals(status, {"result", "r2"}, 4), http::rounded_text(mean_rmse), objective);
+        http::rounded_text(*rmse), http::rounded_text(number(status, {"result", "mae"})),
+        http::decimals(status, {"result", "r2"}, 4),
+        http::rounded_text(number(status, {"result", "mean_rmse"})), objective);
   } else {
     say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
         http::percent(status, {"training", "test_accuracy"}),
@@ -116,8 +114,8 @@ void show_result(const HostPort& from, const json::value& status, const json::va
   }
 }
 
-/// Where a member's HTTP endpoint can be reached from here; nothing where it listens on its own
-/// machine alone, and that is another one.
+/// Where a member's HTTP endpoint can be reached from here; nothing if it listens only on the
+/// loopback address of another machine.
 std::optional<HostPort> address_of(const json::value& member) {
   auto http = http::parse_destination(word(member, {"http"}));
   const auto gossip = http::parse_destination(word(member, {"gossip"}));
@@ -150,10 +148,10 @@ std::string live_text(const json::value& status) {
 
 // ── Following ──
 
-/// Tells the course of a run once, whichever of its nodes it is heard from.
+/// Shows each event of a run once, whichever of its nodes reports it.
 class RunWatch {
  public:
-  explicit RunWatch(const WatchOptions& options) : options_(options), nodes_(options.nodes) {
+  explicit RunWatch(const Options& options) : options_(options), nodes_(options.nodes) {
     if (nodes_.empty()) nodes_.push_back(find_node());
   }
 
@@ -193,22 +191,21 @@ class RunWatch {
     return http::fetch_json(request(node, std::move(target)), {.exchange = kLongestSilence});
   }
 
-  /// Until the run is over, or the node does not answer any more: why.
+  /// Follows a node until the run is over or the node stops answering. Returns the reason.
   http::FetchFailure follow(const HostPort& node) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
       const json::value event = http::parse_json(data);
       if (event.is_null() || has_ended_) return;
-      if (const auto size = terminal_size(STDOUT_FILENO); size && options_.log_level < 2) {
-        say(stdout, "\r\x1b[K");
-        if (!std::exchange(has_answered_, true)) catch_up(node);
-        if (type == "status") live_ = live_text(event);
-        if (type == "evaluation" && live_.contains(" waits for ")) live_ = "training";
-        tell(node, type, event);
-        if (!has_ended_) say(stdout, "{}", first_line(http::clipped(live_, size->columns - 1, 1)));
-      } else {
-        if (!std::exchange(has_answered_, true)) catch_up(node);
-        tell(node, type, event);
+      // From level 2 on, the log scrolls through the terminal, and there is no live line.
+      const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
+      if (size) say(stdout, "\r\x1b[K");
+      if (!std::exchange(has_answered_, true)) catch_up(node);
+      if (size && type == "status") live_ = live_text(event);
+      if (type == "evaluation" && live_.contains(" waits for ")) live_ = "training";
+      show_event(node, type, event);
+      if (size && !has_ended_) {
+        say(stdout, "{}", first_line(http::clipped(live_, size->columns - 1, 1)));
       }
       if (std::fflush(stdout) != 0) end_of_pipe();
     };
@@ -227,20 +224,19 @@ class RunWatch {
     const bool is_first = members_.empty();
     const json::value members = ask(node, "/v1/members");
     for (const auto& member : http::elements(members, {"members"})) {
-      tell_member(member, !is_first);
+      show_member(member, !is_first);
     }
     const json::value history = ask(node, "/v1/training/history");
-    if (is_first) tell_old_run(ask(node, "/v1/status"), http::elements(history, {"points"}));
-    for (const auto& row : http::elements(history, {"points"})) tell_row(node, row);
+    if (is_first) show_old_run(ask(node, "/v1/status"), http::elements(history, {"points"}));
+    for (const auto& row : http::elements(history, {"points"})) show_row(node, row);
   }
 
   /// Nodes that serve their result may be forgotten ones, of another run than the user means.
-  void tell_old_run(const json::value& status, const json::array& rows) const {
+  void show_old_run(const json::value& status, const json::array& rows) const {
     if (word(status, {"node", "state"}) != "finished" || rows.empty()) return;
-    const auto now =
-        std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-    const double ago = http::age_of(part(status, {"run", "started_at"}), now).value_or(0) -
-                       number(rows.back(), {"t_seconds"}).value_or(0);
+    const double ago =
+        http::age_of(part(status, {"run", "started_at"}), http::wall_now()).value_or(0) -
+        number(rows.back(), {"t_seconds"}).value_or(0);
     const std::chrono::duration<double> watched = Clock::now() - started_;
     if (ago < watched.count() + 1) return;
     say(stdout,
@@ -249,41 +245,40 @@ class RunWatch {
         http::short_duration(ago));
   }
 
-  void tell(const HostPort& node, std::string_view type, const json::value& event) {
-    if (type == "evaluation") return tell_row(node, event);
-    if (type == "member") return tell_member(event, true);
-    if (type == "finished")
-      return tell_result(node, part(event, {"status"}), part(event, {"report"}));
+  void show_event(const HostPort& node, std::string_view type, const json::value& event) {
+    if (type == "evaluation") return show_row(node, event);
+    if (type == "member") return show_member(event, true);
+    if (type == "finished") return show_end(node, part(event, {"status"}), part(event, {"report"}));
     if (type != "status") return;
     has_run_ = part(event, {"run", "id"}).is_string();
     if (word(event, {"node", "state"}) == "finished") {
       const json::value report = ask(node, "/v1/report");
-      if (part(report, {"complete"}) == json::value(true)) tell_result(node, event, report);
+      if (part(report, {"complete"}) == json::value(true)) show_end(node, event, report);
       return;
     }
     if (!live_.empty()) return;
-    // What lasts for a second is worth a line.
+    // Shows a wait only if two statuses in a row have it.
     const std::string waits = word(event, {"node", "waiting_for"});
     const bool lasts = waits == std::exchange(waits_, waits);
-    if (!lasts || waits == "-" || waits == told_waits_) return;
-    told_waits_ = waits;
+    if (!lasts || waits == "-" || waits == shown_waits_) return;
+    shown_waits_ = waits;
     say(stdout, "{} waits for {}\n", word(event, {"node", "name"}), waits);
   }
 
-  void tell_row(const HostPort& node, const json::value& row) {
+  void show_row(const HostPort& node, const json::value& row) {
     const double updates = number(row, {"updates"}).value_or(0);
-    if (updates <= told_updates_) return;
-    const bool is_first = told_updates_ == 0;
+    if (updates <= shown_updates_) return;
+    const bool is_first = shown_updates_ == 0;
     const bool is_numeric =
         number(row, {"test_rmse"}) ||
         (is_first && !number(row, {"test_loss"}) &&
          http::measure_of(word(ask(node, "/v1/status"), {"run", "loss"})) == "RMSE");
-    if (options_.log_level > 0) say(stdout, "{}", evaluation_text(row, is_numeric, is_first));
-    told_updates_ = updates;
+    if (options_.log.level > 0) say(stdout, "{}", evaluation_text(row, is_numeric, is_first));
+    shown_updates_ = updates;
     seconds_ = number(row, {"t_seconds"});
   }
 
-  void tell_member(const json::value& member, bool is_news) {
+  void show_member(const json::value& member, bool is_news) {
     const std::string state = word(member, {"state"});
     const bool is_live = state == "alive" || state == "suspect";
     const auto address = address_of(member);
@@ -292,7 +287,7 @@ class RunWatch {
     }
     const auto [known, is_new] = members_.try_emplace(word(member, {"id"}), is_live);
     const bool was_live = std::exchange(known->second, is_live);
-    if (!is_news || options_.log_level == 0 || (was_live == is_live && !is_new)) return;
+    if (!is_news || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // all join before it begins
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
     say(stdout, "{} {}; {} {}\n", word(member, {"name"}),
@@ -305,27 +300,34 @@ class RunWatch {
                     : "go on");
   }
 
-  void tell_result(const HostPort& node, const json::value& status, const json::value& report) {
+  void show_end(const HostPort& node, const json::value& status, const json::value& report) {
     show_result(node, status, report, seconds_);
     has_ended_ = true;
   }
 
-  const WatchOptions& options_;
+  const Options& options_;
   const Clock::time_point started_ = Clock::now();
   std::vector<HostPort> nodes_;          ///< to be followed, in this order
   std::map<std::string, bool> members_;  ///< whether they live, by id
   bool has_run_ = false;
   bool has_answered_ = false;  ///< the node that is followed
   bool has_ended_ = false;
-  double told_updates_ = 0;
+  double shown_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row
   std::string live_;               ///< the line below the table
   std::string waits_;
-  std::string told_waits_;
+  std::string shown_waits_;
 };
 
 }  // namespace
 
-int run_watch(const WatchOptions& options) { return RunWatch(options).run(); }
+int run_watch(const Options& options) { return RunWatch(options).run(); }
+
+int watch_own_nodes(Options options, std::vector<HostPort> nodes) {
+  options.nodes = std::move(nodes);
+  options.is_tls = !options.http_cert.empty();
+  options.ca_file = options.http_cert;
+  return run_watch(options);
+}
 
 }  // namespace hogwild::daemon

@@ -15,7 +15,6 @@
 #include <string>
 #include <utility>
 
-#include "daemon/host/file_failure.hpp"
 #include "daemon/host/messages.hpp"
 #include "http/text.hpp"
 

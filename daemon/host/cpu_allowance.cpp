@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kMostCpus = 8192;  // what Linux can be built for
 using CpuSet = std::array<cpu_set_t, kMostCpus / CPU_SETSIZE>;
 
-/// The CPUs that this process may run on. Empty if the system does not tell.
+/// The CPUs that this process may run on. Empty if the system does not report them.
 std::vector<unsigned> cpus_of_affinity() {
   CpuSet set{};
   if (sched_getaffinity(::getpid(), sizeof set, set.data()) != 0) return {};

@@ -17,10 +17,9 @@ namespace hogwild::daemon {
 /// CPU.
 enum class Pinning : std::uint8_t { kAuto, kOn, kOff };
 
-/// The CPUs that `workers` workers keep to, the i-th to the i-th of them in turn; empty: the system
-/// moves them as it likes.
+/// The CPUs to bind `workers` workers to, in turn. Empty: they are not bound.
 [[nodiscard]] std::vector<unsigned> cpus_to_keep(Pinning pinning, unsigned workers);
-/// From now on the calling thread runs on this CPU alone, where the system lets it.
+/// Binds the calling thread to this CPU, if the system allows it.
 void keep_to_cpu(unsigned cpu);
 
 }  // namespace hogwild::daemon

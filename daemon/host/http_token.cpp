@@ -12,7 +12,7 @@
 #include <fstream>
 #include <stdexcept>
 
-#include "http/ascii.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {

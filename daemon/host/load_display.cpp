@@ -19,7 +19,7 @@ double gigabytes(std::uint64_t bytes) { return static_cast<double>(bytes) * 1e-9
 
 std::string percent_loaded(const LoadCounts& counts) {
   if (counts.total_bytes == 0) return {};
-  // What grows while it is read has more than it said.
+  // A file may grow while it is read.
   const double share =
       std::min(1.0, static_cast<double>(counts.bytes) / static_cast<double>(counts.total_bytes));
   return fmt::format("{:.0f}", std::floor(100 * share));

@@ -15,13 +15,13 @@ namespace hogwild::daemon {
 /// How far the loading of data has come.
 struct LoadCounts {
   std::uint64_t bytes = 0;        ///< read from files
-  std::uint64_t total_bytes = 0;  ///< of the files; 0 where nobody knows
+  std::uint64_t total_bytes = 0;  ///< of the files; 0 if unknown
   std::uint64_t rows = 0;
   std::uint64_t laid_out_rows = 0;  ///< once all have been read
   double seconds = 0;
 };
 
-/// The share of the files that has been read, 0 to 100; nothing where their size is not known.
+/// The share of the files that has been read, 0 to 100; empty if their size is not known.
 [[nodiscard]] std::string percent_loaded(const LoadCounts& counts);
 
 /// "loading: 1.24 of 3.50 GB (35 %), 4.1 million rows, 1.93 GB/s", without what is not known; then
@@ -31,8 +31,8 @@ struct LoadCounts {
 /// The counts of `progress`, `seconds` after the start.
 [[nodiscard]] LoadCounts load_counts(const sgd::LoadProgress& progress, double seconds);
 
-/// A live line on standard error while data are loaded, where that is a terminal; nothing where it
-/// is none, and nothing for data that are there at once. The line is gone when this ends.
+/// A live line on standard error while data are loaded, if that is a terminal and loading takes a
+/// moment. The destructor erases the line.
 /// Threads: one of its own, which reads the counters.
 class LoadDisplay {
  public:

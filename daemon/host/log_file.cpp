@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "daemon/host/file_failure.hpp"
+#include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 
 namespace hogwild::daemon {
@@ -36,7 +36,7 @@ LogFile::~LogFile() {
 
 std::expected<void, std::string> LogFile::open(const std::filesystem::path& path) {
   assert(!is_open());
-  // Of a process that was killed: who looks for the reason finds it here.
+  // Keeps the log of a process that was killed.
   auto crashed = path;
   std::rename(partial_name(path).c_str(), (crashed += ".crashed").c_str());
   descriptor_ = open_to_append(partial_name(path), O_TRUNC);
@@ -50,7 +50,7 @@ std::expected<void, std::string> LogFile::open(const std::filesystem::path& path
 std::expected<void, std::string> LogFile::finish() {
   if (!is_open()) return std::unexpected(std::string("the file was never opened"));
   flush();
-  if (failed_writes_ != 0) {
+  if (has_failed_) {
     return std::unexpected(fmt::format("{}: some lines could not be written", path_.string()));
   }
   if (::fsync(descriptor_) != 0) return file_failure(path_, "cannot sync");
@@ -102,7 +102,7 @@ void LogFile::flush() {
     rest.remove_prefix(static_cast<std::size_t>(written));
   }
   if (!rest.empty()) {
-    ++failed_writes_;
+    has_failed_ = true;
     const std::string_view written(pending_.data(), pending_.size() - rest.size());
     const std::size_t torn = written.size() - (written.rfind('\n') + 1);
     const off_t end = ::lseek(descriptor_, 0, SEEK_END);

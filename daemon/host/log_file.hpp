@@ -26,8 +26,8 @@ class LogFile {
 
   /// Starts `path` anew under the temporary name `path`.partial, with the lines that came before.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
-  /// Syncs what came so far and gives the file its name, in a directory that is made again where it
-  /// was moved away; later lines are appended, and may be synced by another call. Error: the file
+  /// Syncs the file and gives it its name. Creates the directory again if it was moved away. Later
+  /// lines are appended, and another call syncs them. Error: the file
   /// keeps its temporary name, or was never opened.
   [[nodiscard]] std::expected<void, std::string> finish();
 
@@ -35,7 +35,6 @@ class LogFile {
   void flush();
 
   [[nodiscard]] std::uint64_t dropped_lines() const { return dropped_lines_; }
-  [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
 
  private:
   /// For a name that a rename cannot give: the directory was moved away, or the name is a mount
@@ -51,8 +50,8 @@ class LogFile {
   std::uint64_t bytes_ = 0;         // written and pending
   std::uint64_t missed_lines_ = 0;  // without room before the file was opened
   std::uint64_t dropped_lines_ = 0;
-  std::uint64_t failed_writes_ = 0;
-  bool has_name_ = false;  // no longer the temporary one
+  bool has_failed_ = false;  // to write a line
+  bool has_name_ = false;    // no longer the temporary one
 };
 
 }  // namespace hogwild::daemon

@@ -27,7 +27,7 @@ std::vector<http::LogLine> LogRing::lines(const http::LogQuery& query) const {
     const auto wanted = std::min(lines.size(), query.limit);
     for (auto line = lines.end() - static_cast<std::ptrdiff_t>(wanted); line != lines.end();
          ++line) {
-      if (line->sequence > query.since.value_or(0)) found.push_back(*line);
+      if (line->sequence > query.since) found.push_back(*line);
     }
   }
   std::ranges::sort(found, {}, &http::LogLine::sequence);

@@ -48,7 +48,7 @@ class Logging {
   /// strangers may read /v1/logs. At kMinimal it is a warning.
   void show_data_text(LogLevel level, std::string_view event, std::string_view key,
                       const DataText& text);
-  /// True where event(level, …) reaches the console: for lines that are costly to make.
+  /// True if event(level, …) reaches the console: for lines that are costly to make.
   [[nodiscard]] bool shows(LogLevel level) const { return level <= this->level(); }
 
   /// Opens --log-file again, for tools that move it. If that fails, the old file goes on.
@@ -66,7 +66,7 @@ class Logging {
   /// Logs first how many lines were dropped. Later lines are still appended; another call syncs
   /// them. Error: open_files() failed, or the disk fails. Any thread.
   [[nodiscard]] std::expected<void, std::string> finish_files();
-  /// Waits until everything logged so far is written; false where that took over two seconds.
+  /// Waits until everything logged so far is written; false if that took over two seconds.
   bool drain();
 
   /// Counts lines that met a full queue, or a file at its bound.

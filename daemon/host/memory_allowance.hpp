@@ -12,8 +12,8 @@
 namespace hogwild::daemon {
 
 /// How many bytes of memory this process may still take: MemAvailable of the machine, and what the
-/// tightest `memory.max` of its cgroup (v2) and of those above it leaves; 2⁶⁴ − 1 where nobody
-/// says. Linux gives more than that and kills later, so what is known to be needed is compared
+/// tightest `memory.max` of its cgroup (v2) and of those above it leaves; 2⁶⁴ − 1 if unknown.
+/// Linux grants more than that and kills the process later, so compare known needs with it
 /// first. `root` is where /proc and /sys are looked for.
 [[nodiscard]] std::uint64_t available_bytes(const std::filesystem::path& root = "/");
 
@@ -29,7 +29,7 @@ namespace hogwild::daemon {
 /// Why the temporary directory cannot take `needed` bytes of `what`; empty if it can.
 [[nodiscard]] std::string disk_complaint(const std::string& what, std::uint64_t needed);
 
-/// Why `needed` bytes for `purpose` are too many; empty where they are not.
+/// Why `needed` bytes for `purpose` are too many; empty if they are not.
 [[nodiscard]] std::string memory_complaint(const std::string& purpose, std::uint64_t needed,
                                            std::uint64_t available);
 

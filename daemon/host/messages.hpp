@@ -2,9 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
+#include <cstring>
+#include <expected>
+#include <filesystem>
 #include <initializer_list>
 #include <string>
 #include <string_view>
@@ -26,6 +30,12 @@ void say(std::FILE* to, fmt::format_string<Arguments...> format, Arguments&&... 
 /// "1 node", "2 nodes".
 inline std::string plural(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+/// "FILE: WHAT: REASON", with the reason from errno.
+inline std::unexpected<std::string> file_failure(const std::filesystem::path& path,
+                                                 std::string_view what) {
+  return std::unexpected(fmt::format("{}: {}: {}", path.string(), what, std::strerror(errno)));
 }
 
 /// Prints an event for programs: a JSON object on a line of its own, as nodes log it.

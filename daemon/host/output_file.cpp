@@ -9,11 +9,11 @@
 #include <zlib.h>
 
 #include <cerrno>
+#include <fstream>
 #include <optional>
 #include <random>
 #include <utility>
 
-#include "daemon/host/file_failure.hpp"
 #include "daemon/host/messages.hpp"
 
 namespace hogwild::daemon {
@@ -184,7 +184,7 @@ std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
   return {};
 }
 
-/// False, with errno, where a new file cannot have the target's name.
+/// False, with errno, if a new file cannot have the target's name.
 bool OutputFile::replace_target() const {
   const auto old = facts_of(target_);
   if (old && S_ISREG(old->st_mode)) take_rights(descriptor_, *old);
@@ -204,7 +204,7 @@ bool OutputFile::replace_target() const {
 }
 
 /// Room is taken before old content goes: a full disk leaves that as it is. False, with errno,
-/// where it fails.
+/// if it fails.
 bool OutputFile::copy_to(const fs::path& path) const {
   struct stat content {};
   ::fstat(descriptor_, &content);
@@ -236,6 +236,15 @@ std::expected<void, std::string> write_file(const fs::path& path, std::string_vi
   const auto file = OutputFile::open(path, OutputFile::Form::kPlain, mode);
   if (!file) return std::unexpected(file.error());
   return (*file)->commit(content);
+}
+
+std::optional<std::string> read_file(const fs::path& path) {
+  std::ifstream file(path, std::ios::binary);
+  std::string text;
+  for (char piece[4096]; file.read(piece, sizeof piece).gcount() > 0;) {
+    text.append(piece, static_cast<std::size_t>(file.gcount()));
+  }
+  return file.is_open() && !file.bad() ? std::optional(text) : std::nullopt;
 }
 
 }  // namespace hogwild::daemon

@@ -20,7 +20,7 @@ namespace hogwild::daemon {
 /// behind if the process ends early, even if it is killed. Other processes find the old content or
 /// the new content, also after a crash. The target's mode, owner and symbolic link are kept. A link
 /// that another user made is replaced, not followed: it could lead to any file. So is a pipe, which
-/// perhaps nobody reads.
+/// may have no reader.
 ///
 /// Pipes, devices and standard output are written directly. Some files cannot be replaced: mount
 /// points, and files in a directory that takes no new ones. commit() copies the content into them.
@@ -37,6 +37,11 @@ class OutputFile {
   /// "FILE: cannot be written: why".
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
       const std::filesystem::path& path, Form form = Form::kPlain, mode_t mode = 0666);
+  /// The same for an optional output: returns null if `path` is empty.
+  [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_if_named(
+      const std::filesystem::path& path) {
+    return path.empty() ? nullptr : open(path);
+  }
   ~OutputFile();
   OutputFile(const OutputFile&) = delete;
   OutputFile& operator=(const OutputFile&) = delete;
@@ -70,6 +75,9 @@ class OutputFile {
 [[nodiscard]] std::expected<void, std::string> write_file(const std::filesystem::path& path,
                                                           std::string_view content,
                                                           mode_t mode = 0666);
+
+/// Reads a whole file. Nothing if it cannot be read.
+[[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
 
 /// Follows the symbolic links that this user or root made. Returns an empty path for an open file
 /// of this process, such as /dev/fd/3.

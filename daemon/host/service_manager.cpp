@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "http/ascii.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {

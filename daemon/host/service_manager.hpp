@@ -7,10 +7,9 @@
 
 namespace hogwild::daemon {
 
-/// Tells systemd that this process is ready, works, is alive and stops. Does nothing if systemd did
-/// not start the process.
-/// Source: sd_notify(3): datagrams of `KEY=VALUE` lines to the socket in NOTIFY_SOCKET. Threads:
-/// one at a time.
+/// Notifies systemd that this process is ready, works, is alive and stops. Does nothing if systemd
+/// did not start the process. Source: sd_notify(3): datagrams of `KEY=VALUE` lines to the socket in
+/// NOTIFY_SOCKET. Threads: one at a time.
 class ServiceManager {
  public:
   /// Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID, and takes them out of the environment, so

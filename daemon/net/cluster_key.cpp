@@ -3,17 +3,19 @@
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <cassert>
 #include <cstring>
 #include <fstream>
-#include <iterator>
 #include <optional>
 #include <stdexcept>
 
-#include "daemon/net/hmac.hpp"
+#include "daemon/host/output_file.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -23,7 +25,7 @@ constexpr std::size_t kLongestFile = 64U << 10U;
 
 using Secret = std::array<std::byte, ClusterKey::kBytes>;
 
-/// The bytes of a key, or nothing where the text is none.
+/// The bytes of a key, or nothing if the text is no key.
 std::optional<Secret> decode_key(std::string_view text) {
   if (text.size() != kTextBytes || text.back() != '=' || text[kTextBytes - 2] == '=') {
     return std::nullopt;
@@ -49,14 +51,33 @@ ClusterKey to_key(const Secret& secret) {
   return key;
 }
 
-std::string_view trimmed(std::string_view line) {
-  constexpr std::string_view kBlank = " \t\r";
-  const auto begin = std::min(line.find_first_not_of(kBlank), line.size());
-  const auto end = line.find_last_not_of(kBlank) + 1;
-  return line.substr(begin, std::max(begin, end) - begin);
+bool has_key(std::string_view line) {
+  return !http::trimmed(line).empty() && !http::trimmed(line).starts_with('#');
+}
+
+/// Each key with the comments before it. The last element has only comments, or is empty.
+std::vector<std::string> blocks_of(std::string_view text) {
+  std::vector<std::string> blocks(1);
+  while (!text.empty()) {
+    const std::string_view line = http::take_until(text, '\n');
+    blocks.back().append(line) += '\n';
+    if (has_key(line)) blocks.emplace_back();
+  }
+  return blocks;
 }
 
 }  // namespace
+
+std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
+                                      std::span<const std::byte> message) {
+  std::array<std::byte, 32> code;
+  [[maybe_unused]] const auto* const done =
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()),
+             reinterpret_cast<const unsigned char*>(message.data()), message.size(),
+             reinterpret_cast<unsigned char*>(code.data()), nullptr);
+  assert(done != nullptr);
+  return code;
+}
 
 ClusterKey::~ClusterKey() { ::OPENSSL_cleanse(root.data(), root.size()); }
 
@@ -64,13 +85,9 @@ std::string key_id_text(std::uint16_t id) { return fmt::format("{:04x}", id); }
 
 std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
   KeyRing ring;
-  std::size_t number = 0;
-  while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    const std::string_view line = trimmed(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-    ++number;
-    if (line.empty() || line.front() == '#') continue;
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    const std::string_view line = http::trimmed(http::take_until(text, '\n'));
+    if (!has_key(line)) continue;
     auto secret = decode_key(line);
     if (!secret) {
       return std::unexpected(
@@ -135,6 +152,42 @@ std::string new_key_text() {
   return fmt::format(
       "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n{}\n",
       key_id_text(ring.front().id), line);
+}
+
+std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
+                                                        RotationStep step) {
+  const auto complain = [&](std::string_view why) {
+    return std::unexpected(fmt::format("{}: {}", path.string(), why));
+  };
+  std::vector<std::string> blocks(1);
+  if (step != RotationStep::kAdd || std::filesystem::exists(path)) {
+    if (const auto keys = read_key_file(path); !keys) return std::unexpected(keys.error());
+    const auto old = read_file(path);
+    if (!old) return complain("cannot be read");
+    blocks = blocks_of(*old);
+  }
+  const auto keys_end = blocks.end() - 1;
+  if (step == RotationStep::kAdd) {
+    blocks.push_back(new_key_text());
+  } else if (keys_end - blocks.begin() < 2) {
+    return complain(step == RotationStep::kPromote
+                        ? "it has only one key, which encrypts already; add one first"
+                        : "it has only one key; without it, nothing would be encrypted");
+  } else if (step == RotationStep::kPromote) {
+    std::rotate(blocks.begin(), keys_end - 1, keys_end);
+  } else {
+    blocks.erase(blocks.begin() + 1, keys_end);
+  }
+  const std::string text = fmt::to_string(fmt::join(blocks, ""));
+  const auto keys = parse_keys(text);
+  if (!keys) return complain(keys.error());
+  if (const auto written = write_file(path, text, 0600); !written) {
+    return std::unexpected(written.error());
+  }
+  std::vector<std::string> ids;
+  for (const ClusterKey& key : *keys) ids.push_back(key_id_text(key.id));
+  return fmt::format("{} encrypts with {} and decrypts with {}", path.string(), ids.front(),
+                     fmt::join(ids, ", "));
 }
 
 }  // namespace hogwild::daemon

@@ -5,11 +5,16 @@
 #include <cstdint>
 #include <expected>
 #include <filesystem>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace hogwild::daemon {
+
+/// HMAC with SHA-256 (RFC 2104).
+[[nodiscard]] std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
+                                                    std::span<const std::byte> message);
 
 /// One key of a cluster. Every process that has it can be a member.
 struct ClusterKey {
@@ -28,8 +33,7 @@ struct ClusterKey {
   friend bool operator==(const ClusterKey&, const ClusterKey&) = default;
 };
 
-/// The first key seals, all of them open: put a new one last on every node, then first, then take
-/// the old one away, and no packet was ever refused. Empty: nothing is sealed.
+/// The first key encrypts, and all of them decrypt. Empty: nothing is encrypted.
 using KeyRing = std::vector<ClusterKey>;
 
 /// The most keys in a file, because members exchange the ids of all their keys.
@@ -38,7 +42,7 @@ inline constexpr std::size_t kMostKeys = 6;
 /// Four hex digits.
 [[nodiscard]] std::string key_id_text(std::uint16_t id);
 
-/// Reads a key a line (base64 of 32 bytes); empty lines and those that begin with # are none.
+/// Reads one key per line (base64 of 32 bytes). Skips empty lines and those that begin with #.
 /// Error: a sentence with the line, never with the key.
 [[nodiscard]] std::expected<KeyRing, std::string> parse_keys(std::string_view text);
 
@@ -48,5 +52,19 @@ inline constexpr std::size_t kMostKeys = 6;
 
 /// The text of a key file with a new random key. Throws if the system has no random bytes.
 [[nodiscard]] std::string new_key_text();
+
+/// The three steps that change the key of a running cluster. Finish each step on all nodes before
+/// the next one; /v1/members shows the keys of each node. No message is refused meanwhile.
+enum class RotationStep {
+  kAdd,      ///< a new key comes last: it opens
+  kPromote,  ///< the last key comes first: it seals
+  kRetire    ///< all but the first go
+};
+
+/// Applies a step to a key file, and replaces it as a whole. Comments stay with their keys. Owner
+/// and mode stay. kAdd creates a missing file with mode 0600. Returns a sentence about the new
+/// keys. An error names the file, which is then unchanged.
+[[nodiscard]] std::expected<std::string, std::string> rotate_key_file(
+    const std::filesystem::path& path, RotationStep step);
 
 }  // namespace hogwild::daemon

@@ -53,7 +53,7 @@ std::expected<Envelope, Refusal> decode_envelope(std::span<const std::byte> mess
   if (message[2] != std::byte{protocol_version()}) return std::unexpected(Refusal::kOtherVersion);
   if (message.size() < Envelope::kBytes) return std::unexpected(Refusal::kTruncated);
   const auto channel = std::to_integer<std::uint8_t>(message[3] & ~kSealedBit);
-  if (channel < 1 || channel > 3) return std::unexpected(Refusal::kBadChannel);
+  if (channel < 1 || channel > 2) return std::unexpected(Refusal::kBadChannel);
   std::uint32_t tag = 0;
   std::memcpy(&tag, message.data() + 4, sizeof tag);
   if (tag != cluster) return std::unexpected(Refusal::kOtherCluster);

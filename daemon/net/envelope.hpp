@@ -38,10 +38,10 @@ inline constexpr std::size_t kRefusalCount = 11;
 ///
 ///     0  'h' 'w'          not some other protocol
 ///     2  u8               version of everything behind it
-///     3  u8               channel, plus 128 where what follows is sealed
+///     3  u8               channel, plus 128 if the rest is sealed
 ///     4  u32              hash of the cluster's name
 ///     8  u64              the sender: the short id of its process
-///    16  u64              the process that it is for; 0: whoever gets it
+///    16  u64              the process that it is for; 0: any process
 ///
 /// Little-endian. What is behind it in sealed messages: daemon/net/secure_channel.hpp.
 struct Envelope {
@@ -80,7 +80,7 @@ using HintBytes = std::array<std::byte, 16>;
 
 [[nodiscard]] HintBytes encode(const Hint& hint);
 [[nodiscard]] std::optional<Hint> decode_hint(std::span<const std::byte> message);
-/// The hint that a refused request should be answered with; nothing where its sender could not use
+/// The hint that a refused request should be answered with; nothing if its sender could not use
 /// it.
 [[nodiscard]] std::optional<Hint> hint_about(std::span<const std::byte> request, Refusal refusal);
 

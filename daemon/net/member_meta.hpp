@@ -22,7 +22,7 @@ struct MemberMeta {
 
 /// Longer texts are cut. REQUIRES: at most kMostKeys keys.
 [[nodiscard]] std::vector<std::byte> encode_meta(const MemberMeta& meta);
-/// Nothing where the bytes are no meta of this version of the protocol.
+/// Nothing if the bytes are no meta of this version of the protocol.
 [[nodiscard]] std::optional<MemberMeta> decode_meta(std::span<const std::byte> bytes);
 
 /// Only the data port, or 0 if there is none. Called for each datagram that is sent.

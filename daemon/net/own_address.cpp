@@ -20,8 +20,6 @@ namespace {
 namespace asio = boost::asio;
 namespace ip = asio::ip;
 
-constexpr std::chrono::seconds kLookupLimit{2};
-
 /// The address that others would see: that of the interface which the route to `toward` takes.
 /// `is_v6`: whether this node's sockets are. Those of IPv4 receive nothing at an IPv6 address.
 std::optional<ip::address> outgoing_address(asio::io_context& context, const ip::address& toward,
@@ -66,7 +64,7 @@ std::optional<ip::address> interface_address(bool is_v6) {
 }  // namespace
 
 ip::address resolve(const HostPort& at, std::string_view flag, bool prefers_v4) {
-  const auto found = http::look_up_now(at, kLookupLimit);
+  const auto found = http::look_up_now(at);
   if (!found) throw std::runtime_error(fmt::format("--{} {}: {}", flag, at.text(), found.error()));
   const auto is_v4 = [](const auto& endpoint) { return endpoint.address().is_v4(); };
   const auto v4 = prefers_v4 ? std::ranges::find_if(*found, is_v4) : found->end();
@@ -80,7 +78,8 @@ OwnAddress::OwnAddress(asio::io_context& context, const NodeOptions& options, bo
   const std::uint16_t own_port = options.gossip.port;
   if (options.advertise) {
     const std::uint16_t port = options.advertise->port == 0 ? own_port : options.advertise->port;
-    address_ = to_endpoint(resolve(*options.advertise, "advertise", !is_v6), port);
+    address_ =
+        to_endpoint(ip::udp::endpoint(resolve(*options.advertise, "advertise", !is_v6), port));
     return;
   }
   ip::address found = resolve(options.gossip, "gossip");
@@ -100,7 +99,7 @@ OwnAddress::OwnAddress(asio::io_context& context, const NodeOptions& options, bo
   if (found.is_unspecified()) {
     found = interface_address(is_v6).value_or(ip::make_address("127.0.0.1"));
   }
-  address_ = to_endpoint(found, own_port);
+  address_ = to_endpoint(ip::udp::endpoint(found, own_port));
 }
 
 bool OwnAddress::settle(const membership::Endpoint& seed) {
@@ -108,7 +107,7 @@ bool OwnAddress::settle(const membership::Endpoint& seed) {
   const auto found = outgoing_address(context_, to_address(seed), is_v6_);
   if (!found) return false;
   is_guessed_ = false;
-  address_ = to_endpoint(*found, address_.port);
+  address_ = to_endpoint(ip::udp::endpoint(*found, address_.port));
   return true;
 }
 

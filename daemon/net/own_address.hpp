@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "daemon/options/options.hpp"
-#include "http/host_port.hpp"
+#include "http/url.hpp"
 #include "membership/endpoint.hpp"
 
 namespace hogwild::daemon {

@@ -3,8 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
-#include <iterator>
+
+#include "daemon/host/output_file.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -22,27 +23,6 @@ std::string peers_text(std::span<const RememberedPeer> peers) {
   return text;
 }
 
-std::expected<std::vector<RememberedPeer>, std::string> parse_peers(std::string_view text) {
-  std::vector<RememberedPeer> peers;
-  std::size_t number = 0;
-  while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    ++number;
-    if (line.empty() || line.front() == '#') continue;
-    const auto blank = std::min(line.find(' '), line.size());
-    auto gossip = http::parse_host_port(line.substr(0, blank));
-    if (!gossip) return std::unexpected(fmt::format("line {}: {}", number, gossip.error()));
-    if (peers.size() == kMostPeers) {
-      return std::unexpected(fmt::format("line {}: more than {} peers", number, kMostPeers));
-    }
-    peers.push_back(
-        {std::move(*gossip), std::string(line.substr(std::min(blank + 1, line.size())))});
-  }
-  return peers;
-}
-
 std::filesystem::path peer_file_path(const std::filesystem::path& state_directory) {
   return state_directory / "peers";
 }
@@ -52,16 +32,17 @@ std::expected<std::vector<RememberedPeer>, std::string> read_peers(
   const auto path = peer_file_path(state_directory);
   std::error_code error;
   if (!std::filesystem::exists(path, error) && !error) return {};
-  std::ifstream in(path, std::ios::binary);
-  const std::string text{std::istreambuf_iterator<char>(in), {}};
-  if (!in.is_open() || in.bad()) {
-    return std::unexpected(
-        fmt::format("--state {}: {} cannot be read", state_directory.string(), path.string()));
-  }
-  auto peers = parse_peers(text);
-  if (!peers) {
-    return std::unexpected(
-        fmt::format("--state {}: {}, {}", state_directory.string(), path.string(), peers.error()));
+  const std::string place = fmt::format("--state {}: {}", state_directory.string(), path.string());
+  const auto content = read_file(path);
+  if (!content) return std::unexpected(place + " cannot be read");
+  std::vector<RememberedPeer> peers;
+  std::string_view text = *content;
+  for (std::size_t number = 1; !text.empty() && peers.size() < kMostPeers; ++number) {
+    std::string_view line = http::take_until(text, '\n');
+    if (line.empty() || line.starts_with('#')) continue;
+    const auto at = http::parse_host_port(http::take_until(line, ' '));
+    if (!at) return std::unexpected(fmt::format("{}, line {}: {}", place, number, at.error()));
+    peers.push_back({*at, std::string(line)});
   }
   return peers;
 }

@@ -4,10 +4,9 @@
 #include <filesystem>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "http/host_port.hpp"
+#include "http/url.hpp"
 
 namespace hogwild::daemon {
 
@@ -15,15 +14,10 @@ namespace hogwild::daemon {
 struct RememberedPeer {
   http::HostPort gossip;
   std::string name;  ///< for people who read the file
-
-  friend bool operator==(const RememberedPeer&, const RememberedPeer&) = default;
 };
 
-/// A line a peer: `HOST:PORT NAME`, after a comment.
+/// One line per peer: `HOST:PORT NAME`, after a comment.
 [[nodiscard]] std::string peers_text(std::span<const RememberedPeer> peers);
-/// Error: a sentence with the line.
-[[nodiscard]] std::expected<std::vector<RememberedPeer>, std::string> parse_peers(
-    std::string_view text);
 
 /// DIR/peers
 [[nodiscard]] std::filesystem::path peer_file_path(const std::filesystem::path& state_directory);

@@ -9,8 +9,6 @@
 #include <new>
 #include <utility>
 
-#include "daemon/net/hmac.hpp"
-
 namespace hogwild::daemon {
 namespace {
 

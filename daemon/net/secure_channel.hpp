@@ -24,7 +24,7 @@ struct Opened {
   std::span<const std::byte> payload;  ///< until the channel's next call
 };
 
-/// Puts messages into envelopes and takes them out; seals them where the cluster has a key.
+/// Puts messages into envelopes and takes them out; seals them if the cluster has a key.
 ///
 /// A sealed message:
 ///
@@ -76,7 +76,7 @@ class SecureChannel {
     return is_sealed() ? kSealedHeadBytes + kTagBytes : Envelope::kBytes;
   }
 
-  /// Appends the message for the process `addressee`, or for all where that is 0, to `out`. False:
+  /// Appends the message for the process `addressee`, or for all if that is 0, to `out`. False:
   /// this process has sent kMostMessages, nothing is appended.
   [[nodiscard]] bool seal_datagram(Channel channel, std::uint64_t addressee,
                                    std::span<const std::byte> payload, Bytes& out);
@@ -146,7 +146,7 @@ class SecureChannel {
                                                           const RequestMark* request);
   [[nodiscard]] SealingKey derive(const ClusterKey& key, std::uint64_t sender, Lane lane,
                                   std::uint32_t epoch) const;
-  /// The payload into plain_; false where the seal does not fit.
+  /// The payload into plain_; false if the seal does not fit.
   [[nodiscard]] bool decrypt(const SealingKey& key, std::uint64_t number,
                              std::span<const std::byte> message,
                              std::span<const std::byte> bound_to);

@@ -62,8 +62,7 @@ void SeedFinder::close() { timer_.cancel(); }
 void SeedFinder::resolve(std::size_t index) {
   if (std::exchange(seeds_[index].is_asked, true)) return;
   const http::HostPort& at = seeds_[index].at;
-  boost::asio::co_spawn(timer_.get_executor(),
-                        http::look_up(at, kSeedLookupLimit),
+  boost::asio::co_spawn(timer_.get_executor(), http::look_up(at, kSeedLookupLimit),
                         [this, index](const std::exception_ptr&,
                                       const http::FoundEndpoints& found) { take(index, found); });
 }
@@ -72,15 +71,13 @@ void SeedFinder::take(std::size_t index, const http::FoundEndpoints& found) {
   Seed& seed = seeds_[index];
   seed.is_asked = false;
   problem_ = found ? "" : found.error();
-  const auto is_own = [this](const auto& endpoint) {
-    return node_.is_self(to_endpoint(endpoint.address(), endpoint.port()));
-  };
+  const auto is_own = [this](const auto& endpoint) { return node_.is_self(to_endpoint(endpoint)); };
   const bool is_self = node_.is_own_name(seed.at) || (found && std::ranges::all_of(*found, is_own));
   seed.led_to_self = is_self ? seed.led_to_self + 1 : 0;
   seed.may_lead_to_others = found && !is_self;
   if (!found) return;
   for (const auto& endpoint : *found) {
-    const auto there = to_endpoint(endpoint.address(), endpoint.port());
+    const auto there = to_endpoint(endpoint);
     if (!node_.is_met(there)) node_.join(there);
   }
 }

@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "http/host_port.hpp"
 #include "http/lookup.hpp"
+#include "http/url.hpp"
 #include "membership/endpoint.hpp"
 
 namespace hogwild::daemon {
 
-/// Resolves the addresses to join through: often while the node is alone, rarely for ever after.
+/// Resolves the addresses to join through: often while the node is alone, and rarely after that.
 ///
 /// A name stands for all its addresses, and is resolved anew each time: in Kubernetes the peers of
 /// a starting set appear one by one, and two of them that met do not know of two others that did.
@@ -50,7 +50,7 @@ class SeedFinder {
     http::HostPort at;
     bool is_asked = false;
     bool may_lead_to_others = true;
-    int led_to_self = 0;  ///< so often in a row, and to nobody else
+    int led_to_self = 0;  ///< times in a row, and to no other node
   };
 
   void resolve(std::size_t index);

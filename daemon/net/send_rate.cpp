@@ -126,7 +126,7 @@ SendRate::Change SendRate::adapt(Instant now, Receipt counted) {
     before_.reset();
     unavoidable_ *= kDoubt;
     const double growth = is_first ? 2 : rate_ < 0.7 * capacity_ ? 1.5 : 1.1;
-    // A large model is much at once: where that arrived, so does more.
+    // A large model sends large bursts. If they arrived, the path can take more.
     if (is_needed) rate_ = std::min(std::max(rate_ * growth, used / 2), most_);
   }
   return Change::kFaster;

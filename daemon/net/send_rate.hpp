@@ -7,7 +7,8 @@
 
 namespace hogwild::daemon {
 
-/// Of the first `sent` datagrams from one node to another `arrived` came there. Both wrap around.
+/// Of the first `sent` datagrams from one node to another, `arrived` have arrived. Both wrap
+/// around.
 struct Receipt {
   std::uint32_t sent = 0;
   std::uint32_t arrived = 0;
@@ -33,7 +34,7 @@ class Arrivals {
 
 /// How fast this node sends: as fast as its links take it, and never faster than a ceiling.
 ///
-/// It begins slowly, and grows while all arrives and more is wanted, at first fast. Where more than
+/// It begins slowly, and grows while all arrives and more is wanted, at first fast. If more than
 /// a tenth is lost it slows down to less than what arrived. If as much is lost then, the loss is
 /// none of its making (radio, a broken cable), and it goes on as before: repair copes with that.
 /// Source: token bucket; slow start and congestion avoidance of Jacobson 1988. Time is passed in.

@@ -30,7 +30,7 @@ class StreamPort {
   using Reply =
       std::function<void(std::expected<std::span<const std::byte>, membership::StreamFailure>)>;
 
-  /// Listens; throws boost::system::system_error where that fails.
+  /// Listens; throws boost::system::system_error if that fails.
   StreamPort(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind);
   ~StreamPort();
   StreamPort(const StreamPort&) = delete;
@@ -40,15 +40,15 @@ class StreamPort {
   /// Answers each request with what `serve` returns; an empty one closes without an answer.
   void start(Serve serve);
   /// Sends `message` to `to` and calls `reply` exactly once, later, unless the port is destroyed.
-  /// A reply of more than `reply_bytes_max` is none.
+  /// A reply of more than `reply_bytes_max` counts as a failure.
   void request(const membership::Endpoint& to, Bytes message, std::chrono::nanoseconds timeout,
                std::uint32_t reply_bytes_max, Reply reply);
   /// Stops listening; requests under way end as they would.
   void close();
 
  private:
-  class Core;
-  std::shared_ptr<Core> core_;  // shared with the connections' coroutines
+  struct Shared;
+  std::shared_ptr<Shared> shared_;  // The coroutines may outlive the port.
 };
 
 }  // namespace hogwild::daemon

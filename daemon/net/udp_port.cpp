@@ -7,9 +7,10 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/asio/post.hpp>
 #include <cerrno>
 #include <cstring>
+#include <optional>
+#include <random>
 #include <utility>
 
 #include "daemon/net/socket_address.hpp"
@@ -33,107 +34,93 @@ constexpr std::size_t kMostSegmentedBytes = 65'507;
 /// While the socket takes none: a flush of a large model to some peers.
 constexpr std::size_t kMostKeptBytes = 8U << 20U;
 
-socklen_t fill_address(const membership::Endpoint& endpoint, bool is_v6, sockaddr_storage& out) {
-  std::memset(&out, 0, sizeof out);
-  if (is_v6) {
-    auto& v6 = reinterpret_cast<sockaddr_in6&>(out);
-    v6.sin6_family = AF_INET6;
-    v6.sin6_port = htons(endpoint.port);
-    std::memcpy(&v6.sin6_addr, endpoint.address.data(), 16);
-    return sizeof v6;
-  }
-  auto& v4 = reinterpret_cast<sockaddr_in&>(out);
-  v4.sin_family = AF_INET;
-  v4.sin_port = htons(endpoint.port);
-  std::memcpy(&v4.sin_addr, endpoint.address.data() + 12, 4);
-  return sizeof v4;
-}
-
-membership::Endpoint read_address(const sockaddr_storage& in) {
-  if (in.ss_family == AF_INET) {
-    const auto& v4 = reinterpret_cast<const sockaddr_in&>(in);
-    std::array<std::uint8_t, 4> bytes;
-    std::memcpy(bytes.data(), &v4.sin_addr, 4);
-    return membership::Endpoint::v4(bytes, ntohs(v4.sin_port));
-  }
-  const auto& v6 = reinterpret_cast<const sockaddr_in6&>(in);
-  membership::Endpoint endpoint;
-  std::memcpy(endpoint.address.data(), &v6.sin6_addr, 16);
-  endpoint.port = ntohs(v6.sin6_port);
-  return endpoint;
-}
-
-/// The kernel's running count of datagrams that found the buffer full, when it comes along.
-std::optional<std::uint32_t> drops_of(msghdr& message) {
-  for (cmsghdr* control = CMSG_FIRSTHDR(&message); control != nullptr;
-       control = CMSG_NXTHDR(&message, control)) {
-    if (control->cmsg_level == SOL_SOCKET && control->cmsg_type == SO_RXQ_OVFL) {
-      std::uint32_t drops = 0;
-      std::memcpy(&drops, CMSG_DATA(control), sizeof drops);
-      return drops;
-    }
+/// The control message of this level and type that came with a datagram.
+template <typename Value>
+std::optional<Value> control_value(msghdr& message, int level, int type) {
+  for (cmsghdr* each = CMSG_FIRSTHDR(&message); each != nullptr;
+       each = CMSG_NXTHDR(&message, each)) {
+    if (each->cmsg_level != level || each->cmsg_type != type) continue;
+    Value value;
+    std::memcpy(&value, CMSG_DATA(each), sizeof value);
+    return value;
   }
   return std::nullopt;
 }
 
-/// The size of each datagram that the kernel put together; `whole` where it did not.
-std::size_t segment_of(msghdr& message, std::size_t whole) {
-  for (cmsghdr* control = CMSG_FIRSTHDR(&message); control != nullptr;
-       control = CMSG_NXTHDR(&message, control)) {
-    if (control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO) {
-      int segment = 0;
-      std::memcpy(&segment, CMSG_DATA(control), sizeof segment);
-      if (segment > 0) return static_cast<std::size_t>(segment);
-    }
+/// The other side, the bytes and the control messages of one datagram.
+struct Slot {
+  ip::udp::endpoint peer{};
+  iovec bytes{};
+  alignas(cmsghdr) std::array<char, 128> control{};
+
+  /// The kernel overwrites lengths, so each call needs a new one.
+  msghdr header() {
+    return {peer.data(),
+            static_cast<socklen_t>(peer.capacity()),
+            &bytes,
+            1,
+            control.data(),
+            control.size(),
+            0};
   }
-  return whole;
+};
+
+/// Sends datagrams of `segment` bytes each in one call. False, with errno, if that fails.
+bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byte> bytes,
+               std::size_t segment) {
+  Slot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};  // They are only read.
+  msghdr message = slot.header();
+  const auto size = static_cast<std::uint16_t>(segment);
+  cmsghdr* const control = CMSG_FIRSTHDR(&message);
+  control->cmsg_level = SOL_UDP;
+  control->cmsg_type = UDP_SEGMENT;
+  control->cmsg_len = CMSG_LEN(sizeof size);
+  std::memcpy(CMSG_DATA(control), &size, sizeof size);
+  message.msg_controllen = bytes.size() > segment ? CMSG_SPACE(sizeof size) : 0;
+  return ::sendmsg(socket, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }
 
-/// Whether the error is an ICMP report that the port is closed.
-bool is_port_unreachable(msghdr& message) {
-  for (cmsghdr* control = CMSG_FIRSTHDR(&message); control != nullptr;
-       control = CMSG_NXTHDR(&message, control)) {
-    const bool is_v4 = control->cmsg_level == IPPROTO_IP && control->cmsg_type == IP_RECVERR;
-    const bool is_v6 = control->cmsg_level == IPPROTO_IPV6 && control->cmsg_type == IPV6_RECVERR;
-    if (!is_v4 && !is_v6) continue;
-    sock_extended_err error;
-    std::memcpy(&error, CMSG_DATA(control), sizeof error);
-    if (error.ee_errno == ECONNREFUSED && error.ee_origin != SO_EE_ORIGIN_LOCAL) return true;
+/// Drops, duplicates and delays incoming datagrams, for --fault.
+struct FaultInjector {
+  struct Held {
+    membership::Endpoint from;
+    std::vector<std::byte> bytes;
+    int behind = 0;  ///< datagrams that will overtake it
+  };
+  FaultSpec spec;
+  UdpPort::Receive deliver;
+  std::mt19937_64 random{spec.seed};
+  std::deque<Held> held{};
+
+  bool chance(double share) { return share > 0 && std::bernoulli_distribution(share)(random); }
+
+  void operator()(const membership::Endpoint& from, std::span<const std::byte> datagram) {
+    if (!chance(spec.drop)) {
+      if (chance(spec.reorder)) {
+        const int behind = std::uniform_int_distribution<int>(1, 8)(random);
+        held.push_back({from, {datagram.begin(), datagram.end()}, behind});
+      } else {
+        deliver(from, datagram);
+      }
+      if (chance(spec.duplicate)) deliver(from, datagram);
+    }
+    for (Held& each : held) --each.behind;
+    for (; !held.empty() && held.front().behind <= 0; held.pop_front()) {
+      deliver(held.front().from, held.front().bytes);
+    }
   }
-  return false;
-}
+};
 
 }  // namespace
 
 struct UdpPort::Batch {
-  Batch(std::size_t slot_count, std::size_t bytes_a_slot)
-      : slot_bytes(bytes_a_slot),
-        bytes(slot_count * bytes_a_slot),
-        from(slot_count),
-        control(slot_count),
-        parts(slot_count),
-        messages(slot_count) {}
-
-  std::size_t slot_bytes;
-  std::vector<std::byte> bytes;
-  std::vector<sockaddr_storage> from;
-  std::vector<std::array<char, 128>> control;
-  std::vector<iovec> parts;
-  std::vector<mmsghdr> messages;
-
-  /// Points every message at its slot; the kernel overwrites lengths, so before each call.
-  void prepare() {
-    for (std::size_t i = 0; i < messages.size(); ++i) {
-      parts[i] = {bytes.data() + i * slot_bytes, slot_bytes};
-      messages[i] = {};
-      messages[i].msg_hdr.msg_name = &from[i];
-      messages[i].msg_hdr.msg_namelen = sizeof from[i];
-      messages[i].msg_hdr.msg_iov = &parts[i];
-      messages[i].msg_hdr.msg_iovlen = 1;
-      messages[i].msg_hdr.msg_control = control[i].data();
-      messages[i].msg_hdr.msg_controllen = control[i].size();
-    }
+  Batch(std::size_t count, std::size_t size) : bytes(count * size), slots(count), messages(count) {
+    for (std::size_t i = 0; i < count; ++i) slots[i].bytes = {&bytes[i * size], size};
   }
+
+  std::vector<std::byte> bytes;
+  std::vector<Slot> slots;
+  std::vector<mmsghdr> messages;
 };
 
 UdpPort::UdpPort(boost::asio::io_context& context, const ip::udp::endpoint& bind, int buffer_bytes,
@@ -165,8 +152,7 @@ UdpPort::UdpPort(boost::asio::io_context& context, const ip::udp::endpoint& bind
 UdpPort::~UdpPort() = default;
 
 void UdpPort::start(const FaultSpec& fault, Receive receive, Unreachable unreachable) {
-  if (fault.harms()) fault_.emplace(fault);
-  receive_ = std::move(receive);
+  receive_ = fault.harms() ? FaultInjector{fault, std::move(receive)} : std::move(receive);
   unreachable_ = std::move(unreachable);
   wait();
 }
@@ -174,69 +160,39 @@ void UdpPort::start(const FaultSpec& fault, Receive receive, Unreachable unreach
 void UdpPort::wait() {
   socket_.async_wait(ip::udp::socket::wait_read, [this](const boost::system::error_code& error) {
     if (error) return;  // closed
-    static_cast<void>(receive_errors());
-    static_cast<void>(receive_some());
+    receive_errors();
+    receive_some();
     wait();
   });
 }
 
-bool UdpPort::receive_some() {
+void UdpPort::receive_some() {
+  auto& [bytes, slots, messages] = *batch_;
   for (std::size_t taken = 0; taken < kDatagramsATurn;) {
-    batch_->prepare();
-    const auto wanted = static_cast<unsigned>(batch_->messages.size());
-    const int count =
-        ::recvmmsg(socket_.native_handle(), batch_->messages.data(), wanted, MSG_DONTWAIT, nullptr);
-    // The error of an earlier send stands before datagrams that are there.
+    for (std::size_t i = 0; i < slots.size(); ++i) messages[i] = {slots[i].header(), 0};
+    const int count = ::recvmmsg(socket_.native_handle(), messages.data(),
+                                 static_cast<unsigned>(slots.size()), MSG_DONTWAIT, nullptr);
+    // The error of an earlier send comes before the datagrams that are there.
     if (count < 0 && errno != EAGAIN && receive_errors()) continue;
-    if (count <= 0) return false;
-    for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
-      mmsghdr& message = batch_->messages[i];
-      if (const auto drops = drops_of(message.msg_hdr)) counters_.receive_drops_total = *drops;
-      if ((message.msg_hdr.msg_flags & MSG_TRUNC) != 0) continue;
-      const std::size_t segment = segment_of(message.msg_hdr, message.msg_len);
-      const membership::Endpoint from = read_address(batch_->from[i]);
-      std::span<const std::byte> left(batch_->bytes.data() + i * batch_->slot_bytes,
-                                      message.msg_len);
-      do {  // an empty datagram is one, too
-        const auto datagram = left.first(std::min(left.size(), segment));
-        take(from, datagram);
+    for (std::size_t i = 0; std::cmp_less(i, count); ++i) {
+      auto& [header, size] = messages[i];
+      if (const auto drops = control_value<std::uint32_t>(header, SOL_SOCKET, SO_RXQ_OVFL)) {
+        counters_.receive_drops_total = *drops;
+      }
+      if ((header.msg_flags & MSG_TRUNC) != 0) continue;
+      // The kernel may have put several datagrams of one size together.
+      const unsigned joined = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
+      const membership::Endpoint from = to_endpoint(slots[i].peer);
+      std::span left(static_cast<const std::byte*>(slots[i].bytes.iov_base), size);
+      do {  // An empty datagram counts, too.
+        const auto datagram = joined > 0 && joined < left.size() ? left.first(joined) : left;
+        receive_(from, datagram);
         left = left.subspan(datagram.size());
         ++taken;
       } while (!left.empty());
     }
-    if (static_cast<unsigned>(count) < wanted) return false;
+    if (std::cmp_less(count, slots.size())) return;
   }
-  return true;
-}
-
-void UdpPort::take(const membership::Endpoint& from, std::span<const std::byte> datagram) {
-  if (fault_) {
-    fault_->pass(from, datagram, receive_);
-  } else {
-    receive_(from, datagram);
-  }
-}
-
-bool UdpPort::send_once(const sockaddr* address, unsigned length, std::span<const std::byte> bytes,
-                        std::size_t segment) {
-  iovec part{const_cast<std::byte*>(bytes.data()), bytes.size()};  // it is read only
-  msghdr message{};
-  message.msg_name = const_cast<sockaddr*>(address);
-  message.msg_namelen = length;
-  message.msg_iov = &part;
-  message.msg_iovlen = 1;
-  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(std::uint16_t))> control{};
-  if (bytes.size() > segment) {
-    message.msg_control = control.data();
-    message.msg_controllen = control.size();
-    cmsghdr* head = CMSG_FIRSTHDR(&message);
-    head->cmsg_level = SOL_UDP;
-    head->cmsg_type = UDP_SEGMENT;
-    head->cmsg_len = CMSG_LEN(sizeof(std::uint16_t));
-    const auto size = static_cast<std::uint16_t>(segment);
-    std::memcpy(CMSG_DATA(head), &size, sizeof size);
-  }
-  return ::sendmsg(socket_.native_handle(), &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }
 
 void UdpPort::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
@@ -276,17 +232,16 @@ void UdpPort::send_kept() {
 std::span<const std::byte> UdpPort::send_some(const membership::Endpoint& to,
                                               std::span<const std::byte> datagrams,
                                               std::size_t segment) {
-  sockaddr_storage storage;
-  const socklen_t length = fill_address(to, is_v6_, storage);
-  const auto* address = reinterpret_cast<const sockaddr*>(&storage);
+  const ip::udp::endpoint there(is_v6_ ? ip::address_v6(to.address) : to_address(to), to.port);
   const std::size_t most =
       std::min(kMostSegments, std::max<std::size_t>(kMostSegmentedBytes / segment, 1)) * segment;
   while (!datagrams.empty()) {
     const auto part =
         datagrams.first(std::min(datagrams.size(), has_segmentation_ ? most : segment));
-    bool is_sent = send_once(address, length, part, segment);
-    // That may be the answer to an earlier datagram, to whomever; this one was not sent.
-    if (!is_sent && errno != EAGAIN) is_sent = send_once(address, length, part, segment);
+    bool is_sent = send_once(socket_.native_handle(), there, part, segment);
+    // The error may be that of an earlier datagram, to any peer. This one was not sent then.
+    if (!is_sent && errno != EAGAIN)
+      is_sent = send_once(socket_.native_handle(), there, part, segment);
     if (!is_sent && errno == EAGAIN) return datagrams;
     if (!is_sent && part.size() > segment &&
         (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
@@ -300,24 +255,18 @@ std::span<const std::byte> UdpPort::send_some(const membership::Endpoint& to,
 }
 
 bool UdpPort::receive_errors() {
-  bool had_any = false;
-  for (std::size_t taken = 0; taken < kBatch; ++taken) {
-    sockaddr_storage to;
-    std::array<char, 256> control;
-    std::byte nothing;
-    iovec part{&nothing, 0};
-    msghdr message{};
-    message.msg_name = &to;
-    message.msg_namelen = sizeof to;
-    message.msg_iov = &part;
-    message.msg_iovlen = 1;
-    message.msg_control = control.data();
-    message.msg_controllen = control.size();
+  std::size_t taken = 0;
+  for (; taken < kBatch; ++taken) {
+    Slot slot;
+    msghdr message = slot.header();
     if (::recvmsg(socket_.native_handle(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) break;
-    had_any = true;
-    if (message.msg_namelen > 0 && is_port_unreachable(message)) unreachable_(read_address(to));
+    const auto error = is_v6_ ? control_value<sock_extended_err>(message, SOL_IPV6, IPV6_RECVERR)
+                              : control_value<sock_extended_err>(message, SOL_IP, IP_RECVERR);
+    const bool is_closed =
+        error && error->ee_errno == ECONNREFUSED && error->ee_origin != SO_EE_ORIGIN_LOCAL;
+    if (is_closed && message.msg_namelen > 0) unreachable_(to_endpoint(slot.peer));
   }
-  return had_any;
+  return taken > 0;
 }
 
 void UdpPort::close() {

@@ -7,14 +7,11 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <span>
 #include <vector>
 
-#include "daemon/net/fault_injector.hpp"
+#include "daemon/options/quantity.hpp"
 #include "membership/endpoint.hpp"
-
-struct sockaddr;
 
 namespace hogwild::daemon {
 
@@ -35,8 +32,8 @@ class UdpPort {
   using Receive = std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
   using Unreachable = std::function<void(const membership::Endpoint& to)>;
 
-  /// Binds; throws boost::system::system_error where that fails. `buffer_bytes`, for each
-  /// direction, are asked of the kernel, beyond its limit for ordinary users where the process may.
+  /// Binds; throws boost::system::system_error if that fails. `buffer_bytes`, for each
+  /// direction, are asked of the kernel, beyond its limit for ordinary users if the process may.
   /// `coalesces`: many datagrams of one size come from one sender, so the kernel may put them
   /// together, which takes half a megabyte here.
   UdpPort(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
@@ -69,12 +66,8 @@ class UdpPort {
                                                      std::span<const std::byte> datagrams,
                                                      std::size_t segment);
   void send_kept();
-  /// One call; false where it failed, with errno.
-  bool send_once(const sockaddr* address, unsigned length, std::span<const std::byte> bytes,
-                 std::size_t segment);
-  void take(const membership::Endpoint& from, std::span<const std::byte> datagram);
-  /// Receives what is there, at most a bounded number of batches; true where more may be waiting.
-  bool receive_some();
+  /// Receives a bounded number of batches.
+  void receive_some();
   /// Reads ICMP errors about earlier datagrams. Returns whether there were any.
   bool receive_errors();
 
@@ -89,7 +82,6 @@ class UdpPort {
   };
   std::deque<Kept> kept_;
   std::size_t kept_bytes_ = 0;
-  std::optional<FaultInjector> fault_;
   Receive receive_;
   Unreachable unreachable_;
   UdpCounters counters_;

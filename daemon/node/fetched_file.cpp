@@ -10,7 +10,7 @@
 #include <cstring>
 #include <utility>
 
-#include "daemon/host/file_failure.hpp"
+#include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "sgd/data/cache_image.hpp"
 

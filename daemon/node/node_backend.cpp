@@ -22,6 +22,7 @@
 namespace hogwild::daemon {
 namespace {
 
+using http::Problem;
 using sgd::hex;
 
 /// The longest age of a model that predicts during training.
@@ -31,20 +32,18 @@ constexpr long kMostExports = 8;
 constexpr long kMostPredictions = 32;
 /// Of one request. Rows may be two bytes long, and each has a score per class.
 constexpr std::size_t kMostScores = std::size_t{1} << 19U;
-const http::Refusal kTooMany{http::RefusalKind::kUnavailable,
-                             "too many requests are waiting; try again"};
-const http::Refusal kNoModel{http::RefusalKind::kUnavailable,
-                             "there is no model yet: the run has not begun"};
+const Problem kTooMany{Problem::kUnavailable, "too many requests are waiting; try again"};
+const Problem kNoModel{Problem::kUnavailable, "there is no model yet: the run has not begun"};
 
-std::unexpected<http::Refusal> refused(http::RefusalKind kind, std::string reason) {
-  return std::unexpected(http::Refusal{kind, std::move(reason)});
+std::unexpected<Problem> refused(Problem::Code status, std::string reason) {
+  return std::unexpected(Problem{status, std::move(reason)});
 }
 
 /// `recipe` is for raw rows; null: they are svmlight text.
 http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return refused(http::RefusalKind::kInvalid,
+    return refused(Problem::kInvalid,
                    "the body is a form, as curl -F sends it; use curl --data-binary @FILE");
   }
   const sgd::Text body = sgd::Text::copy_of(rows);
@@ -55,11 +54,11 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
     if (!rows.contains('\n')) {
       reason += "; the body is one line, as curl -d makes of a file: use curl --data-binary";
     }
-    return refused(http::RefusalKind::kInvalid, std::move(reason));
+    return refused(Problem::kInvalid, std::move(reason));
   }
   const std::size_t scores_per_row = predictor.model().column_count();
   if (dataset->row_count() * scores_per_row > kMostScores) {
-    return refused(http::RefusalKind::kInvalid,
+    return refused(Problem::kInvalid,
                    fmt::format("expected {} rows at most, since each has {} scores; got {}",
                                kMostScores / scores_per_row, scores_per_row, dataset->row_count()));
   }
@@ -70,7 +69,7 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
         return std::expected<void, std::string>();
       });
   if (!tally) {
-    return refused(http::RefusalKind::kInvalid, tally.error().message);
+    return refused(Problem::kInvalid, tally.error().message);
   }
   return lines;
 }
@@ -86,34 +85,28 @@ constexpr std::size_t kFewestIdDigits = 8;
 
 }  // namespace
 
-NodeBackend::NodeBackend(Node& node) : node_(node), base_(node.base_) {}
+NodeBackend::NodeBackend(Node& node)
+    : node_(node),
+      base_(node.base_),
+      server_(base_.context,
+              {base_.options.http_cert, base_.options.http_key, membership::to_string(base_.id)},
+              *this) {}
 
 void NodeBackend::listen() {
-  NodeOptions& options = base_.options;
-  http::ServerOptions http;
-  http.address = options.http.host;
-  http.port = options.http.port;
-  http.clock = [] { return NodeBase::Clock::now(); };
-  http.wall_clock = [] {
-    return std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-  };
-  http.instance = membership::to_string(base_.id);
-  http.certificate = options.http_cert;
-  http.key = options.http_key;
-  auto server = http::Server::listen(base_.context, std::move(http), *this);
-  if (!server) {
-    const auto text = "--http " + options.http.text() + ": " + server.error().text;
-    if (server.error().is_port_in_use) throw PortInUse("http", text);
+  HostPort& address = base_.options.http;
+  const auto bound = server_.listen(address);
+  if (!bound) {
+    const auto text = "--http " + address.text() + ": " + bound.error().text;
+    if (bound.error().is_port_in_use) throw PortInUse("http", text);
     throw std::runtime_error(text);
   }
-  server_ = std::move(*server);
-  options.http.port = server_->local_endpoint().port;
+  address.port = bound->port;
 }
 
 void NodeBackend::close() {
   std::error_code ignored;
   if (!own_token_file_.empty()) std::filesystem::remove(own_token_file_, ignored);
-  server_->drain(std::chrono::seconds(1), [this] { base_.context.stop(); });
+  server_.drain(std::chrono::seconds(1), [this] { base_.context.stop(); });
 }
 
 void NodeBackend::set_access() {
@@ -125,18 +118,17 @@ void NodeBackend::set_access() {
     }
   }
 
-  http::Access access;
-  access.hosts = base_.options.http_hosts;
-  access.hosts.push_back(base_.options.name);
-  access.hosts.push_back(base_.options.http.host);
-  if (base_.options.advertise) access.hosts.push_back(base_.options.advertise->host);
-  const auto& file = base_.options.http_token_file;
+  http::Access access{.token = {}, .hosts = options.http_hosts};
+  access.hosts.push_back(options.name);
+  access.hosts.push_back(options.http.host);
+  if (options.advertise) access.hosts.push_back(options.advertise->host);
+  const auto& file = options.http_token_file;
   if (!file.empty()) access.token = read_token(file);
   if (!file.empty() && !access.token) {
     throw std::runtime_error("--http-token-file " + file.string() +
                              ": cannot read a token from its first line");
   }
-  server_->set_access(std::move(access));
+  server_.set_access(std::move(access));
 }
 
 // ── What is shown (status, members, metrics: node_status.cpp) ──
@@ -153,44 +145,41 @@ http::Settings NodeBackend::config() const {
            : given->second.starts_with("HOGWILD_") ? "environment"
                                                    : "file";
   };
-  const auto add = [&](const std::string& name, http::SettingValue value) {
-    settings.push_back({name, std::move(value), source(name)});
+  const auto add = [&](const std::string& name, const auto& value) {
+    settings.push_back({name, boost::json::value_from(value), source(name)});
   };
-  const auto path = [](const std::filesystem::path& value) {
-    return value.empty() ? http::SettingValue() : http::SettingValue(value.string());
+  const auto add_text = [&](const std::string& name, const std::string& text) {
+    add(name, text.empty() ? std::nullopt : std::optional(text));
   };
+  std::vector<std::string> seeds;
+  for (const HostPort& seed : options.join) seeds.push_back(seed.text());
   add("name", options.name);
   add("gossip", options.gossip.text());
   add("http", options.http.text());
-  std::vector<std::string> seeds;
-  for (const HostPort& seed : options.join) seeds.push_back(seed.text());
-  add("join", std::move(seeds));
-  add("advertise",
-      options.advertise ? http::SettingValue(options.advertise->text()) : http::SettingValue());
+  add("join", seeds);
+  add_text("advertise", options.advertise ? options.advertise->text() : "");
   add("cluster", options.cluster);
-  add("key-file", path(options.key_file));
+  add_text("key-file", options.key_file);
   add("insecure", options.insecure);
-  add("join-timeout", options.join_timeout
-                          ? http::SettingValue(duration_text(*options.join_timeout))
-                          : http::SettingValue());
-  add("threads", std::int64_t{options.learn.threads});
-  add("instructions", std::string(sgd::to_string(options.learn.instructions)));
+  add_text("join-timeout", options.join_timeout ? duration_text(*options.join_timeout) : "");
+  add("threads", options.learn.threads);
+  add("instructions", sgd::to_string(options.learn.instructions));
   add("bandwidth", bandwidth_text(options.bandwidth_bits_per_second));
-  add("rate", options.rate ? http::SettingValue(*options.rate) : http::SettingValue());
-  add("out", path(options.out));
-  add("state", path(options.state));
+  add("rate", options.rate);
+  add_text("out", options.out);
+  add_text("state", options.state);
   add("checkpoint-interval", duration_text(options.checkpoint_interval));
-  add("upload", options.upload.empty() ? "none" : options.upload);
-  add("ca-file", path(options.ca_file));
-  add("http-token-file", path(options.http_token_file));
+  add_text("upload", options.upload.empty() ? "none" : options.upload);
+  add_text("ca-file", options.ca_file);
+  add_text("http-token-file", options.http_token_file);
   add("http-host", options.http_hosts);
-  add("http-cert", path(options.http_cert));
-  add("http-key", path(options.http_key));
+  add_text("http-cert", options.http_cert);
+  add_text("http-key", options.http_key);
   add("metrics-per-peer", options.metrics_per_peer);
-  add("on-finish", options.on_finish == OnFinish::kServe ? "serve" : "exit");
-  add("log-level", std::int64_t{static_cast<int>(base_.log.level())});
-  add("log-format", options.log.format == LogFormat::kJson ? "json" : "text");
-  add("log-file", path(options.log.file));
+  add_text("on-finish", options.on_finish == OnFinish::kServe ? "serve" : "exit");
+  add("log-level", static_cast<int>(base_.log.level()));
+  add_text("log-format", options.log.format == LogFormat::kJson ? "json" : "text");
+  add_text("log-file", options.log.file);
   const sgd::RunInfo* info = base_.run().info();
   // Before there is a run: what this node would bring to one that it begins.
   auto of_run = run_settings(info == nullptr ? base_.run().options().settings : info->settings);
@@ -226,13 +215,6 @@ http::ReportStatus NodeBackend::report() const {
   return report;
 }
 
-std::optional<std::filesystem::path> NodeBackend::report_file(std::string_view name) const {
-  for (const http::ReportFile& file : report().files) {
-    if (file.name == name) return *node_.results_.directory() / file.name;
-  }
-  return std::nullopt;
-}
-
 std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
   const sgd::Run& run = base_.run();
   if (run.info() != nullptr && base_.rule) {
@@ -262,7 +244,7 @@ void NodeBackend::export_model(http::ModelFormat format,
             if (auto complaint =
                     sgd::liblinear_complaint(model.feature_count, model.column_count());
                 !complaint.empty()) {
-              return completion(refused(http::RefusalKind::kUnavailable, std::move(complaint)));
+              return completion(refused(Problem::kUnavailable, std::move(complaint)));
             }
             bytes = sgd::to_liblinear(model);
             break;
@@ -303,9 +285,9 @@ struct NodeBackend::ReadyModel {
   /// Of scores and of probabilities; then the same for raw rows, which get names of classes.
   std::array<std::optional<sgd::Predictor>, 4> predictors{};
 
-  http::Predictions predict(const std::string& rows, const http::PredictionQuery& query) {
+  http::Predictions predict(const http::PredictionQuery& query) {
     const auto refuse = [](std::string reason) {
-      return refused(http::RefusalKind::kInvalid, std::move(reason));
+      return refused(Problem::kInvalid, std::move(reason));
     };
     if (!model) {
       model = make();
@@ -339,7 +321,7 @@ struct NodeBackend::ReadyModel {
                                                  : sgd::PredictionForm::kScores,
                         is_raw ? recipe->classes : std::vector<std::string>());
     }
-    auto predictions = predictions_of(rows, is_raw ? &*recipe : nullptr, *predictor);
+    auto predictions = predictions_of(query.rows, is_raw ? &*recipe : nullptr, *predictor);
     if (!predictions && !is_raw && !model->recipe.empty()) {
       predictions.error().detail += "; for CSV add ?from=csv, for plain text ?from=text";
     }
@@ -347,7 +329,7 @@ struct NodeBackend::ReadyModel {
   }
 };
 
-void NodeBackend::predict(std::string rows, const http::PredictionQuery& query,
+void NodeBackend::predict(http::PredictionQuery query,
                           std::move_only_function<void(http::Predictions)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(kNoModel));
@@ -358,8 +340,8 @@ void NodeBackend::predict(std::string rows, const http::PredictionQuery& query,
   }
   boost::asio::post(
       base_.background,
-      [ready = ready_model_, rows = std::move(rows), query, place = predictions_,
-       completion = std::move(completion)]() mutable { completion(ready->predict(rows, query)); });
+      [ready = ready_model_, query = std::move(query), place = predictions_,
+       completion = std::move(completion)]() mutable { completion(ready->predict(query)); });
 }
 
 // ── What happens ──
@@ -375,20 +357,20 @@ void NodeBackend::tell_member(const membership::MemberEvent& event, std::string_
   }
   http::MemberStatus row = row_of(event.member);
   row.change = name;
-  server_->publish({"member", json_of(row)});
+  server_.publish("member", json_of(row));
 }
 
 void NodeBackend::tell_evaluations() {
   const auto& history = base_.run().history();
   if (history.size() < told_points_) told_points_ = 0;  // that of another run
   for (; told_points_ < history.size(); ++told_points_) {
-    server_->publish({"evaluation", json_of(row_of(history[told_points_]))});
+    server_.publish("evaluation", json_of(row_of(history[told_points_])));
   }
 }
 
 void NodeBackend::tell_finished() {
   tell_evaluations();
-  server_->publish({"finished", json_of(http::Finished{status(), report()})});
+  server_.publish("finished", json_of(http::Finished{status(), report()}));
 }
 
 void NodeBackend::tell_leaders() {
@@ -396,7 +378,7 @@ void NodeBackend::tell_leaders() {
   const std::pair leaders(run.nominee(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
   if (leaders == std::exchange(told_leaders_, leaders)) return;
   const http::ClusterInfo now = cluster();
-  server_->publish({"coordinator", json_of(http::Leaders{now.coordinator, now.evaluator})});
+  server_.publish("coordinator", json_of(http::Leaders{now.coordinator, now.evaluator}));
 }
 
 // ── What is done ──
@@ -404,10 +386,10 @@ void NodeBackend::tell_leaders() {
 http::Done NodeBackend::request_stop(std::string_view reason) {
   const sgd::Run& run = base_.run();
   if (run.info() == nullptr) {
-    return refused(http::RefusalKind::kConflict, "no run is under way");
+    return refused(Problem::kConflict, "no run is under way");
   }
   if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
-    return refused(http::RefusalKind::kConflict,
+    return refused(Problem::kConflict,
                    "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
   const Instant now = Node::Clock::now();
@@ -422,9 +404,9 @@ http::Done NodeBackend::request_leave() {
   return {};
 }
 
-http::Done NodeBackend::request_join(std::string_view host, std::uint16_t port) {
-  if (node_.ports_.seeds().add({std::string(host), port})) return {};
-  return refused(http::RefusalKind::kConflict, "too many addresses to join are waiting already");
+http::Done NodeBackend::request_join(const HostPort& peer) {
+  if (node_.ports_.seeds().add(peer)) return {};
+  return refused(Problem::kConflict, "too many addresses to join are waiting already");
 }
 
 http::Done NodeBackend::set_log_level(int level) {
@@ -440,15 +422,15 @@ http::Done NodeBackend::remove_member(std::string_view id) {
   };
   const auto member = std::ranges::find_if(members, is_meant);
   if (member == members.end()) {
-    return refused(http::RefusalKind::kNotFound,
+    return refused(Problem::kNotFound,
                    fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
   if (std::ranges::count_if(members, is_meant) > 1) {
-    return refused(http::RefusalKind::kConflict, "several ids begin like this; give more digits");
+    return refused(Problem::kConflict, "several ids begin like this; give more digits");
   }
   if (!base_.core->remove(member->short_id(), Node::Clock::now(), base_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;
-    return refused(http::RefusalKind::kConflict,
+    return refused(Problem::kConflict,
                    fmt::format("{} {}", member->profile.name,
                                has_left ? "has left already, and is listed for 10 minutes"
                                         : "is alive; send POST /v1/leave to that member"));

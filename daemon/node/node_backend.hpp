@@ -7,7 +7,6 @@
 #include <string>
 #include <variant>
 
-#include "http/access.hpp"
 #include "http/backend.hpp"
 #include "http/server.hpp"
 #include "membership/swim.hpp"
@@ -38,7 +37,7 @@ class NodeBackend final : public http::Backend {
   void set_access();
   /// Finishes open requests, then stops the node's event loop.
   void close();
-  [[nodiscard]] http::Server& server() { return *server_; }
+  [[nodiscard]] http::Server& server() { return server_; }
   /// Empty unless this node made the token.
   [[nodiscard]] const std::filesystem::path& own_token_file() const { return own_token_file_; }
 
@@ -63,16 +62,14 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::Logs logs(const http::LogQuery& query) const override;
   [[nodiscard]] http::Settings config() const override;
   [[nodiscard]] http::ReportStatus report() const override;
-  [[nodiscard]] std::optional<std::filesystem::path> report_file(
-      std::string_view name) const override;
   void export_model(http::ModelFormat format,
                     std::move_only_function<void(http::ModelBytes)> completion) override;
   [[nodiscard]] std::string model_tag() const override;
-  void predict(std::string rows, const http::PredictionQuery& query,
+  void predict(http::PredictionQuery query,
                std::move_only_function<void(http::Predictions)> completion) override;
   http::Done request_stop(std::string_view reason) override;
   http::Done request_leave() override;
-  http::Done request_join(std::string_view host, std::uint16_t port) override;
+  http::Done request_join(const http::HostPort& peer) override;
   http::Done set_log_level(int level) override;
   http::Done remove_member(std::string_view id) override;
 
@@ -86,7 +83,7 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
   [[nodiscard]] std::optional<http::CheckpointInfo> checkpoint() const;
-  [[nodiscard]] http::RunInfo run_info() const;
+  [[nodiscard]] http::RunOverview run_info() const;
   [[nodiscard]] http::ReplicaInfo replica_info() const;
   [[nodiscard]] std::optional<double> majority_accuracy() const;
   [[nodiscard]] http::TrainingInfo training() const;
@@ -98,7 +95,7 @@ class NodeBackend final : public http::Backend {
   void add_peers(http::Exposition& out) const;
   /// Longest time since a live peer's newest datagram, in seconds.
   [[nodiscard]] double staleness() const;
-  [[nodiscard]] http::HistoryPoint row_of(const sgd::HistoryPoint& point) const;
+  [[nodiscard]] http::HistoryRow row_of(const sgd::HistoryPoint& point) const;
   [[nodiscard]] http::MemberStatus row_of(const membership::Member& member) const;
 
   Node& node_;
@@ -122,7 +119,7 @@ class NodeBackend final : public http::Backend {
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
   std::filesystem::path own_token_file_;
-  std::optional<http::Server> server_;
+  http::Server server_;
 };
 
 }  // namespace hogwild::daemon

@@ -43,7 +43,7 @@ void NodeBackend::add_membership(http::Exposition& out) const {
                  {swim.rtt.buckets.begin(), swim.rtt.buckets.end()},
                  swim.rtt.sum_seconds});
   out.gauge("hogwild_local_health_score", "How slow this node finds itself; 0 is healthy.")
-      .sample(std::uint64_t{swim.health_score});
+      .sample(swim.health_score);
   out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
       .sample(swim.bytes_sent_total);
   out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
@@ -72,9 +72,9 @@ void NodeBackend::add_rounds(http::Exposition& out) const {
   const sgd::Rounds* rounds = run.rounds();
   if (rounds == nullptr) return;
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(std::uint64_t{rounds->is_coordinator()});
+      .sample(rounds->is_coordinator());
   out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
-      .sample(std::uint64_t{rounds->border().term});
+      .sample(rounds->border().term);
   out.counter("hogwild_elections_total", "Elections seen.")
       .sample(rounds->counters().elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
@@ -92,7 +92,7 @@ void NodeBackend::add_training(http::Exposition& out) const {
   const http::TrainingInfo info = training();
   out.gauge("hogwild_training_state", "1 for the current state.");
   for (const std::string_view name : http::kNodeStates) {
-    out.sample(std::uint64_t{name == name_of(state())}, {{"state", name}});
+    out.sample(name == name_of(state()), {{"state", name}});
   }
   out.counter("hogwild_updates_total",
               "Rows processed by this node (local) and by others (remote).")
@@ -131,7 +131,7 @@ void NodeBackend::add_training(http::Exposition& out) const {
       .sample(base_.core->lookahead(Node::Clock::now()));
   out.gauge("hogwild_replica_divergence",
             "Datagrams that a live member has and this node has not applied.")
-      .sample(std::uint64_t{run.joined()->divergence()});
+      .sample(run.joined()->divergence());
 }
 
 void NodeBackend::add_deltas(http::Exposition& out) const {
@@ -152,7 +152,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
     out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
         .sample(counters.duplicate_total);
     out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
-        .sample(std::uint64_t{replica->retained_ring().bytes()});
+        .sample(replica->retained_ring().bytes());
   }
   out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
       .samples("reason", labelled(run.peers().rejections(), /*with_zeros=*/true));
@@ -162,14 +162,14 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   }
   out.counter("hogwild_udp_receive_drops_total",
               "Datagrams that the kernel dropped, because this process was slow.")
-      .sample(std::uint64_t{node_.ports_.gossip().counters().receive_drops_total +
-                            node_.ports_.data().counters().receive_drops_total});
+      .sample(node_.ports_.gossip().counters().receive_drops_total +
+              node_.ports_.data().counters().receive_drops_total);
   out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
-      .sample(std::uint64_t{node_.ports_.gossip().counters().send_failures_total +
-                            node_.ports_.data().counters().send_failures_total});
+      .sample(node_.ports_.gossip().counters().send_failures_total +
+              node_.ports_.data().counters().send_failures_total);
   out.gauge("hogwild_send_rate_limit_bytes",
             "Bytes per second that this node sends at most, as measured.")
-      .sample(double{base_.core->send_rate().bytes_per_second()});
+      .sample(base_.core->send_rate().bytes_per_second());
   const sgd::SnapshotCounters& snapshots = run.snapshots();
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
       .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
@@ -215,7 +215,7 @@ void NodeBackend::add_peers(http::Exposition& out) const {
 
 void NodeBackend::metrics(http::Exposition& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
-      .sample(std::uint64_t{1}, {{"version", version()}});
+      .sample(1, {{"version", version()}});
   out.gauge("hogwild_start_time_seconds", "Start of the node, Unix time.")
       .sample(static_cast<double>(base_.members().self().profile.start_time_unix_ms) / 1000.0);
   http::add_process_metrics(out);
@@ -224,7 +224,7 @@ void NodeBackend::metrics(http::Exposition& out) const {
   add_training(out);
   add_deltas(out);
   if (base_.options.metrics_per_peer) add_peers(out);
-  if (server_) server_->metrics().add_to(out);
+  server_.metrics().add_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result", node_.results_.uploads_total());
 }

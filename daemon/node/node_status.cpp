@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <compare>
 #include <limits>
 #include <numeric>
 #include <set>
@@ -51,8 +50,8 @@ bool lacks_quorum(const sgd::Run& run) {
          run.rounds()->is_waiting(std::chrono::steady_clock::now());
 }
 
-void tell_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
-                   http::ResultInfo& result) {
+void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
+                  http::ResultInfo& result) {
   if (measures.rows == 0) return;
   if (measures.is_numeric()) {
     result.rmse = known(measures.regression.rmse);
@@ -71,25 +70,6 @@ void tell_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
   result.roc_auc = known(measures.roc_auc);
 }
 
-/// "node-2" before "node-10": runs of digits count as numbers.
-std::strong_ordering compare_names(std::string_view a, std::string_view b) {
-  const auto digits = [](std::string_view text) {
-    return std::min(text.find_first_not_of("0123456789"), text.size());
-  };
-  while (!a.empty() && !b.empty()) {
-    const std::size_t in_a = digits(a);
-    const std::size_t in_b = digits(b);
-    const bool are_numbers = in_a > 0 && in_b > 0;
-    if (are_numbers && in_a != in_b) return in_a <=> in_b;  // zeros in front make other names
-    const std::size_t take = are_numbers ? in_a : 1;
-    const auto order = a.substr(0, take) <=> b.substr(0, take);
-    if (order != 0) return order;
-    a.remove_prefix(take);
-    b.remove_prefix(take);
-  }
-  return a.size() <=> b.size();
-}
-
 http::WallTime wall_time(membership::Instant then) {
   const auto ago = std::chrono::steady_clock::now() - then;
   return std::chrono::time_point_cast<std::chrono::milliseconds>(
@@ -99,7 +79,7 @@ http::WallTime wall_time(membership::Instant then) {
 
 }  // namespace
 
-http::HistoryPoint NodeBackend::row_of(const sgd::HistoryPoint& point) const {
+http::HistoryRow NodeBackend::row_of(const sgd::HistoryPoint& point) const {
   const auto rows = static_cast<double>(base_.run().info()->trained_rows());
   const double epoch = static_cast<double>(point.updates) / rows;
   return {point.t_seconds,
@@ -272,10 +252,10 @@ std::optional<http::CheckpointInfo> NodeBackend::checkpoint() const {
 }
 
 // REQUIRES: this node has a run.
-http::RunInfo NodeBackend::run_info() const {
+http::RunOverview NodeBackend::run_info() const {
   const sgd::Run& run = base_.run();
   const sgd::RunInfo& info = *run.info();
-  http::RunInfo shown;
+  http::RunOverview shown;
   shown.id = hex(info.id);
   shown.loss = std::string(sgd::to_string(info.settings.loss));
   shown.lambda = info.settings.lambda[run.candidate()];
@@ -346,7 +326,7 @@ http::NodeStatus NodeBackend::status() const {
     status.result->nodes = run.holders();
     if (run.final_record()) {
       status.result->objective = known(run.final_record()->result.objective);
-      tell_measures(run.final_record()->result.measures, *run.info(), *status.result);
+      add_measures(run.final_record()->result.measures, *run.info(), *status.result);
       status.result->advice = advice_for(*run.info(), *run.final_record());
     }
   }
@@ -393,11 +373,9 @@ http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = base_.members();
   http::MemberList list;
   for (const membership::Member& member : table.all()) list.members.push_back(row_of(member));
-  list.now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  std::sort(list.members.begin(), list.members.end(), [](const auto& a, const auto& b) {
-    const auto order = compare_names(a.name, b.name);
-    return order == 0 ? a.id < b.id : order < 0;
-  });
+  list.now = http::wall_now();
+  std::ranges::sort(list.members, {}, &http::MemberStatus::id);
+  std::ranges::stable_sort(list.members, is_listed_before, &http::MemberStatus::name);
   list.digest = hex(table.view_digest());
   for (const RefusedBy& refused : base_.core->refused_by()) {
     list.refused_by.push_back(
@@ -479,29 +457,24 @@ http::ModelSummary NodeBackend::model_summary() const {
 }
 
 http::Health NodeBackend::health() const {
-  http::Health health;
+  const sgd::Run& run = base_.run();
   const bool is_loaded = node_.data_.loaded() || base_.options.learn.train.empty() ||
                          base_.options.mode == NodeMode::kIdle;
-  health.live.push_back(
-      {"not_failed", !base_.has_failed, base_.has_failed ? "this node found itself faulty" : ""});
-  health.startup.push_back({"data_loaded", is_loaded, is_loaded ? "" : "data is being loaded"});
-  // A rolling update takes the next node when this one is ready.
-  const sgd::Run& run = base_.run();
   const bool gets_data = node_.data_.is_loading() || node_.data_.is_fetching();
   const bool has_data = is_loaded && (!gets_data || run.phase() == sgd::Phase::kDone);
-  health.ready.push_back({"data_loaded", has_data, has_data ? "" : "data is being loaded"});
   const bool lacks_run = !run.info() && std::ranges::any_of(run.peers(), [](const auto& peer) {
     return peer.second.status.run != 0;
   });
   const bool is_alone =
       !run.info() && !base_.options.join.empty() && base_.members().counts().live() < 2;
-  health.ready.push_back({"joined", !lacks_run && !is_alone,
-                          is_alone    ? "no other member was found"
-                          : lacks_run ? "the state of the run has not come yet"
-                                      : ""});
-  health.ready.push_back({"not_leaving", !base_.is_leaving,
-                          base_.is_leaving ? "this node is leaving the cluster" : ""});
-  return health;
+  return {.live = {{"not_failed", base_.has_failed ? "this node found itself faulty" : ""}},
+          // A rolling update continues with the next node when this one is ready.
+          .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
+                    {"joined", is_alone    ? "no other member was found"
+                               : lacks_run ? "the state of the run has not come yet"
+                                           : ""},
+                    {"not_leaving", base_.is_leaving ? "this node is leaving the cluster" : ""}},
+          .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
 }
 
 }  // namespace hogwild::daemon

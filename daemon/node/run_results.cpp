@@ -52,7 +52,6 @@ std::string RunResults::report_text(std::string_view state, std::optional<sgd::L
     if (tally.blocks_an_epoch() > 0) facts.tally = &tally;
   }
   if (run.final_record()) facts.final_record = &*run.final_record();
-  facts.history = &run.history();
   facts.nonzero_weights = nonzero_weights_;
   for (const sgd::PeerId peer : run.unreached())
     facts.unreached.push_back(node_.core->name_of(peer));
@@ -189,13 +188,9 @@ void RunResults::upload_where_due() {
 // Files are sent as they lie in --out; the logs go on until the node ends, so they have their
 // temporary names and are sent as they are now.
 void RunResults::upload() {
-  auto options = upload_options(node_.options.upload, node_.options.ca_file,
-                                node_.members().self().short_id());
-  if (!options) {
-    UploadOutcome failed;
-    failed.first_failure = options.error();
-    return uploads_done(std::move(failed));
-  }
+  auto options = http::upload_options(node_.options.upload, node_.options.ca_file,
+                                      node_.members().self().short_id());
+  if (!options) return uploads_done({.first_failure = options.error()});
   std::vector<http::Upload> files;
   std::string names;
   std::uint64_t bytes = 0;
@@ -212,21 +207,21 @@ void RunResults::upload() {
   }
   node_.log.event(LogLevel::kMinimal, "uploading",
                   {{"to", node_.options.upload},
-                   {"through", options->proxy ? options->proxy->authority() : "no proxy"},
+                   {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
                    {"files", names + "report.html, report.json"},
                    {"bytes", bytes}});
-  const auto report = [this](const UploadOutcome& sofar) {
+  const auto report = [this](const http::UploadOutcome& sofar) {
     upload_errors_ = sofar.errors;
     return report_text("finished", sofar.links);
   };
-  uploader_.emplace(
-      node_.context, std::move(*options),
-      [this, report](const UploadOutcome& sofar) { return page_text(report(sofar)); }, report);
-  uploader_->start(std::move(files),
-                   [this](UploadOutcome outcome) { uploads_done(std::move(outcome)); });
+  const auto page = [this, report](const auto& sofar) { return page_text(report(sofar)); };
+  files.push_back({.name = "report.html", .make = page});
+  files.push_back({.name = "report.json", .make = report});
+  uploader_.emplace(node_.context, std::move(*options), std::move(files),
+                    [this](http::UploadOutcome outcome) { uploads_done(std::move(outcome)); });
 }
 
-void RunResults::uploads_done(UploadOutcome outcome) {
+void RunResults::uploads_done(http::UploadOutcome outcome) {
   if (!outcome.links.empty()) uploads_total_["success"] += outcome.links.size();
   if (!outcome.errors.empty()) uploads_total_["failure"] += outcome.errors.size();
   if (!outcome.first_failure.empty()) {

@@ -13,7 +13,7 @@
 #include "daemon/node/checkpoints.hpp"
 #include "daemon/node/node_base.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/report/run_upload.hpp"
+#include "http/uploader.hpp"
 #include "sgd/model/main_effects.hpp"
 
 namespace hogwild::daemon {
@@ -55,7 +55,7 @@ class RunResults {
   void finish_logs();
   void upload_where_due();
   void upload();
-  void uploads_done(UploadOutcome outcome);
+  void uploads_done(http::UploadOutcome outcome);
   void write_report(std::string_view state);
   void print_result();
   [[nodiscard]] std::string report_text(std::string_view state,
@@ -67,7 +67,7 @@ class RunResults {
   std::function<void()> on_files_;
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> changes_;
-  std::optional<RunUpload> uploader_;
+  std::optional<http::Uploader> uploader_;
   std::map<std::string, std::string> upload_errors_;
   std::map<std::string, std::uint64_t> uploads_total_;
   std::vector<sgd::MainEffect> effects_;

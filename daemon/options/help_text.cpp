@@ -1,5 +1,3 @@
-#include "daemon/options/help_text.hpp"
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,7 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "http/ascii.hpp"
+#include "daemon/options/option_table.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -20,8 +19,7 @@ std::string wrapped(std::string_view text) {
   std::string lines;
   std::size_t column = kIndent;
   while (!text.empty()) {
-    const auto word = text.substr(0, text.find(' '));
-    text.remove_prefix(std::min(word.size() + 1, text.size()));
+    const auto word = http::take_until(text, ' ');
     if (column > kIndent && column + 1 + word.size() > kWidth) {
       lines += fmt::format("\n{:{}}", "", kIndent);
       column = kIndent;
@@ -33,7 +31,7 @@ std::string wrapped(std::string_view text) {
   return lines;
 }
 
-/// `  HEAD        text`, the text on lines of its own where the head is too long.
+/// `  HEAD        text`, the text on lines of its own if the head is too long.
 std::string entry(std::string_view head, std::string_view text) {
   const auto left = fmt::format("  {}", head);
   if (left.size() + 2 > kIndent)

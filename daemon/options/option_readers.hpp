@@ -15,13 +15,12 @@
 #include <vector>
 
 #include "daemon/options/option_table.hpp"
-#include "http/ascii.hpp"
-#include "http/json_text.hpp"
+#include "http/status.hpp"
 #include "http/url.hpp"
 #include "sgd/learn/candidate.hpp"
 
-/// How the text of an option becomes a value: the type of the member that takes it says so, or a
-/// reader of its own. Errors say what would be right.
+/// Readers that turn the text of an option into a value. The type of the member chooses the reader,
+/// unless the option names its own. Errors say what was expected.
 namespace hogwild::daemon {
 
 template <typename T>
@@ -91,6 +90,8 @@ Read<T> read_value(const OptionSpec& option, std::string_view text) {
     if (!interval || interval->counts_updates()) return interval;
     const auto time = in_range<Duration>(option, interval->time);
     return time ? interval : std::unexpected(time.error());
+  } else if constexpr (std::same_as<T, FaultSpec>) {
+    return parse_fault_spec(text);
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
   } else {
@@ -104,10 +105,10 @@ concept ListOf = requires(List list, Value value) {
   list.push_back(value);
 };
 
-/// Puts what kRead makes of the text where kPath, pointers to members, leads: at the end of a list,
-/// or in the place of what was there.
+/// Reads the text with kRead. Stores the value in the member to which kPath leads, or appends it if
+/// that member is a list.
 template <auto kRead, auto... kPath>
-Read<void> set_option(const OptionSpec& option, std::string_view text, OptionValues& values) {
+Read<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
   auto value = kRead(option, text);
   if (!value) return std::unexpected(std::move(value.error()));
   auto& member = (values.*....*kPath);
@@ -120,16 +121,16 @@ Read<void> set_option(const OptionSpec& option, std::string_view text, OptionVal
 }
 
 template <auto... kPath>
-using MemberAt = std::remove_cvref_t<decltype((std::declval<OptionValues&>().*....*kPath))>;
+using MemberAt = std::remove_cvref_t<decltype((std::declval<Options&>().*....*kPath))>;
 
-/// Where an option goes whose text kRead reads: a member, or a list of such values.
+/// The target of an option with the reader kRead: a member, or a list of such values.
 template <auto kRead, auto... kPath>
 constexpr OptionTarget read_by() {
   using Value = std::remove_cvref_t<decltype(*kRead({}, {}))>;
   return {.set = set_option<kRead, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
 }
 
-/// Where an option goes whose text is read as the type of the member says.
+/// The target of an option whose reader follows from the type of the member.
 template <auto... kPath>
 constexpr OptionTarget into() {
   using Member = MemberAt<kPath...>;
@@ -141,7 +142,7 @@ constexpr OptionTarget into() {
   }
 }
 
-// Readers of what no type tells apart.
+// Readers of options whose type is not enough.
 
 /// DATA, or a share of the training rows.
 inline Read<std::string> read_test(const OptionSpec& option, std::string_view text) {
@@ -172,12 +173,12 @@ inline Read<std::vector<double>> read_lambdas(const OptionSpec& option, std::str
   return std::unexpected(fmt::format("expected {} values at most", sgd::kMostCandidates));
 }
 
-inline Read<void> add_class_weight(const OptionSpec&, std::string_view text, OptionValues& values) {
+inline Read<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {
   return values.learn.class_weight.add(text);
 }
 
 /// Numbers; or names of classes, which raw data numbers from 1 in their order.
-inline Read<void> set_labels(const OptionSpec&, std::string_view text, OptionValues& values) {
+inline Read<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   std::vector<float>& labels = values.learn.shape.labels;
   if (auto numbers = sgd::DeclaredShape::parse_labels(text); numbers && !numbers->empty()) {
     labels = std::move(*numbers);
@@ -240,10 +241,6 @@ inline Read<std::uint64_t> read_bandwidth(const OptionSpec& option, std::string_
   return in_range(option, parse_bandwidth(text));
 }
 
-inline Read<FaultSpec> read_fault(const OptionSpec&, std::string_view text) {
-  return parse_fault_spec(text);
-}
-
 /// Empty for `none`.
 inline Read<std::string> read_upload(const OptionSpec&, std::string_view text) {
   if (text == "none") return std::string();
@@ -271,14 +268,45 @@ inline Read<char> read_delimiter(const OptionSpec&, std::string_view text) {
   return std::unexpected("expected one character such as ; or |, or tab");
 }
 
-/// As a node takes it.
-inline Read<std::string> read_reason(const OptionSpec& option, std::string_view text) {
-  constexpr std::size_t kLongest = 200;
-  if (text.size() > kLongest || std::ranges::any_of(text, http::is_control) ||
-      http::valid_utf8(text) != text) {
-    return std::unexpected("expected a line of up to 200 bytes in UTF-8");
-  }
-  return read_value<std::string>(option, text);
+inline Read<std::string> read_reason(const OptionSpec&, std::string_view text) {
+  if (http::is_stop_reason(text)) return std::string(text);
+  return std::unexpected("expected a line of up to 200 bytes in UTF-8");
+}
+
+/// `--json` means `--format json`.
+inline Read<OutputFormat> read_json(const OptionSpec&, std::string_view text) {
+  const auto is_json = parse_switch(text);
+  if (!is_json) return std::unexpected(is_json.error());
+  return *is_json ? OutputFormat::kJson : OutputFormat::kText;
+}
+
+/// The HTTP endpoint of a node, as its log shows it, or without scheme or port.
+inline Read<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
+  const http::UrlParts url(text);
+  const bool is_plain = (url.is_web() || url.scheme.empty()) && url.rest.size() <= 1;
+  const auto node = http::parse_destination(is_plain ? url.authority : text, kDefaultHttpPort);
+  if (!node) return std::unexpected(node.error());
+  values.is_tls = url.is_tls();
+  values.nodes.push_back(*node);
+  return {};
+}
+
+inline Read<NodeMode> read_training_mode(const OptionSpec&, std::string_view text) {
+  if (text == "async") return NodeMode::kAsync;
+  if (text == "sync") return NodeMode::kSync;
+  return std::unexpected("expected async or sync");
+}
+
+inline Read<std::string> read_synthetic(const OptionSpec&, std::string_view text) {
+  if (text.starts_with("synth:")) return std::string(text);
+  return std::unexpected("expected synth:rcv1[?n=ROWS&seed=S&part=P]");
+}
+
+inline Read<std::string> read_converted(const OptionSpec&, std::string_view text) {
+  const bool is_known =
+      text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz");
+  if (is_known) return std::string(text);
+  return std::unexpected("expected a name that ends in .hwd, .svm or .svm.gz");
 }
 
 }  // namespace hogwild::daemon

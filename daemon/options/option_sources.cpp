@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "http/ascii.hpp"
 #include "http/text.hpp"
 #include "sgd/data/raw_values.hpp"
 
@@ -14,7 +13,7 @@ namespace hogwild::daemon {
 
 namespace {
 
-/// The available option of the command that `name` is most like, or nullptr where none is close.
+/// The option of the command that `name` is most like, or nullptr if none is close.
 const OptionSpec* nearest_option(const CommandSpec& command, std::string_view name) {
   const OptionSpec* nearest = nullptr;
   std::size_t least = 3;
@@ -60,28 +59,16 @@ std::optional<std::string> scalar_text(const toml::node& node) {
   return std::nullopt;
 }
 
-/// Gives `option` what a TOML key has; false where no option takes that kind of value.
-bool add_node(const OptionSpec& option, const toml::node& node, GivenTexts& given) {
+/// Gives `option` what a TOML key has; false if no option takes that kind of value.
+bool add_toml(const OptionSpec& option, const toml::node& node, GivenTexts& given) {
   if (const auto* list = node.as_array(); list != nullptr && option.target.repeatable) {
     return std::all_of(list->begin(), list->end(), [&](const toml::node& element) {
-      return !element.is_array() && add_node(option, element, given);
+      return !element.is_array() && add_toml(option, element, given);
     });
   }
   const auto text = scalar_text(node);
   if (text) add_text(option, *text, given);
   return text.has_value();
-}
-
-/// `--json` means `--format json`. If a command has both, it is treated as that option, so that the
-/// source with priority decides.
-void resolve_json(const CommandSpec& command, GivenByName& given) {
-  const auto json = given.find("json");
-  if (json == given.end() || json->second.texts.empty()) return;
-  if (!find_option("format")->belongs_to(command.command)) return;
-  const auto is_json = parse_switch(json->second.texts.front());
-  if (!is_json) return;  // reported later
-  given["format"] = {json->second.source, {*is_json ? "json" : "text"}};
-  given.erase(json);
 }
 
 }  // namespace
@@ -202,7 +189,7 @@ GivenByName read_config_file(const CommandSpec& command, const std::filesystem::
     }
     GivenTexts& texts = given[name];
     texts.source = source;
-    if (!add_node(*find_option(name), node, texts)) {
+    if (!add_toml(*find_option(name), node, texts)) {
       violations.push_back(fmt::format("{}: expected one value, as on the command line", source));
       given.erase(name);
     }
@@ -215,9 +202,12 @@ GivenByName read_config_file(const CommandSpec& command, const std::filesystem::
 GivenByName given_options(const CommandSpec& command, GivenByName flags,
                           std::span<const std::string> environment,
                           std::vector<std::string>& violations) {
-  resolve_json(command, flags);
   auto variables = read_environment(command, environment, violations);
-  resolve_json(command, variables);
+  // --json and --format set one value, so a flag overrides both variables.
+  if (flags.contains("json") || flags.contains("format")) {
+    variables.erase("json");
+    variables.erase("format");
+  }
   flags.merge(variables);  // which keeps what is there
   if (const auto config = flags.find("config"); config != flags.end() &&
                                                 !config->second.texts.empty() &&

@@ -17,7 +17,7 @@ struct GivenTexts {
   std::vector<std::string> texts;
 };
 
-/// By option name. Holds only options that exist, belong to the command and are available.
+/// By option name. Holds only options that belong to the command.
 using GivenByName = std::map<std::string, GivenTexts, std::less<>>;
 
 struct CommandLine {

@@ -4,15 +4,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
+#include <cctype>
 #include <string>
 
 #include "daemon/options/option_readers.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-using Values = OptionValues;
 
 constexpr Commands kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
 constexpr Commands kLearning = kNodes | kTrainCommand;
@@ -33,64 +31,64 @@ constexpr OptionSpec kTable[] = {
      "The rows to learn from: a file (CSV with --label, svmlight text, a cache, or rows "
      "as CSR; plain or packed), several ('part-*.gz' or a directory), - for standard input, "
      "synth:rcv1[?n=ROWS&seed=S&part=P] or lyrl2004:DIR[?topic=T&part=P] (RCV1-v2).",
-     into<&Values::learn, &LearnOptions::train>(), {}, kTrainCommand},
+     into<&Options::learn, &LearnOptions::train>(), {}, kTrainCommand},
     {"test", "DATA", kLearning, {}, "none",
      "The rows to measure loss and accuracy on; never learned from. 10% holds out that share of "
      "the training rows, the same rows on all nodes.",
-     read_by<read_test, &Values::learn, &LearnOptions::test>()},
+     read_by<read_test, &Options::learn, &LearnOptions::test>()},
     {"from", "FORM", kLearning | kPredictCommand | kDataConvertCommand,
      {}, "csv for names that end in .csv or .tsv, else svmlight text",
      "Read raw data. csv: a table with a header. text: lines of LABEL<TAB>TEXT, or of TEXT alone. "
      "Caches need no --from.",
-     into<&Values::learn, &LearnOptions::from>()},
+     into<&Options::learn, &LearnOptions::from>()},
     {"label", "COLUMN", kLearning | kDataConvertCommand, {}, "the column named label",
      "The column of a CSV table to predict: numbers, or names of classes.",
-     into<&Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
+     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kLearning | kDataConvertCommand, {}, "found out from their values",
      "What columns of CSV are: numeric, date, categorical, text, ignored, or weight (how much each "
      "row counts).",
-     read_by<read_column, &Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
+     read_by<read_column, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
     {"fit", "FILE", kDataConvertCommand, {}, "not written",
      "Write the recipe to this file. It keeps how columns and words became features. Use it with "
      "--recipe on test data and new data.",
-     into<&Values::data, &DataOptions::fit>()},
+     into<&Options::fit>()},
     {"recipe", "FILE", kDataConvertCommand | kLearning, {}, "none",
      "Use this recipe for raw data, instead of a new one. If the training rows are converted "
      "data, name their recipe: the model keeps it, and can predict raw data.",
-     into<&Values::learn, &LearnOptions::recipe>()},
+     into<&Options::learn, &LearnOptions::recipe>()},
     {"hash", "BITS", kDataConvertCommand, "18", {},
      "Use 2^BITS features for words and values. With more features, fewer words share one, but "
      "models are larger.",
-     into<&Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::hash_bits>(), Range{1, 24}},
+     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::hash_bits>(), Range{1, 24}},
     {"ngrams", "N", kDataConvertCommand, "1", {},
      "Use sequences of up to N words as features.",
-     into<&Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::ngrams>(), Range{1, 5}},
+     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::ngrams>(), Range{1, 5}},
     {"weight", "WEIGHT", kDataConvertCommand, "tf-idf", {},
      "The weight of a word in a text. tf-idf: rare words weigh more. counts: how often it occurs. "
      "binary: 1. Each text is then scaled to length 1.",
-     into<&Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::weight>()},
+     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::weight>()},
     {"delimiter", "C", kDataConvertCommand, {}, "detected in the first line: , or ; or | or tab",
      "The character between two fields of CSV, or tab.",
-     read_by<read_delimiter, &Values::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
+     read_by<read_delimiter, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
     // How it learns.
     {"loss", "LOSS", kLearning, "hinge", {},
      "The loss function. hinge: a linear SVM. squared-hinge: the same, but outliers count more. "
      "logistic: logistic regression, which gives probabilities, but takes longer. squared: "
      "predicts numbers, such as prices. huber: the same for data with some wrong labels.",
-     into<&Values::learn, &LearnOptions::loss>()},
+     into<&Options::learn, &LearnOptions::loss>()},
     {"lambda", "L[,L...]", kLearning, "1e-4", {},
      "L2 regularization: the objective is L/2*|w|^2 + mean loss. Increase it if the model "
      "overfits. Smaller values fit the training rows more closely, and need more epochs. It "
      "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. Of several values, the one "
      "with the smallest loss on the test rows is used, or with --cv on the rows left out.",
-     read_by<read_lambdas, &Values::learn, &LearnOptions::lambda>(), Range{0, 1000}},
+     read_by<read_lambdas, &Options::learn, &LearnOptions::lambda>(), Range{0, 1000}},
     {"bias", {}, kLearning, {}, "on",
      "Learn an intercept, which is not regularized. --bias=false leaves it out.",
-     into<&Values::learn, &LearnOptions::bias>()},
+     into<&Options::learn, &LearnOptions::bias>()},
     {"l1", "X", kLearning, "0", {},
      "L1 regularization: adds X*|w|_1 to the objective. Increase it to get fewer weights that are "
      "not 0. --lambda 0 leaves L1 alone.",
-     into<&Values::learn, &LearnOptions::l1>(), Range{0, 1000}},
+     into<&Options::learn, &LearnOptions::l1>(), Range{0, 1000}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Count the loss of rows with label L W times (1=5, or no=1,yes=5). Increase it if the model "
      "misses too many rows of a class. balanced gives all classes the same total weight.",
@@ -99,19 +97,19 @@ constexpr OptionSpec kTable[] = {
      "Continue to train this model, with new rows. It counts as much as the rows that it was "
      "trained on. A model of LIBLINEAR does not know them, and counts as two epochs. Nodes that "
      "load data themselves all need the same --init.",
-     into<&Values::learn, &LearnOptions::init>()},
+     into<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
      "The model file also keeps the sums that --init needs to continue where this run ends. Use it "
      "in each run that another one will continue. The file becomes about twice as large.",
-     into<&Values::learn, &LearnOptions::keep_state>()},
+     into<&Options::learn, &LearnOptions::keep_state>()},
     {"forget", "ROWS", kLearning, {}, "all rows that it was trained on",
      "The model of --init counts as this number of rows at most. Use it if the data change over "
      "time: the smaller the number, the faster old rows are forgotten.",
-     into<&Values::learn, &LearnOptions::forget>()},
+     into<&Options::learn, &LearnOptions::forget>()},
     {"features", "D", kLearning, {}, "those of the training rows",
      "The number of features. Use it if later --shard members have features that no training row "
      "has, or to get models of equal size. A row with a larger feature id is an error.",
-     into<&Values::learn, &LearnOptions::shape, &sgd::DeclaredShape::features>(),
+     into<&Options::learn, &LearnOptions::shape, &sgd::DeclaredShape::features>(),
      Range{1, sgd::DeclaredShape::kMostFeatures}},
     {"labels", "A,B[,...]", kLearning, {}, "those of the training rows",
      "The labels that rows may have. Use it if later --shard members have labels that no training "
@@ -120,274 +118,234 @@ constexpr OptionSpec kTable[] = {
     {"cv", "K", kTrainCommand, {}, "off",
      "Cross-validate each --lambda with K parts of the rows, then train on all rows. Trains as "
      "many models at a time as --threads, on one copy of the rows.",
-     into<&Values::train, &TrainOptions::folds>(), Range{2, 1000}},
+     into<&Options::folds>(), Range{2, 1000}},
     {"threads", "T", kThreaded, {}, "the CPUs that the process may use (affinity, cgroup)",
      "The highest number of worker threads. Small data use one. Do not use more threads than "
      "CPUs: threads that wait for a CPU delay their updates, and the model gets worse.",
-     into<&Values::learn, &LearnOptions::threads>(), Range{1, 1024}},
+     into<&Options::learn, &LearnOptions::threads>(), Range{1, 1024}},
     {"instructions", "PATH", kLearning, "auto", {},
      "The instruction set of the training loops: auto, portable, avx2 or avx512. auto uses the "
      "fastest one of the CPU. Runs repeat bit for bit only with the same instruction set.",
-     read_by<read_instructions, &Values::learn, &LearnOptions::instructions>()},
+     read_by<read_instructions, &Options::learn, &LearnOptions::instructions>()},
     {"pin", "WHEN", kLearning, "auto", {},
      "Bind each worker thread to a CPU. auto does so if --threads is the number of CPUs that the "
      "process may use, and above 1. on is slower if other processes use these CPUs.",
-     into<&Values::learn, &LearnOptions::pin>()},
+     into<&Options::learn, &LearnOptions::pin>()},
     {"seed", "S", kLearning, {}, "random, and logged",
      "The seed for the order of the rows. With one thread, the same seed gives the same model, "
      "bit for bit. Ids and keys never depend on it.",
-     into<&Values::learn, &LearnOptions::seed>()},
+     into<&Options::learn, &LearnOptions::seed>()},
     // When it ends.
     {"epochs", "E", kLearning,
      {}, "5, or up to 1,000 for small data; no limit with another stop rule",
      "Stop after E passes over the rows, counted over all nodes.",
-     into<&Values::stop, &StopOptions::epochs>(), Range{0, 1e6, true}},
+     into<&Options::stop, &StopOptions::epochs>(), Range{0, 1e6, true}},
     {"updates", "N", kLearning, {}, "no limit",
      "Stop after N processed rows, counted over all nodes.",
-     into<&Values::stop, &StopOptions::updates>(), Range{1, kAnyUnsigned}},
+     into<&Options::stop, &StopOptions::updates>(), Range{1, kAnyUnsigned}},
     {"max-time", "TIME", kLearning, {}, "no limit",
      "Stop this long after the first update.",
-     into<&Values::stop, &StopOptions::max_time>(), Range{0.001, kSecondsOfYear}},
+     into<&Options::stop, &StopOptions::max_time>(), Range{0.001, kSecondsOfYear}},
     {"min-loss", "X", kNodes, {}, "off",
      "Stop when the validation loss is below X. With --loss squared and huber, X is the RMSE. A "
      "lower X gives a better model, but later.",
-     into<&Values::stop, &StopOptions::min_loss>(), Range{0, 1e6}},
+     into<&Options::stop, &StopOptions::min_loss>(), Range{0, 1e6}},
     {"early-stopping", "K", kNodes, {}, "3, or 0 with --epochs, --updates or --max-time",
      "Stop after K epochs in which the validation loss did not improve by more than 1e-4 of "
      "its value. The best weights are kept. 0 never stops early. If small data get more than 5 "
      "epochs, the default grows by the same factor.",
-     into<&Values::stop, &StopOptions::early_stopping>(), Range{0, 1e9}},
+     into<&Options::stop, &StopOptions::early_stopping>(), Range{0, 1e9}},
     // The cluster.
     {"name", "NAME", kNodeCommand, {}, "the host's name, and -PORT if the port is not 7420",
      "The name of this node. Each node of a cluster needs its own.",
-     read_by<read_name, &Values::node, &NodeOptions::name>()},
+     read_by<read_name, &Options::name>()},
     {"gossip", "HOST:PORT", kNodeCommand, "0.0.0.0:7420", {},
      "Address and port for other nodes, TCP and UDP. Port 0 chooses a free port. Without "
      "--key-file or --insecure, only nodes on the same machine can connect.",
-     into<&Values::node, &NodeOptions::gossip>()},
+     into<&Options::gossip>()},
     {"advertise", "HOST[:PORT]", kNodeCommand, {}, "found from the interface",
      "The address that other nodes should use, if it is not the one of --gossip, for example "
      "behind address translation.",
-     read_by<read_advertised, &Values::node, &NodeOptions::advertise>()},
+     read_by<read_advertised, &Options::advertise>()},
     {"http", "HOST:PORT", kNodeCommand, "127.0.0.1:7421", {},
      "Address and port of the page, the HTTP API and the metrics. Port 0 chooses a free port.",
-     into<&Values::node, &NodeOptions::http>()},
+     into<&Options::http>()},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
      "A node of the cluster to join; any live one will do. The node retries forever, and "
      "resolves names again each time.",
-     read_by<read_peer, &Values::node, &NodeOptions::join>()},
+     read_by<read_peer, &Options::join>()},
     {"join-timeout", "TIME", kNodeCommand, {}, "no limit",
      "Stop trying to join after this time, and exit with code 4.",
-     into<&Values::node, &NodeOptions::join_timeout>(), Range{0.1, kSecondsOfYear}},
+     into<&Options::join_timeout>(), Range{0.1, kSecondsOfYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "The name of the cluster. Nodes of other clusters are never joined.",
-     read_by<read_name, &Values::node, &NodeOptions::cluster>()},
+     read_by<read_name, &Options::cluster>()},
     {"key-file", "FILE", kNodes, {}, "none",
      "Encrypt all traffic between nodes with the keys in this file, as `hogwild keygen` prints "
      "them. The first key encrypts, all keys decrypt. Other users must not be able to read the "
      "file.",
-     into<&Values::node, &NodeOptions::key_file>()},
+     into<&Options::key_file>()},
     {"insecure", {}, kNodeCommand, {}, "off",
      "Accept connections from other machines without a key. Use it only in a network where you "
      "trust everyone.",
-     into<&Values::node, &NodeOptions::insecure>()},
+     into<&Options::insecure>()},
     {"mode", "MODE", kNodes, "async", {},
      "async: each node trains without waiting for the others. sync: all nodes train in rounds, "
      "from the same state. idle: the node takes part without training.",
-     into<&Values::node, &NodeOptions::mode>()},
+     into<&Options::mode>()},
     {"quorum", "WHICH", kNodes, "any", {},
      "sync: what nodes do if fewer than half of the members are left. any: they continue. "
      "majority: they wait, so that a split network cannot train two models.",
-     into<&Values::node, &NodeOptions::quorum>()},
+     into<&Options::quorum>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "--train is the private part of this node. Its rows never leave the node, and other nodes "
      "do not train on them. --expect is the number of parts.",
-     into<&Values::node, &NodeOptions::shard>()},
+     into<&Options::shard>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
      "All nodes name the same files, and each one reads and keeps only its share. Use it if the "
      "rows do not fit into the memory of one machine. Set --expect to the number of nodes.",
-     into<&Values::node, &NodeOptions::split>()},
+     into<&Options::split>()},
     {"expect", "N", kNodes, "1", {},
      "Start training when N members are there.",
-     into<&Values::node, &NodeOptions::expect>(), Range{1, 1000}},
+     into<&Options::expect>(), Range{1, 1000}},
     {"loss-interval", "INTERVAL", kNodes, "1s", {},
      "Evaluate after this time (1s) or number of updates of all nodes (1000i), and also at "
      "0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100 epochs and so on. Shorter intervals need "
      "more CPU.",
-     into<&Values::node, &NodeOptions::loss_interval>(), Range{0.001, 24 * 3600}},
+     into<&Options::loss_interval>(), Range{0.001, 24 * 3600}},
     {"broadcast-interval", "INTERVAL", kNodes, "5ms", {},
      "Send updates after this time (5ms) or number of own updates (200i). Longer intervals "
      "need less network, but more epochs. sync: the length of a round, 20ms by default. In "
      "updates, with --seed and the same members, a run can be repeated bit for bit.",
-     into<&Values::node, &NodeOptions::broadcast_interval>(), Range{0.0001, 3600}},
+     into<&Options::broadcast_interval>(), Range{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
      "Process at most U rows per second on this node.",
-     into<&Values::node, &NodeOptions::rate>(), Range{0, 1e12, true}},
+     into<&Options::rate>(), Range{0, 1e12, true}},
     {"bandwidth", "RATE", kNodes, "1Gbit", {},
      "Send at most this many bits per second (200Mbit, 1Gbit). The node adapts to slower links "
      "by itself. Lower it to leave room for other traffic.",
-     read_by<read_bandwidth, &Values::node, &NodeOptions::bandwidth_bits_per_second>(),
+     read_by<read_bandwidth, &Options::bandwidth_bits_per_second>(),
      Range{1e5, 1e12}},
     // What remains of it.
     {"on-finish", "WHAT", kNodes, "exit", {},
      "exit: the node ends after the run. serve: it continues to answer HTTP requests.",
-     into<&Values::node, &NodeOptions::on_finish>()},
+     into<&Options::on_finish>()},
     {"out", "DIR", kNodes, {}, "./hogwild-out/NAME",
      "The directory for the report, the model and the logs.",
-     into<&Values::node, &NodeOptions::out>()},
+     into<&Options::out>()},
     {"state", "DIR", kNodes, {}, "none",
      "The directory for checkpoints and known members. With it, a node can rejoin after a "
      "restart, and a run can continue after all nodes were stopped.",
-     into<&Values::node, &NodeOptions::state>()},
+     into<&Options::state>()},
     {"checkpoint-interval", "TIME", kNodes, "10s", {},
      "Save the run to --state this often, and when the node leaves. Shorter intervals lose "
      "less work in a power cut, and write more.",
-     into<&Values::node, &NodeOptions::checkpoint_interval>(), Range{0.1, 24 * 3600}},
+     into<&Options::checkpoint_interval>(), Range{0.1, 24 * 3600}},
     {"upload", "URL|none", kNodes | kReportCommand, "none", {},
      "Send statistics and logs of the run to this URL at the end, with PUT URL/NAME. Proxies "
      "are taken from http_proxy, https_proxy and no_proxy.",
-     read_by<read_upload, &Values::node, &NodeOptions::upload>()},
+     read_by<read_upload, &Options::upload>()},
     {"upload-model", {}, kNodes | kReportCommand, {}, "off",
      "Also send the model and all other files of --out.",
-     into<&Values::node, &NodeOptions::upload_model>()},
+     into<&Options::upload_model>()},
     {"ca-file", "FILE", kNodes | kReportCommand | kClients | kWatchCommand,
      {}, "those of SSL_CERT_FILE, or the system's",
      "Trust the certificates in this file (PEM) for https addresses.",
-     into<&Values::node, &NodeOptions::ca_file>()},
+     into<&Options::ca_file>()},
     {"model", "FILE", kLearning | kPredictCommand, {}, "not written",
      "The model file, which training writes and predict reads. A name that ends in .bin "
      "gets the binary form, which is smaller. Other names get LIBLINEAR's text.",
-     into<&Values::train, &TrainOptions::model>(), {}, kPredictCommand},
+     into<&Options::model>(), {}, kPredictCommand},
     {"weights-csv", "FILE", kLearning, {}, "not written",
      "Write the weights to this table. For CSV and text, it also has the names of columns and "
      "words.",
-     into<&Values::train, &TrainOptions::weights>()},
+     into<&Options::weights>()},
     {"report", "FILE", kTrainCommand | kPredictCommand, {}, "not written",
      "Write times, counts and results to this JSON file. predict adds accuracy and other measures "
      "if the rows have labels.",
-     into<&Values::train, &TrainOptions::report>()},
+     into<&Options::report>()},
     {"data", "DATA", kPredictCommand, {}, {},
      "The rows to predict. If they have labels, the accuracy is printed, too.",
-     into<&Values::predict, &PredictOptions::data>(), {}, kPredictCommand},
+     into<&Options::data>(), {}, kPredictCommand},
     {"output", "FILE", kPredictCommand, {}, "standard output",
      "A line for each row. If the rows are CSV and the name ends in .csv: the same table, with the "
      "predictions as further columns.",
-     into<&Values::predict, &PredictOptions::output>()},
+     into<&Options::output>()},
     {"scores", {}, kPredictCommand, {}, "labels",
      "Print the score w*x + b after the label, or LABEL:SCORE for each of several classes.",
-     into<&Values::predict, &PredictOptions::scores>()},
+     into<&Options::scores>()},
     {"probabilities", {}, kLearning | kPredictCommand, {}, "off",
      "predict prints LABEL:PROBABILITY for each class after the label. train and node calibrate "
      "the scores for this (Platt) with a tenth of the training rows, 20,000 at most. Models of "
      "--loss logistic have probabilities without it.",
-     into<&Values::learn, &LearnOptions::probabilities>()},
+     into<&Options::learn, &LearnOptions::probabilities>()},
     // HTTP.
     {"http-token-file", "FILE", kNodes | kClients,
      {}, "created by the node; your commands on the same machine find it",
      "The file with the token for changes over HTTP, such as stop and leave.",
-     into<&Values::node, &NodeOptions::http_token_file>()},
+     into<&Options::http_token_file>()},
     {"http-host", "NAME", kNodes, {}, "none",
      "Another name that clients may use for this node, such as the name of a proxy.",
-     read_by<read_host_name, &Values::node, &NodeOptions::http_hosts>()},
+     read_by<read_host_name, &Options::http_hosts>()},
     {"http-cert", "FILE", kNodes, {}, "none",
      "Use HTTPS with this certificate, followed by its chain (PEM). Needs --http-key. SIGHUP "
      "reads both files again.",
-     into<&Values::node, &NodeOptions::http_cert>()},
+     into<&Options::http_cert>()},
     {"http-key", "FILE", kNodes, {}, "none",
      "The private key (PEM) of --http-cert.",
-     into<&Values::node, &NodeOptions::http_key>()},
+     into<&Options::http_key>()},
     {"metrics-per-peer", {}, kNodes, {}, "off",
      "Add metrics for each peer to /metrics. Their number grows with the number of members.",
-     into<&Values::node, &NodeOptions::metrics_per_peer>()},
+     into<&Options::metrics_per_peer>()},
     {"json", {}, kDataInfoCommand | kStatusCommand | kMembersCommand, {}, "text",
      "Print one JSON object.",
-     into<&Values::data, &DataOptions::json>()},
+     read_by<read_json, &Options::format>()},
     {"format", "FORMAT", kClients, "text", {},
      "text for people, or json for programs.",
-     into<&Values::client, &ClientOptions::format>()},
+     into<&Options::format>()},
     {"watch", {}, kStatusCommand | kMembersCommand, {}, "ask once",
      "Repeat until the node ends or you press Ctrl-C.",
-     into<&Values::client, &ClientOptions::watch>()},
+     into<&Options::watch>()},
     {"interval", "TIME", kWatchers, "1s", {},
      "The time between two requests of --watch.",
-     into<&Values::client, &ClientOptions::interval>(), Range{0.1, 24 * 3600}},
+     into<&Options::interval>(), Range{0.1, 24 * 3600}},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "The reason that all reports of the run show. It has up to 200 bytes.",
-     read_by<read_reason, &Values::client, &ClientOptions::reason>()},
+     read_by<read_reason, &Options::reason>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
      "0: warnings, the result and links. 1: also evaluations. 2: also members and elections. "
      "3: also rounds, and every send and receive.",
-     into<&Values::log, &LogOptions::level>(), Range{0, 3}},
+     into<&Options::log, &LogOptions::level>(), Range{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand, "text", {},
      "text: for people. json: one object per line for each event, and for errors.",
-     into<&Values::log, &LogOptions::format>()},
+     into<&Options::log, &LogOptions::format>()},
     {"log-file", "FILE", kNodeCommand, {}, "standard error",
      "Append the log to this file. SIGHUP opens it again, for log rotation.",
-     into<&Values::log, &LogOptions::file>()},
+     into<&Options::log, &LogOptions::file>()},
     // Other.
     {"exit-with-parent", {}, kNodeCommand | kTrainCommand, {}, "run on",
      "Stop when the process that started this one ends, even if it was killed.",
-     into<&Values::learn, &LearnOptions::exits_with_parent>()},
+     into<&Options::learn, &LearnOptions::exits_with_parent>()},
     {"fault", "SPEC", kNodes, {}, "none",
      "For tests: drop, duplicate and reorder incoming datagrams "
      "(drop=.1,dup=.05,reorder=.1,seed=7).",
-     read_by<read_fault, &Values::node, &NodeOptions::fault>()},
+     into<&Options::fault>()},
     {"add-to", "FILE", kKeygenCommand, {}, "none",
      "Step 1 of a change of keys: add a new key, which only decrypts. Copy the file to all "
      "nodes before the next step.",
-     into<&Values::keygen, &KeygenOptions::add_to>()},
+     into<&Options::add_to>()},
     {"promote-in", "FILE", kKeygenCommand, {}, "none",
      "Step 2: encrypt with the last key.",
-     into<&Values::keygen, &KeygenOptions::promote_in>()},
+     into<&Options::promote_in>()},
     {"retire-in", "FILE", kKeygenCommand, {}, "none",
      "Step 3: remove all keys except the first.",
-     into<&Values::keygen, &KeygenOptions::retire_in>()},
+     into<&Options::retire_in>()},
     {"config", "FILE", kLearning | kPredictCommand, {}, "none",
      "Read options from this TOML file. Keys are the option names without dashes in front.",
-     into<&Values::config>()},
+     into<&Options::config>()},
 };
 // clang-format on
-
-/// A node as the log shows it, or as a person abbreviates it.
-Read<HostPort> read_client_node(std::string_view text, bool& is_tls) {
-  is_tls = text.starts_with("https://");
-  if (text.starts_with("http://") || is_tls) text.remove_prefix(text.find("//") + 2);
-  if (text.ends_with('/')) text.remove_suffix(1);
-  return http::parse_destination(text, kDefaultHttpPort);
-}
-
-Read<void> set_client_node(const OptionSpec&, std::string_view text, Values& values) {
-  auto node = read_client_node(text, values.client.is_tls);
-  if (!node) return std::unexpected(std::move(node.error()));
-  values.client.node = std::move(*node);
-  return {};
-}
-
-Read<void> add_watched_node(const OptionSpec&, std::string_view text, Values& values) {
-  auto node = read_client_node(text, values.watch.is_tls);
-  if (!node) return std::unexpected(std::move(node.error()));
-  values.watch.nodes.push_back(std::move(*node));
-  return {};
-}
-
-Read<NodeMode> read_training_mode(const OptionSpec&, std::string_view text) {
-  if (text == "async") return NodeMode::kAsync;
-  if (text == "sync") return NodeMode::kSync;
-  return std::unexpected("expected async or sync");
-}
-
-Read<std::string> read_synthetic(const OptionSpec&, std::string_view text) {
-  if (text.starts_with("synth:")) return std::string(text);
-  return std::unexpected("expected synth:rcv1[?n=ROWS&seed=S&part=P]");
-}
-
-Read<std::string> read_converted(const OptionSpec&, std::string_view text) {
-  const bool is_known =
-      text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz");
-  if (is_known) return std::string(text);
-  return std::unexpected("expected a name that ends in .hwd, .svm or .svm.gz");
-}
 
 /// A word without a flag.
 constexpr OptionSpec word(std::string_view value, std::string_view meaning, OptionTarget target,
@@ -397,38 +355,37 @@ constexpr OptionSpec word(std::string_view value, std::string_view meaning, Opti
 
 constexpr OptionSpec kDataWord =
     word("DATA", "A file, a directory, 'part-*.gz', -, synth:… or lyrl2004:….",
-         into<&Values::data, &DataOptions::data>(), kData);
+         into<&Options::data>(), kData);
 constexpr OptionSpec kInfoWords[] = {kDataWord};
 constexpr OptionSpec kConvertWords[] = {
     word("IN", kDataWord.meaning, kDataWord.target, kData),
     word("OUT", "The file to write: .hwd (a cache, which loads fastest), .svm or .svm.gz.",
-         read_by<read_converted, &Values::data, &DataOptions::output>(), kData)};
+         read_by<read_converted, &Options::output>(), kData)};
 constexpr OptionSpec kSynthWords[] = {
     word("DATA", "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
-         read_by<read_synthetic, &Values::data, &DataOptions::data>(), kData),
-    word("OUT", "The file to write [standard output].",
-         into<&Values::data, &DataOptions::output>())};
-constexpr OptionSpec kReportWords[] = {
-    word("DIR", "The --out directory of a node whose run has ended.",
-         into<&Values::report, &ReportOptions::directory>(), kReportCommand)};
+         read_by<read_synthetic, &Options::data>(), kData),
+    word("OUT", "The file to write [standard output].", into<&Options::output>())};
+constexpr OptionSpec kReportWords[] = {word("DIR",
+                                            "The --out directory of a node whose run has ended.",
+                                            into<&Options::out>(), kReportCommand)};
 constexpr OptionSpec kNodeWords[] = {
-    word("HOST:PORT", "A node's HTTP endpoint [a node on this machine].", {set_client_node})};
+    word("HOST:PORT", "A node's HTTP endpoint [a node on this machine].", {add_node})};
 constexpr OptionSpec kLeaveWords[] = {
-    word("HOST:PORT", "A node's HTTP endpoint [127.0.0.1:7421].", {set_client_node})};
+    word("HOST:PORT", "A node's HTTP endpoint [127.0.0.1:7421].", {add_node})};
 constexpr OptionSpec kWatchWords[] = {
     word("HOST:PORT...",
          "HTTP endpoints of nodes, tried in turn; they name the others [a node on this machine].",
-         {add_watched_node, {}, true})};
+         {add_node, {}, true})};
 constexpr OptionSpec kLocalWords[] = {
     word("MODE",
          "async: nodes do not wait for each other. sync: all nodes train in rounds [async].",
-         read_by<read_training_mode, &Values::node, &NodeOptions::mode>()),
-    word("NODES", "The number of nodes, 1 to 1000 [4].",
-         into<&Values::local, &LocalOptions::nodes>(), 0, Range{1, 1000}),
+         read_by<read_training_mode, &Options::mode>()),
+    word("NODES", "The number of nodes, 1 to 1000 [4].", into<&Options::node_count>(), 0,
+         Range{1, 1000}),
     word("LEVEL",
          "What to print. 0: the result. 1: also evaluations, joins and deaths. 2: also members and "
          "elections. 3: also rounds, and every send and receive [1].",
-         into<&Values::log, &LogOptions::level>(), 0, Range{0, 3})};
+         into<&Options::log, &LogOptions::level>(), 0, Range{0, 3})};
 
 constexpr CommandSpec kCommands[] = {
     {kNodeCommand,
@@ -481,13 +438,13 @@ constexpr CommandSpec kCommands[] = {
 };
 
 /// As a person types a number: 1000000 and 1e+12, not 1e+06.
-std::string number_text(double number) {
+std::string typed_number(double number) {
   return number < 1e10 ? fmt::format("{}", number) : fmt::format("{:g}", number);
 }
 
 std::string bound_text(const OptionSpec& option, double bound) {
   if (option.value == "RATE") return bandwidth_text(static_cast<std::uint64_t>(bound));
-  if (option.value != "TIME" && option.value != "INTERVAL") return number_text(bound);
+  if (option.value != "TIME" && option.value != "INTERVAL") return typed_number(bound);
   return duration_text(std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
 }
 
@@ -508,10 +465,7 @@ const OptionSpec* find_option(std::string_view name) {
 
 std::string environment_key(std::string_view option_name) {
   std::string key = "HOGWILD_";
-  for (const char letter : option_name) {
-    const bool is_lower = letter >= 'a' && letter <= 'z';
-    key += letter == '-' ? '_' : is_lower ? static_cast<char>(letter - 'a' + 'A') : letter;
-  }
+  for (const char c : option_name) key += c == '-' ? '_' : static_cast<char>(std::toupper(c));
   return key;
 }
 

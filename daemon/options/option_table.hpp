@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <expected>
-#include <filesystem>
 #include <optional>
 #include <span>
 #include <string>
@@ -11,23 +10,6 @@
 #include "daemon/options/options.hpp"
 
 namespace hogwild::daemon {
-
-/// Where the values of all commands land; each command takes its own from here.
-struct OptionValues {
-  LearnOptions learn;
-  StopOptions stop;
-  LogOptions log;
-  NodeOptions node;
-  TrainOptions train;
-  PredictOptions predict;
-  DataOptions data;
-  ClientOptions client;
-  WatchOptions watch;
-  LocalOptions local;
-  KeygenOptions keygen;
-  ReportOptions report;
-  std::filesystem::path config;
-};
 
 /// Bounds of a number, both ends included unless `above_least`; of a duration in seconds.
 struct Range {
@@ -39,7 +21,7 @@ struct Range {
 struct OptionSpec;
 /// Stores `text` as the value of the option. The error says what was expected.
 using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std::string_view text,
-                                                          OptionValues&);
+                                                          Options&);
 
 /// Where the value of an option goes, and what it can be: see daemon/options/option_readers.hpp.
 struct OptionTarget {
@@ -55,7 +37,7 @@ struct OptionSpec {
   Commands commands = 0;       ///< those that take it
   std::string_view standard;   ///< the default, as it would be typed
   std::string_view otherwise;  ///< without a default text: what happens without the option
-  std::string_view meaning;    ///< what it does; what rises and what falls with it
+  std::string_view meaning;    ///< its effect, then when to change it
   OptionTarget target;
   std::optional<Range> range = {};
   Commands required_by = 0;  ///< those that need it
@@ -85,7 +67,13 @@ struct CommandSpec {
 [[nodiscard]] std::string environment_key(std::string_view option_name);
 /// `0 to 1000`, `1ms to 1h`: the range as in --help and errors. Empty without one.
 [[nodiscard]] std::string range_text(const OptionSpec& option);
-/// `async or idle`; empty where any text may be given.
+/// `async or idle`; empty if any text may be given.
 [[nodiscard]] std::string choices_text(const OptionSpec& option);
+/// The meaning of `option`, with its default and bounds: `... [default: 1e-4; 0 to 1000]`.
+[[nodiscard]] std::string help_of(const OptionSpec& option, Command command);
+/// The text of `hogwild --help`.
+[[nodiscard]] std::string general_help();
+/// The text of `hogwild COMMAND --help`.
+[[nodiscard]] std::string command_help(const CommandSpec& command);
 
 }  // namespace hogwild::daemon

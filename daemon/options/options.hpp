@@ -9,14 +9,12 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/log_line.hpp"
-#include "daemon/options/fault_spec.hpp"
 #include "daemon/options/quantity.hpp"
-#include "http/host_port.hpp"
+#include "http/url.hpp"
 #include "sgd/data/declared_shape.hpp"
 #include "sgd/data/labels.hpp"
 #include "sgd/data/recipe.hpp"
@@ -32,6 +30,7 @@ using http::parse_host_port;
 /// Commands as bits: an option names the set it belongs to.
 using Commands = std::uint32_t;
 enum Command : Commands {
+  kPrintCommand = 0,  ///< --help and --version
   kNodeCommand = 1U << 0U,
   kTrainCommand = 1U << 1U,
   kPredictCommand = 1U << 2U,
@@ -55,7 +54,7 @@ using GivenOptions = std::map<std::string, std::string, std::less<>>;
 
 /// What is learned and from what; of `node` and `train` alike.
 struct LearnOptions {
-  std::string train;  ///< DATA, empty where none was named
+  std::string train;  ///< DATA, empty if none was named
   std::string test;   ///< DATA, or a share of the training rows (`10%`); empty: neither
   /// What labels are read as.
   [[nodiscard]] sgd::LabelKind label_kind() const {
@@ -118,17 +117,17 @@ struct NodeOptions {
   bool shard = false;
   bool split = false;
   unsigned expect = 1;
-  std::optional<double> rate;  ///< updates a second
+  std::optional<double> rate;  ///< updates per second
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
   OnFinish on_finish = OnFinish::kExit;
   std::filesystem::path out;      ///< empty: default_output_directory()
-  std::filesystem::path model;    ///< empty: only in `out`
-  std::filesystem::path weights;  ///< empty: only in `out`
+  std::filesystem::path model;    ///< empty: written only to `out`
+  std::filesystem::path weights;  ///< the same
   std::filesystem::path state;    ///< empty: nothing is remembered
   Duration checkpoint_interval{};
   std::string upload;         ///< http:// or https:// URL without a slash at its end; empty: none
-  bool upload_model = false;  ///< not statistics and logs alone
+  bool upload_model = false;  ///< besides statistics and logs
   std::filesystem::path ca_file;
   std::filesystem::path http_token_file;
   std::vector<std::string> http_hosts;
@@ -148,94 +147,36 @@ struct NodeOptions {
   std::function<void(const NodeOptions&)> on_start{};
 };
 
-struct TrainOptions {
-  LearnOptions learn;
-  unsigned folds = 0;  ///< of a cross-validation; 0: none
-  StopOptions stop;
-  LogOptions log;
-  std::filesystem::path model;    ///< empty: not written
-  std::filesystem::path weights;  ///< empty: not written
-  std::filesystem::path report;   ///< empty: not written
-  GivenOptions given;
-};
-
-struct PredictOptions {
-  std::filesystem::path model;
-  std::string data;
-  std::filesystem::path output;  ///< empty: standard output
-  bool scores = false;
-  bool probabilities = false;
-  std::optional<sgd::RawForm> from;  ///< as that of LearnOptions
-  std::filesystem::path report;      ///< of the measures; empty: not written
-  unsigned threads = 0;
-};
-
-struct DataOptions {
-  Command command = kDataInfoCommand;
-  std::string data;
-  std::filesystem::path output;      ///< of convert and synth; empty: standard output
-  std::optional<sgd::RawForm> from;  ///< of convert, as that of LearnOptions
-  sgd::RecipeOptions raw;            ///< how a recipe is learned from raw data
-  std::filesystem::path fit;         ///< of convert: where the recipe is written; empty: nowhere
-  std::filesystem::path recipe;      ///< of convert: which to use; empty: one is fitted
-  bool json = false;
-  unsigned threads = 0;
-};
-
 enum class OutputFormat { kText, kJson };
 
-struct ClientOptions {
-  Command command = kStatusCommand;
-  HostPort node;        ///< port 0: one of this machine, see find_node()
-  bool is_tls = false;  ///< the node speaks HTTPS
-  std::filesystem::path ca_file;
+/// The options of any command. Those of other commands have their defaults.
+struct Options : NodeOptions {
+  Command command = kPrintCommand;
+  std::string text;  ///< to print for --help and --version
+  std::filesystem::path config;
+  // train, predict, data, report
+  std::string data;
+  std::filesystem::path output;  ///< empty: standard output
+  std::filesystem::path report;  ///< empty: not written
+  std::filesystem::path fit;     ///< the file for a new recipe; empty: not written
+  unsigned folds = 0;            ///< of a cross-validation; 0: none
+  bool scores = false;
   OutputFormat format = OutputFormat::kText;
-  bool watch = false;   ///< ask again and again
-  Duration interval{};  ///< between two questions
-  std::string reason;   ///< why the run is stopped; empty: the node's default
-  std::filesystem::path http_token_file;
-};
-
-/// A run followed from any of its nodes.
-struct WatchOptions {
-  std::vector<HostPort> nodes;  ///< none: one of this machine, see find_node()
+  // status, members, stop, leave, watch
+  std::vector<HostPort> nodes;  ///< HTTP endpoints; none: see find_node()
   bool is_tls = false;
-  std::filesystem::path ca_file;
-  int log_level = 1;  ///< 0: the result alone; from 2 on there are lines of a log in between
+  bool watch = false;
+  Duration interval{};  ///< between two requests of --watch
+  std::string reason;   ///< to stop the run; empty: the node's default
+  // local, demo
+  unsigned node_count = 4;
+  // keygen: the steps of a change of keys; empty: not this step
+  std::filesystem::path add_to;
+  std::filesystem::path promote_in;
+  std::filesystem::path retire_in;
 };
 
-/// Several nodes on this machine.
-struct LocalOptions {
-  NodeOptions node;  ///< what they have in common
-  unsigned nodes = 4;
-  bool is_demo = false;  ///< slow enough to be watched, and served until it is ended
-};
-
-/// A new cluster key on standard output; or one step of a change of keys, in the file named.
-struct KeygenOptions {
-  std::filesystem::path add_to;      ///< empty: not this step
-  std::filesystem::path promote_in;  ///< empty: not this step
-  std::filesystem::path retire_in;   ///< empty: not this step
-};
-
-/// What a run that ended has left, shown or uploaded again.
-struct ReportOptions {
-  std::filesystem::path directory;
-  std::string upload;  ///< as that of a node; empty: nothing is sent
-  bool upload_model = false;
-  std::filesystem::path ca_file;
-};
-
-/// Text that was asked for (--help, --version): for standard output, exit 0.
-struct PrintedText {
-  std::string text;
-};
-
-using Invocation =
-    std::variant<PrintedText, NodeOptions, TrainOptions, PredictOptions, DataOptions, ClientOptions,
-                 WatchOptions, LocalOptions, ReportOptions, KeygenOptions>;
-
-/// Wrong usage, exit 2: everything that was found, a line each.
+/// Wrong usage, exit 2: one line per violation.
 struct UsageError {
   std::vector<std::string> violations;
   std::string help_command;  ///< what to type to see the right usage
@@ -248,15 +189,11 @@ struct UsageError {
 /// (`KEY=VALUE`) over the file of --config, against option_table(). Reports every violation at
 /// once. Effect: reads the --config file, and looks which of the files named are the same. `cpus`
 /// is the default of --threads.
-[[nodiscard]] std::expected<Invocation, UsageError> parse_options(
+[[nodiscard]] std::expected<Options, UsageError> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment,
     unsigned cpus);
 
-/// The process's environment as parse_options takes it.
-[[nodiscard]] std::vector<std::string> process_environment();
-
-/// The host's name, made of letters a node's name may have, with `-PORT` where the port is not the
-/// default one.
+/// The host's name as a valid name of a node, with `-PORT` unless the port is the default one.
 [[nodiscard]] std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port);
 /// ./hogwild-out/NAME
 [[nodiscard]] std::filesystem::path default_output_directory(std::string_view node_name);

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "daemon/host/version.hpp"
-#include "daemon/options/help_text.hpp"
 #include "daemon/options/option_table.hpp"
 
 namespace hogwild::daemon {

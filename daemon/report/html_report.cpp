@@ -13,10 +13,9 @@
 #include <vector>
 
 #include "daemon/report/svg_chart.hpp"
-#include "http/ascii.hpp"
 #include "http/client_text.hpp"
 #include "http/json_text.hpp"
-#include "http/text.hpp"
+#include "http/url.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -98,9 +97,6 @@ std::string tiles(const json::value& report, const Rows& test) {
         html_text(value), html_text(note));
   };
   const double updates = number(report, {"result", "updates"}).value_or(0);
-  const auto known = [](double value) {
-    return std::isfinite(value) ? std::optional(value) : std::nullopt;
-  };
   // A node that left before the end has no result, but what was measured until then.
   const bool has_left = part(report, {"result", "elapsed_seconds"}).is_null() && !test.empty();
   const double seconds =
@@ -123,14 +119,14 @@ std::string tiles(const json::value& report, const Rows& test) {
                             word(report, {"result", "measures", "mean_rmse"}) +
                             "; MAE of the model: " + word(report, {"result", "measures", "mae"}))
                  : tile("Test accuracy",
-                        has_left ? decimals(known(100 * test.back()[kAccuracy]), 2) + " %"
+                        has_left ? decimals(100 * test.back()[kAccuracy], 2) + " %"
                                  : percent(report, {"result", "test_accuracy"}),
                         has_left          ? "when it was measured last"
                         : majority == "-" ? ""
                                           : "always predicting the largest class: " + majority)) +
          tile(rmse ? "Explained variance" : "Test loss",
               rmse       ? percent(report, {"result", "measures", "r2"})
-              : has_left ? decimals(known(test.back()[kLoss]), 5)
+              : has_left ? decimals(test.back()[kLoss], 5)
                          : decimals(report, {"result", "test_loss"}, 5),
               is_saved_row ? fmt::format("the saved model, from epoch {:.1f}",
                                          test[static_cast<std::size_t>(*row)][kUpdates] / rows)
@@ -189,66 +185,61 @@ std::string charts(const json::value& report, const Rows& test, Rows train) {
   return "<div class=\"charts\">\n" + text + "</div>\n";
 }
 
+std::string cell(std::string_view text) { return "<td>" + html_text(text) + "</td>"; }
+
+/// `scope` is "row" or "col".
+std::string heading(std::string_view scope, std::string_view text) {
+  return fmt::format("<th scope=\"{}\">{}</th>", scope, html_text(text));
+}
+
+/// `head` and each of `rows` are cells.
+std::string frame(const std::string& head, const std::vector<std::string>& rows) {
+  std::string text = "<div class=\"table\"><table>";
+  text += head.empty() ? "<tbody>\n" : "<thead><tr>" + head + "</tr></thead><tbody>\n";
+  for (const std::string& row : rows) text += "<tr>" + row + "</tr>\n";
+  return text + "</tbody></table></div>\n";
+}
+
 /// A table of the elements of an array, by these of their members.
-std::string table(const json::array& rows, std::initializer_list<std::string_view> columns) {
-  std::string text = "<div class=\"table\"><table><thead><tr>";
-  for (const auto column : columns) text += fmt::format("<th scope=\"col\">{}</th>", column);
-  text += "</tr></thead><tbody>\n";
-  for (std::size_t i = 0; i < rows.size() && i < kMostRows; ++i) {
-    text += "<tr>";
-    for (const auto column : columns) {
-      text += fmt::format("<td>{}</td>", html_text(word(rows[i], {column})));
-    }
-    text += "</tr>\n";
+std::string table(const json::array& all, std::initializer_list<std::string_view> columns) {
+  std::string head;
+  std::vector<std::string> rows(std::min(all.size(), kMostRows));
+  for (const auto column : columns) {
+    head += heading("col", column);
+    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += cell(word(all[i], {column}));
   }
-  text += "</tbody></table></div>\n";
-  if (rows.size() > kMostRows) {
-    text +=
-        fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", rows.size() - kMostRows);
-  }
-  return text;
+  const std::size_t more = all.size() - rows.size();
+  return frame(head, rows) +
+         (more == 0 ? ""
+                    : fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", more));
 }
 
 /// A table of the members of an object that are single values, by name.
 std::string values(std::string_view title, const json::value& from) {
-  const auto* pairs = from.if_object();
-  if (pairs == nullptr) return {};
-  std::string text = fmt::format("<h2>{}</h2>\n<div class=\"table\"><table><tbody>\n", title);
-  for (const auto& [key, value] : *pairs) {
-    if (value.is_object() || value.is_array()) continue;
-    text += fmt::format("<tr><th scope=\"row\">{}</th><td>{}</td></tr>\n",
-                        html_text(std::string_view(key)), html_text(word(from, {key})));
+  if (!from.is_object()) return {};
+  std::vector<std::string> rows;
+  for (const auto& [key, value] : from.get_object()) {
+    if (value.is_primitive()) rows.push_back(heading("row", key) + cell(word(value, {})));
   }
-  return text + "</tbody></table></div>\n";
-}
-
-bool is_web_link(std::string_view link) {
-  return link.starts_with("http://") || link.starts_with("https://");
+  return fmt::format("<h2>{}</h2>\n{}", title, frame("", rows));
 }
 
 /// True and predicted labels, if the report has them.
 std::string confusion(const json::value& report) {
-  const json::array& rows = http::elements(report, {"result", "measures", "confusion"});
+  const json::array& counts = http::elements(report, {"result", "measures", "confusion"});
   const json::array& labels = http::elements(report, {"result", "measures", "labels"});
-  if (rows.empty() || rows.size() != labels.size()) return {};
-  std::string text =
-      "<div class=\"table\"><table><thead><tr><th scope=\"col\">true \\ predicted</th>";
-  for (const auto& label : labels) {
-    text += fmt::format("<th scope=\"col\">{}</th>", html_text(word(label, {"label"})));
+  if (counts.empty() || counts.size() != labels.size()) return {};
+  std::string head = heading("col", "true \\ predicted");
+  std::vector<std::string> rows;
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    head += heading("col", word(labels[i], {"label"}));
+    rows.push_back(heading("row", word(labels[i], {"label"})));
+    for (const auto& count : http::elements(counts[i], {})) rows.back() += cell(word(count, {}));
   }
-  text += "</tr></thead><tbody>\n";
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    text += fmt::format("<tr><th scope=\"row\">{}</th>", html_text(word(labels[i], {"label"})));
-    const auto* const counts = rows[i].if_array();
-    for (std::size_t j = 0; counts != nullptr && j < counts->size(); ++j) {
-      text += fmt::format("<td>{}</td>", html_text(http::json_text((*counts)[j])));
-    }
-    text += "</tr>\n";
-  }
-  return text + "</tbody></table></div>\n";
+  return frame(head, rows);
 }
 
-/// What lambda was chosen by, where there was a choice.
+/// The figures of each lambda, if there were several.
 std::string candidates(const json::value& report) {
   const json::array& all = http::elements(report, {"result", "candidates"});
   if (all.empty()) return {};
@@ -274,7 +265,8 @@ std::string file_list(const json::value& report, std::span<const std::string> fi
     if (name == "report.html") continue;  // this one
     text += fmt::format("<li><a href=\"{0}\">{0}</a>", html_text(name));
     const std::string link = word(report, {"links", name});
-    if (is_web_link(link)) text += fmt::format(", <a href=\"{0}\">{0}</a>", html_text(link));
+    if (http::UrlParts(link).is_web())
+      text += fmt::format(", <a href=\"{0}\">{0}</a>", html_text(link));
     text += "</li>\n";
   }
   return text +

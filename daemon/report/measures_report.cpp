@@ -78,24 +78,20 @@ std::string confusion_table(const sgd::Measures& measures, std::span<const std::
 
 }  // namespace
 
-json::value json_number(double value) {
-  return std::isfinite(value) ? json::value(value) : json::value(nullptr);
-}
-
 json::object measures_json(const sgd::Measures& measures, std::span<const float> of_model) {
   if (measures.is_numeric()) {
     return {{"rows", measures.rows},
-            {"rmse", json_number(measures.regression.rmse)},
-            {"mae", json_number(measures.regression.mae)},
-            {"r2", json_number(measures.regression.r2)},
-            {"mean_rmse", json_number(measures.regression.mean_rmse)}};
+            {"rmse", measures.regression.rmse},
+            {"mae", measures.regression.mae},
+            {"r2", measures.regression.r2},
+            {"mean_rmse", measures.regression.mean_rmse}};
   }
   const std::vector<float> labels = all_labels(measures, of_model);
   json::object object;
   object["rows"] = measures.rows;
   if (!measures.is_multilabel) {
-    object["majority_accuracy"] = json_number(measures.majority_accuracy());
-    object["balanced_accuracy"] = json_number(measures.balanced_accuracy());
+    object["majority_accuracy"] = measures.majority_accuracy();
+    object["balanced_accuracy"] = measures.balanced_accuracy();
   }
   if (measures.is_binary()) {
     const sgd::LabelCounts& positive = measures.labels[1];
@@ -103,9 +99,9 @@ json::object measures_json(const sgd::Measures& measures, std::span<const float>
     object["precision"] = sgd::precision_of(positive);
     object["recall"] = sgd::recall_of(positive);
     object["f1"] = sgd::f1_of(positive);
-    object["roc_auc"] = json_number(measures.roc_auc);
+    object["roc_auc"] = measures.roc_auc;
   }
-  object["log_loss"] = json_number(measures.log_loss);
+  object["log_loss"] = measures.log_loss;
   object["macro_precision"] = measures.macro_precision();
   object["macro_recall"] = measures.macro_recall();
   object["macro_f1"] = measures.macro_f1();

@@ -9,16 +9,13 @@
 
 namespace hogwild::daemon {
 
-/// A number as JSON. Null if it is not finite.
-[[nodiscard]] boost::json::value json_number(double value);
-
 /// A line of the table that train, node and watch print, below the heading if it `is_first`.
 /// `row` is a point of /v1/training/history, and may also have `micro_f1`.
 [[nodiscard]] std::string evaluation_text(const boost::json::value& row, bool is_numeric,
                                           bool is_first);
 
-/// Measures as report.json has them; what is unknown is null. `of_model` are the model's labels,
-/// ascending.
+/// Measures as report.json has them; json_text() writes unknown ones as null. `of_model` are the
+/// model's labels, ascending.
 [[nodiscard]] boost::json::object measures_json(const sgd::Measures& measures,
                                                 std::span<const float> of_model);
 

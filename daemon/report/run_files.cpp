@@ -10,12 +10,13 @@
 #include <cerrno>
 #include <charconv>
 #include <cmath>
+#include <cstring>
 
-#include "daemon/host/file_failure.hpp"
+#include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "daemon/report/run_settings.hpp"
-#include "http/described.hpp"
+#include "http/json_text.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -33,19 +34,17 @@ std::string csv_number(double value) {
 json::value run_of(const sgd::RunInfo* run, const sgd::Resumed* resumed) {
   if (run == nullptr) return nullptr;
   return json::object{
-      {"id", fmt::format("{:016x}", run->id)},
+      {"id", sgd::hex(run->id)},
       {"rows", run->constants.rows},
       {"features", run->constants.metric.size()},
       {"labels", run->constants.labels.labels.size()},
       {"multilabel", run->constants.labels.is_multilabel},
-      {"train_fingerprint", fmt::format("{:016x}", run->constants.train_fingerprint)},
-      {"test_fingerprint",
-       run->constants.test_fingerprint == 0
-           ? json::value(nullptr)
-           : json::value(fmt::format("{:016x}", run->constants.test_fingerprint))},
+      {"train_fingerprint", sgd::hex(run->constants.train_fingerprint)},
+      {"test_fingerprint", run->constants.test_fingerprint == 0
+                               ? json::value(nullptr)
+                               : json::value(sgd::hex(run->constants.test_fingerprint))},
       {"row_scale", std::ldexp(1.0, run->constants.scale_exponent)},
-      {"resumed_from",
-       resumed != nullptr ? json::value(fmt::format("{:016x}", resumed->from_run)) : nullptr},
+      {"resumed_from", resumed != nullptr ? json::value(sgd::hex(resumed->from_run)) : nullptr},
       {"resumed_updates", resumed != nullptr ? json::value(resumed->updates) : nullptr},
   };
 }
@@ -57,7 +56,7 @@ json::value settings_of(const sgd::RunInfo* run) {
   sgd::RunSettings shown = run->settings;
   shown.class_weight = shown.class_weight.by_number(sgd::classes_of(run->recipe));
   for (const auto& [name, value, source] : run_settings(shown)) {
-    settings[name] = http::to_value(value);
+    settings[name] = value;
   }
   return settings;
 }
@@ -74,10 +73,10 @@ json::value result_of(const RunReportFacts& facts) {
   json::object result;
   const sgd::FinalRecord* record = facts.final_record;
   const auto figure = [record](auto member) {
-    return record == nullptr ? json::value() : json_number(record->result.*member);
+    return record == nullptr ? json::value() : record->result.*member;
   };
   result["state_digest"] =
-      facts.digest ? json::value(fmt::format("{:016x}", *facts.digest)) : json::value(nullptr);
+      facts.digest ? json::value(sgd::hex(*facts.digest)) : json::value(nullptr);
   result["updates"] = facts.updates;
   result["epochs"] = facts.run == nullptr
                          ? json::value(nullptr)
@@ -100,16 +99,15 @@ json::value result_of(const RunReportFacts& facts) {
     for (std::size_t i = 0; record != nullptr && i < record->result.candidates.size(); ++i) {
       const sgd::CandidateFigures& figures = record->result.candidates[i];
       candidates.push_back(json::object{{"lambda", lambda[i]},
-                                        {"test_loss", json_number(figures.test_loss)},
-                                        {"test_accuracy", json_number(figures.test_accuracy)},
-                                        {"test_rmse", json_number(figures.test_rmse)},
+                                        {"test_loss", figures.test_loss},
+                                        {"test_accuracy", figures.test_accuracy},
+                                        {"test_rmse", figures.test_rmse},
                                         {"best", i == record->result.candidate}});
     }
     result["candidates"] = std::move(candidates);
   }
   result["objective"] = figure(&sgd::RunResult::objective);
-  result["nonzero_weights"] =
-      facts.nonzero_weights ? json::value(*facts.nonzero_weights) : json::value();
+  result["nonzero_weights"] = json::value_from(facts.nonzero_weights);
   result["elapsed_seconds"] = figure(&sgd::RunResult::elapsed_s);
   result["stop_reason"] = record == nullptr ? json::value() : json::value(record->stop.reason);
   result["best_row"] = record == nullptr || record->history.empty()
@@ -159,7 +157,12 @@ std::expected<void, std::string> set_earlier_files_aside(const std::filesystem::
                          ": files of an earlier run stay there: " + error.message());
 }
 
-std::string report_json(const RunReportFacts& facts) {
+bool is_listed_before(const std::string& name, const std::string& other) {
+  return ::strverscmp(name.c_str(), other.c_str()) < 0;
+}
+
+std::string report_json(RunReportFacts facts) {
+  std::ranges::stable_sort(facts.nodes, is_listed_before, &ReportedNode::name);
   json::value links;
   if (facts.links) {
     json::object by_name;

@@ -31,12 +31,15 @@ inline constexpr std::array<const char*, 9> kRunFiles{
 /// new run. Files of a run without a model are removed, and never replace a model.
 [[nodiscard]] std::expected<void, std::string> set_earlier_files_aside(
     const std::filesystem::path& directory);
-/// Whether a file is uploaded: statistics and logs are, and the rest where the user wants it.
+/// Whether a file is uploaded: statistics and logs are, and the rest if the user wants it.
 [[nodiscard]] bool is_uploaded(std::string_view name, bool with_model);
 
 /// sgd::advice_of() for a run that is over.
 [[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
                                                     const sgd::FinalRecord& record);
+
+/// The order of nodes in all lists: "node-2" comes before "node-10".
+[[nodiscard]] bool is_listed_before(const std::string& name, const std::string& other);
 
 /// A member as report.json lists it.
 struct ReportedNode {
@@ -62,13 +65,12 @@ struct RunReportFacts {
   std::string node_name;
   std::string node_state;  ///< finished, left, failed
   std::string version;
-  const sgd::RunInfo* run = nullptr;  ///< null where there never was one
+  const sgd::RunInfo* run = nullptr;  ///< null if there never was one
   std::uint64_t updates = 0;
   std::optional<std::uint64_t> digest;
   const sgd::FinalRecord* final_record = nullptr;
-  const std::vector<sgd::HistoryPoint>* history = nullptr;
-  std::optional<std::uint64_t> nonzero_weights;  ///< of the model; nothing where none was written
-  const sgd::Resumed* resumed = nullptr;         ///< null where it began from nothing
+  std::optional<std::uint64_t> nonzero_weights;  ///< of the model; nothing if none was written
+  const sgd::Resumed* resumed = nullptr;         ///< null if it began from nothing
   const sgd::BlockTally* tally = nullptr;        ///< null if nothing is counted
   std::vector<std::string> unreached;
   std::vector<ReportedNode> nodes;
@@ -78,7 +80,7 @@ struct RunReportFacts {
   std::map<std::string, std::string> upload_errors;  ///< why, by the name of a file
 };
 
-[[nodiscard]] std::string report_json(const RunReportFacts& facts);
+[[nodiscard]] std::string report_json(RunReportFacts facts);
 
 /// `t_seconds,updates,loss,accuracy`: the evaluations on the test data. Of numbers `rmse,r2`, too.
 [[nodiscard]] std::string val_stats_csv(const std::vector<sgd::HistoryPoint>& history);

@@ -16,17 +16,19 @@ namespace {
 constexpr std::array<std::string_view, 5> kOptional{"epochs", "max-time", "updates", "min-loss",
                                                     "features"};
 
-http::SettingValue value_of(std::string_view name, const std::string& text) {
+boost::json::value value_of(std::string_view name, const std::string& text) {
   if (text.empty()) return {};
   if (text == "true" || text == "false") return text == "true";
-  if (name == "seed" || name == "init" || name == "recipe") return text;  // 64 bits, and digests
+  const boost::json::string_view word = text;
+  if (name == "seed" || name == "init" || name == "recipe") return word;  // 64 bits, and digests
   if (text == "0" && std::ranges::find(kOptional, name) != kOptional.end()) return {};
-  if (const auto interval = parse_interval(text)) return interval_text(*interval);
+  if (const auto interval = parse_interval(text))
+    return boost::json::string(interval_text(*interval));
   const auto number = parse_number(text);
-  if (!number) return text;
+  if (!number) return word;
   if (name == "max-time") {
-    return duration_text(
-        std::chrono::duration_cast<Duration>(std::chrono::duration<double>(*number)));
+    return boost::json::string(
+        duration_text(duration_cast<Duration>(std::chrono::duration<double>(*number))));
   }
   const auto count = parse_count(text);
   // A count without a fraction is one in JSON, too.

@@ -160,7 +160,7 @@ std::vector<double> axis_ticks(double least, double most, int count) {
   const double step = power * (share < 1.5 ? 1 : share < 3.5 ? 2 : share < 7.5 ? 5 : 10);
   std::vector<double> ticks;
   const double first = std::ceil(least / step - 1e-9);
-  // Where values differ by less than they are exact, a step leads nowhere.
+  // The count is limited, because a step below the precision of the values changes nothing.
   for (int i = 0; i <= 2 * count && (first + i) * step <= most + 1e-9 * step; ++i) {
     ticks.push_back((first + i) * step);
   }

@@ -25,7 +25,7 @@ struct Chart {
   std::string x_label;
   std::string y_label;
   std::vector<Series> series;
-  bool may_be_logarithmic = false;   ///< y is, where it spans much and is above 0
+  bool may_be_logarithmic = false;   ///< for y, if it is above 0 and spans a wide range
   std::vector<ChartEvent> events{};  ///< by rising x; those outside the curves are left out
 };
 
@@ -38,7 +38,7 @@ struct Chart {
 
 /// The chart as an `<svg>` element for use within HTML: curves of the classes s0, s1, … whose
 /// colours the page's style gives, a legend, a title for screen readers, the values of points as
-/// tool tips. Long curves are thinned out, their ends kept. Empty where no series has two points.
+/// tool tips. Long curves are thinned out, their ends kept. Empty if no series has two points.
 [[nodiscard]] std::string svg_chart(const Chart& chart);
 
 }  // namespace hogwild::daemon

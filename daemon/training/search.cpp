@@ -8,7 +8,6 @@
 #include <limits>
 #include <numeric>
 
-#include "daemon/report/measures_report.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/learn/candidate.hpp"
 #include "sgd/learn/evaluate.hpp"
@@ -33,7 +32,7 @@ double spread(std::span<const double> values) {
 
 json::array numbers(std::span<const double> values) {
   json::array all;
-  for (const double value : values) all.push_back(json_number(value));
+  for (const double value : values) all.push_back(value);
   return all;
 }
 
@@ -130,18 +129,18 @@ json::object search_json(std::span<const SearchResult> results, const SearchResu
   json::array settings;
   for (const SearchResult& result : results) {
     settings.push_back(json::object{{"lambda", result.lambda},
-                                    {"loss", json_number(result.mean_loss())},
-                                    {"loss_spread", json_number(spread(result.losses))},
+                                    {"loss", result.mean_loss()},
+                                    {"loss_spread", spread(result.losses)},
                                     {"losses", numbers(result.losses)}});
     const bool is_numeric = !result.rmses.empty();
     const auto& figures = is_numeric ? result.rmses : result.accuracies;
     json::object& setting = settings.back().as_object();
-    setting[is_numeric ? "rmse" : "accuracy"] = json_number(mean(figures));
-    setting[is_numeric ? "rmse_spread" : "accuracy_spread"] = json_number(spread(figures));
+    setting[is_numeric ? "rmse" : "accuracy"] = mean(figures);
+    setting[is_numeric ? "rmse_spread" : "accuracy_spread"] = spread(figures);
     setting[is_numeric ? "rmses" : "accuracies"] = numbers(figures);
     if (!is_numeric) continue;
-    setting["mae"] = json_number(mean(result.maes));
-    setting["r2"] = json_number(mean(result.r2s));
+    setting["mae"] = mean(result.maes);
+    setting["r2"] = mean(result.r2s);
   }
   return {{"folds", folds},
           {"best_lambda", best == nullptr ? json::value(nullptr) : json::value(best->lambda)},

@@ -3,6 +3,7 @@
 #include <sched.h>
 
 #include <boost/test/unit_test.hpp>
+#include <map>
 #include <thread>
 #include <vector>
 
@@ -21,52 +22,29 @@ unsigned affinity() {
   return static_cast<unsigned>(CPU_COUNT(&set));
 }
 
-BOOST_AUTO_TEST_CASE(without_cgroups_the_affinity_counts) {
+/// allowed_cpus() of a process in these groups, whose files have these texts.
+unsigned cpus_with(const std::string& groups, const std::map<std::string, std::string>& files) {
   const TemporaryDirectory root;
-  BOOST_TEST(allowed_cpus(root.path()) == affinity());
+  if (!groups.empty()) put_file(root.path() / "proc/self/cgroup", groups);
+  for (const auto& [name, text] : files) put_file(root.path() / "sys/fs/cgroup" / name, text);
+  return allowed_cpus(root.path());
 }
 
-BOOST_AUTO_TEST_CASE(a_quota_under_two_cpus_leaves_one) {
+BOOST_AUTO_TEST_CASE(the_tightest_quota_counts_and_else_the_affinity) {
+  BOOST_TEST(cpus_with("", {}) == affinity());
   for (const auto* const quota : {"100000 100000", "199999 100000", "1000 100000"}) {
-    const TemporaryDirectory root;
-    put_file(root.path() / "proc/self/cgroup", "0::/a/b\n");
-    put_file(root.path() / "sys/fs/cgroup/a/b/cpu.max", quota);
-    BOOST_TEST(allowed_cpus(root.path()) == 1U, quota);
+    BOOST_TEST(cpus_with("0::/a/b\n", {{"a/b/cpu.max", quota}}) == 1U, quota);
   }
-}
-
-BOOST_AUTO_TEST_CASE(a_quota_of_a_group_above_counts_too) {
-  const TemporaryDirectory root;
-  put_file(root.path() / "proc/self/cgroup", "1:name=systemd:/x\n0::/a/b\n");
-  put_file(root.path() / "sys/fs/cgroup/a/cpu.max", "50000 100000\n");
-  put_file(root.path() / "sys/fs/cgroup/a/b/cpu.max", "max 100000\n");
-  BOOST_TEST(allowed_cpus(root.path()) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(a_quota_at_the_root_of_a_container_counts) {
-  const TemporaryDirectory root;
-  put_file(root.path() / "proc/self/cgroup", "0::/\n");
-  put_file(root.path() / "sys/fs/cgroup/cpu.max", "100000 100000\n");
-  BOOST_TEST(allowed_cpus(root.path()) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(a_quota_of_the_first_version_of_cgroups_counts) {
-  const TemporaryDirectory root;
-  put_file(root.path() / "proc/self/cgroup", "9:name=systemd:/x\n3:cpu,cpuacct:/a/b\n0::/x\n");
-  const auto group = root.path() / "sys/fs/cgroup/cpu,cpuacct/a";
-  put_file(group / "cpu.cfs_quota_us", "-1\n");
-  put_file(group / "cpu.cfs_period_us", "100000\n");
-  BOOST_TEST(allowed_cpus(root.path()) == affinity());
-  put_file(group / "cpu.cfs_quota_us", "150000\n");
-  BOOST_TEST(allowed_cpus(root.path()) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(no_quota_a_wide_one_and_nonsense_change_nothing) {
   for (const auto* const text : {"max 100000", "99999999 100000", "", "x y", "-1 100000", "1 0"}) {
-    const TemporaryDirectory root;
-    put_file(root.path() / "proc/self/cgroup", "0::/a\n");
-    put_file(root.path() / "sys/fs/cgroup/a/cpu.max", text);
-    BOOST_TEST(allowed_cpus(root.path()) == affinity(), text);
+    BOOST_TEST(cpus_with("0::/a\n", {{"a/cpu.max", text}}) == affinity(), text);
+  }
+  BOOST_TEST(cpus_with("1:name=systemd:/x\n0::/a/b\n",
+                       {{"a/cpu.max", "50000 100000\n"}, {"a/b/cpu.max", "max 100000\n"}}) == 1U);
+  BOOST_TEST(cpus_with("0::/\n", {{"cpu.max", "100000 100000\n"}}) == 1U);
+  for (const auto& [quota, cpus] : {std::pair("-1\n", affinity()), {"150000\n", 1}}) {  // cgroup v1
+    BOOST_TEST(cpus_with("9:name=systemd:/x\n3:cpu,cpuacct:/a/b\n0::/x\n",
+                         {{"cpu,cpuacct/a/cpu.cfs_quota_us", quota},
+                          {"cpu,cpuacct/a/cpu.cfs_period_us", "100000\n"}}) == cpus);
   }
 }
 

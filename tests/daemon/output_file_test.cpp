@@ -20,7 +20,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-BOOST_AUTO_TEST_SUITE(output_file)
+struct WithDirectory {
+  const TemporaryDirectory directory;
+};
+
+BOOST_FIXTURE_TEST_SUITE(output_file, WithDirectory)
 
 mode_t mode_of(const fs::path& path) {
   struct stat facts {};
@@ -29,14 +33,12 @@ mode_t mode_of(const fs::path& path) {
 }
 
 BOOST_AUTO_TEST_CASE(a_new_file_holds_exactly_the_content) {
-  const TemporaryDirectory directory;
   const std::string content("a\0b\n", 4);
   BOOST_TEST_REQUIRE(write_file(directory.path() / "f", content).has_value());
   BOOST_TEST(content_of(directory.path() / "f") == content);
 }
 
 BOOST_AUTO_TEST_CASE(an_old_file_is_replaced_at_the_commit_and_nothing_else_is_left) {
-  const TemporaryDirectory directory;
   put_file(directory.path() / "f", "a longer old content");
   const auto file = OutputFile::open(directory.path() / "f");
   BOOST_TEST_REQUIRE(file.has_value());
@@ -49,7 +51,6 @@ BOOST_AUTO_TEST_CASE(an_old_file_is_replaced_at_the_commit_and_nothing_else_is_l
 }
 
 BOOST_AUTO_TEST_CASE(without_a_commit_nothing_has_changed) {
-  const TemporaryDirectory directory;
   put_file(directory.path() / "old", "old");
   for (const char* const name : {"old", "new"}) {
     const auto file = OutputFile::open(directory.path() / name);
@@ -60,7 +61,6 @@ BOOST_AUTO_TEST_CASE(without_a_commit_nothing_has_changed) {
 }
 
 BOOST_AUTO_TEST_CASE(a_device_is_written_to_and_never_replaced) {
-  const TemporaryDirectory directory;
   const auto link = directory.path() / "null";
   fs::create_symlink("/dev/null", link);
   BOOST_TEST(write_file(link, "content").has_value());
@@ -75,7 +75,6 @@ BOOST_AUTO_TEST_CASE(a_device_is_written_to_and_never_replaced) {
 }
 
 BOOST_AUTO_TEST_CASE(a_pipe_gets_the_content) {
-  const TemporaryDirectory directory;
   const auto pipe = directory.path() / "pipe";
   BOOST_TEST_REQUIRE(mkfifo(pipe.c_str(), 0600) == 0);
   const int reader = open(pipe.c_str(), O_RDONLY | O_NONBLOCK);
@@ -88,7 +87,6 @@ BOOST_AUTO_TEST_CASE(a_pipe_gets_the_content) {
 }
 
 BOOST_AUTO_TEST_CASE(an_open_file_of_the_process_is_written_to_from_its_end) {
-  const TemporaryDirectory directory;
   put_file(directory.path() / "f", "old ");
   const int descriptor = open((directory.path() / "f").c_str(), O_WRONLY | O_APPEND);
   BOOST_TEST(write_file("/dev/fd/" + std::to_string(descriptor), "new").has_value());
@@ -97,7 +95,6 @@ BOOST_AUTO_TEST_CASE(an_open_file_of_the_process_is_written_to_from_its_end) {
 }
 
 BOOST_AUTO_TEST_CASE(what_cannot_be_written_is_refused_before_the_work) {
-  const TemporaryDirectory directory;
   const auto missing = directory.path() / "missing" / "f";
   BOOST_TEST(OutputFile::open(missing).error() ==
              missing.string() + ": cannot be written: No such file or directory");
@@ -107,7 +104,6 @@ BOOST_AUTO_TEST_CASE(what_cannot_be_written_is_refused_before_the_work) {
 }
 
 BOOST_AUTO_TEST_CASE(a_new_file_has_the_rights_that_the_umask_leaves_and_an_old_one_its_own) {
-  const TemporaryDirectory directory;
   const auto path = directory.path() / "f";
   const auto old_mask = umask(027);
   const auto written = write_file(path, "x");
@@ -122,7 +118,6 @@ BOOST_AUTO_TEST_CASE(a_new_file_has_the_rights_that_the_umask_leaves_and_an_old_
 }
 
 BOOST_AUTO_TEST_CASE(links_stay_and_lead_to_the_new_content) {
-  const TemporaryDirectory directory;
   const auto real = directory.path() / "elsewhere" / "real";
   put_file(real, "old");
   fs::create_symlink("elsewhere/real", directory.path() / "first");
@@ -142,7 +137,6 @@ auto needs_root() { return boost::unit_test::precondition(is_root); }
 
 // It could lead anywhere: to a file of this user's that the other one cannot write.
 BOOST_AUTO_TEST_CASE(a_link_that_another_user_made_is_replaced, *needs_root()) {
-  const TemporaryDirectory directory;
   put_file(directory.path() / "mine", "old");
   fs::create_symlink("mine", directory.path() / "link");
   BOOST_TEST_REQUIRE(lchown((directory.path() / "link").c_str(), 65534, 65534) == 0);
@@ -152,7 +146,6 @@ BOOST_AUTO_TEST_CASE(a_link_that_another_user_made_is_replaced, *needs_root()) {
 }
 
 BOOST_AUTO_TEST_CASE(a_pipe_that_another_user_made_is_replaced, *needs_root()) {
-  const TemporaryDirectory directory;
   const auto pipe = directory.path() / "pipe";
   BOOST_TEST_REQUIRE(mkfifo(pipe.c_str(), 0666) == 0);
   BOOST_TEST_REQUIRE(chown(pipe.c_str(), 65534, 65534) == 0);
@@ -183,7 +176,6 @@ bool bind(const fs::path& from, const fs::path& to, unsigned long more = 0) {
 }
 
 BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_root()) {
-  const TemporaryDirectory directory;
   const auto outside = directory.path() / "outside";
   const auto target = directory.path() / "container" / "m";
   put_file(outside, "a longer old content");
@@ -207,7 +199,6 @@ BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_r
 
 // As in a container whose only file system is an old one.
 BOOST_AUTO_TEST_CASE(where_a_nameless_file_cannot_get_a_name_it_is_copied, *needs_root()) {
-  const TemporaryDirectory directory;
   const auto path = directory.path() / "f";
   put_file(path, "a longer old content");
   BOOST_TEST_REQUIRE(chmod(path.c_str(), 0640) == 0);
@@ -220,7 +211,6 @@ BOOST_AUTO_TEST_CASE(where_a_nameless_file_cannot_get_a_name_it_is_copied, *need
 }
 
 BOOST_AUTO_TEST_CASE(what_is_mounted_to_be_read_is_refused_before_the_work, *needs_root()) {
-  const TemporaryDirectory directory;
   const auto target = directory.path() / "m";
   put_file(target, "old");
   const auto is_refused = [](const fs::path& path) {
@@ -237,7 +227,6 @@ BOOST_AUTO_TEST_CASE(what_is_mounted_to_be_read_is_refused_before_the_work, *nee
 }
 
 BOOST_AUTO_TEST_CASE(a_full_disk_leaves_the_old_file_and_no_other) {
-  const TemporaryDirectory directory;
   put_file(directory.path() / "f", "old");
   std::expected<void, std::string> written;
   {
@@ -251,7 +240,6 @@ BOOST_AUTO_TEST_CASE(a_full_disk_leaves_the_old_file_and_no_other) {
 }
 
 BOOST_AUTO_TEST_CASE(a_directory_that_was_moved_away_or_removed_is_made_again) {
-  const TemporaryDirectory directory;
   for (const bool is_moved : {true, false}) {
     const auto out = directory.path() / "out";
     fs::create_directories(out);
@@ -269,7 +257,6 @@ BOOST_AUTO_TEST_CASE(a_directory_that_was_moved_away_or_removed_is_made_again) {
 }
 
 BOOST_AUTO_TEST_CASE(a_name_that_ends_in_gz_is_packed_where_that_is_asked_for) {
-  const TemporaryDirectory directory;
   const auto file = OutputFile::open(directory.path() / "f.gz", OutputFile::Form::kByName);
   BOOST_TEST_REQUIRE((*file)->write("content").has_value());
   BOOST_TEST_REQUIRE((*file)->commit().has_value());
@@ -279,7 +266,6 @@ BOOST_AUTO_TEST_CASE(a_name_that_ends_in_gz_is_packed_where_that_is_asked_for) {
 }
 
 BOOST_AUTO_TEST_CASE(a_name_without_a_directory_is_one_of_the_working_directory) {
-  const TemporaryDirectory directory;
   const auto before = fs::current_path();
   fs::current_path(directory.path());
   const auto written = write_file("f", "x");

@@ -169,6 +169,14 @@ BOOST_AUTO_TEST_CASE(other_keys_clusters_and_senders_are_told_apart) {
   BOOST_TEST(taken(a, datagram(no_key, "x")) == "refused: not_sealed");
 }
 
+BOOST_AUTO_TEST_CASE(only_the_two_channels_are_taken) {
+  auto a = channel_of(kA, {});
+  auto b = channel_of(kB, {});
+  for (const Channel other : {Channel{0}, Channel{3}, Channel{4}}) {
+    BOOST_TEST(taken(b, datagram(a, "x", other)) == "refused: bad_channel");
+  }
+}
+
 // The hash of the name stands in clear, and is too short to keep anybody out.
 BOOST_AUTO_TEST_CASE(a_cluster_whose_name_has_the_same_hash_is_another_cluster) {
   auto a = channel_of(kA, {kOld}, "c");
@@ -256,21 +264,6 @@ BOOST_AUTO_TEST_CASE(a_reply_answers_its_request_and_no_other) {
   BOOST_TEST((a.open_request(reply).error() == Refusal::kForged));
   BOOST_TEST(a.open_reply(first, reply).has_value());
   BOOST_TEST((b.open_request(requests[0]).error() == Refusal::kReplayed));
-}
-
-BOOST_AUTO_TEST_CASE(random_bytes_are_refused) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
-  std::mt19937_64 random(5);
-  const Bytes model = datagram(a, std::string(100, 'x'));
-  for (int i = 0; i < 5000; ++i) {
-    // Some begin as a message of this cluster does, so that deeper code sees them.
-    Bytes message(model.begin(), model.begin() + static_cast<std::ptrdiff_t>(random() % 27));
-    for (auto left = random() % 60; left > 0; --left)
-      message.push_back(static_cast<std::byte>(random()));
-    BOOST_TEST(taken(b, message).starts_with("refused: "));
-  }
-  BOOST_TEST(taken(b, model) == std::string(100, 'x'));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -5,13 +5,11 @@
 #include <unistd.h>
 
 #include <array>
-#include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <cstdlib>
 #include <string>
 
-#include "http/session.hpp"
+#include "http/server.hpp"
 #include "tests/fuzz/input.hpp"
 #include "tests/http/fake_backend.hpp"
 
@@ -44,34 +42,20 @@ std::string request_of(fuzz::Input input) {
   return text;
 }
 
-boost::asio::awaitable<void> serve(std::unique_ptr<Session> session, bool& is_over) {
-  co_await session->serve();
-  is_over = true;
-}
-
 void connect(const std::string& text) {
   FakeBackend backend;
-  ServerOptions options;
-  options.access = {std::string(kToken), {"node-1"}};
-  options.streams_max = 0;  // one would not end
-  options.linger_limit = std::chrono::milliseconds(0);
-  const auto server = std::make_shared<ServerState>(std::move(options));
-  server->backend = &backend;
-
+  boost::asio::io_context context;
+  // A stream would not end.
+  Server server(context, {.streams_max = 0, .linger_limit = {}}, backend);
+  server.set_access({std::string(kToken), {"node-1"}});
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) != 0) std::abort();
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
-  boost::asio::io_context context;
-  boost::asio::ip::tcp::socket socket(context);
-  socket.assign(boost::asio::ip::tcp::v4(), ends[1]);
-  bool is_over = false;
-  boost::asio::co_spawn(context,
-                        serve(std::make_unique<Session>(std::move(socket), server), is_over),
-                        boost::asio::detached);
+  server.serve(ends[1]);
   std::string_view left = text;
   bool is_sent = false;
   std::array<char, 65536> answer;
-  while (!is_over) {
+  while (server.metrics().connections > 0) {
     if (!is_sent) {
       const auto sent = ::send(ends[0], left.data(), left.size(), MSG_NOSIGNAL);
       if (sent > 0) left.remove_prefix(static_cast<std::size_t>(sent));
@@ -85,7 +69,8 @@ void connect(const std::string& text) {
   }
   ::close(ends[0]);
   for (const std::string& call : backend.calls) {
-    const bool is_reading = call.starts_with("predict") || call.starts_with("export");
+    const bool is_reading =
+        call.starts_with("predict") || call.starts_with("export") || call.starts_with("logs");
     if (!is_reading && text.find(kToken) == std::string::npos) std::abort();
   }
 }

@@ -69,10 +69,10 @@ void fill(FakeBackend& node) {
   node.logs_value = {{7, WallTime{}, 2, "event=member_joined name=b"}, {8, WallTime{}, 0, "end"}};
   node.config_value = {{"lambda", 1e-4, "flag"},
                        {"threads", std::int64_t{2}, "default"},
-                       {"join", std::vector<std::string>{"a:1", "b:2"}, "environment"},
+                       {"join", boost::json::array{"a:1", "b:2"}, "environment"},
                        {"bias", false, "default"},
                        {"test", {}, "default"},
-                       {"loss", std::string("hinge"), "cluster"}};
+                       {"loss", "hinge", "cluster"}};
   node.report_value = {true,
                        "out",
                        {{"report.json", 5, "http://x/y", {}}, {"all_logs.txt", 6, {}, "refused"}},
@@ -99,27 +99,26 @@ void fill_oddly(FakeBackend& node) {
   node.deltas_value = {{odd, odd, 1, 2, 3, 4, 5, 6, 7, {{odd, 8}}, 1e-5}};
   node.model_value.norm = 100000.5;
   node.logs_value = {{UINT64_MAX, WallTime{}, 3, odd}};
-  node.config_value = {{"reason", odd, odd}, {"rate", 2.0, "file"}};
+  node.config_value = {{"reason", odd.c_str(), odd}, {"rate", 2.0, "file"}};
   node.report_value = {false, odd, {{odd, UINT64_MAX, odd, odd}}};
 }
 
 void add_events(std::string& text, const FakeBackend& node) {
+  const auto add = [&](std::string_view type, const auto& value) {
+    text += "id: x-1\n" + event_text(type, json_of(value));
+  };
   const auto& cluster = node.status_value.cluster;
-  std::vector<Event> events = {
-      {"coordinator", json_of(Leaders{cluster.coordinator, cluster.evaluator})},
-      {"finished", json_of(Finished{node.status_value, node.report_value})}};
-  for (const auto& member : node.members_value.members) {
-    events.push_back({"member", json_of(member)});
-  }
-  for (const auto& point : node.history_value) events.push_back({"evaluation", json_of(point)});
-  for (const Event& event : events) text += event_text("x-1", event);
-  text += event_text("", {"status", json_of(node.status_value)});
+  add("coordinator", Leaders{cluster.coordinator, cluster.evaluator});
+  add("finished", Finished{node.status_value, node.report_value});
+  for (const auto& member : node.members_value.members) add("member", member);
+  for (const auto& point : node.history_value) add("evaluation", point);
+  text += event_text("status", json_of(node.status_value));
 }
 
 std::string body_of(FakeBackend& node, const std::string& target) {
-  const Request request{"GET", target, {{"Host", "localhost"}}, "", 1};
+  const Request request(boost::beast::http::verb::get, target, 10);
   const auto answer = std::get<Response>(route(request, {}, node).answer);
-  BOOST_TEST(answer.status == 200U, target);
+  BOOST_TEST(answer.result_int() == 200U, target);
   return std::get<std::string>(answer.body);
 }
 
@@ -160,13 +159,37 @@ BOOST_AUTO_TEST_CASE(they_are_those_that_scripts_know) {
   std::string_view now = text;
   std::string_view known = kAnswers;
   for (std::string_view section; !now.empty() || !known.empty();) {
-    const auto line = now.substr(0, now.find('\n'));
-    const auto before = known.substr(0, known.find('\n'));
+    const auto line = take_until(now, '\n');
     if (line.starts_with("===")) section = line;
-    BOOST_TEST(line == before, section);
-    now.remove_prefix(std::min(line.size() + 1, now.size()));
-    known.remove_prefix(std::min(before.size() + 1, known.size()));
+    BOOST_TEST(line == take_until(known, '\n'), section);
   }
+}
+
+// A node of another version may answer with other members.
+BOOST_AUTO_TEST_CASE(what_an_answer_lacks_is_unknown) {
+  for (const char* const text : {"{}", "null", R"({"node":3,"cluster":[],"run":{"id":true}})"}) {
+    const auto answer = parse_json(text);
+    BOOST_TEST(status_summary(answer).contains("node      -, -, up -"));
+    BOOST_TEST(status_line(answer, {}).contains("state=- alive=- epoch=-"));
+    BOOST_TEST(MemberChanges().lines(answer, {}).empty());
+  }
+  const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
+  BOOST_TEST(status_summary(untested).contains("see --test"));
+}
+
+BOOST_AUTO_TEST_CASE(each_change_of_a_member_is_shown_once) {
+  MemberChanges changes;
+  const auto lines = [&](std::vector<MemberStatus> members) {
+    const auto all = changes.lines(parse_json(json_of(MemberList{members, {}})), {});
+    return fmt::to_string(fmt::join(all, "\n"));
+  };
+  MemberStatus member{"1f", "a", MemberState::kAlive, "h:1", {}, 0, {}, {}};
+  const std::string time = "1970-01-01T00:00:00.000Z ";
+  BOOST_TEST(lines({member}) == time + "name=a state=alive gossip=h:1 id=1f");
+  BOOST_TEST(lines({member}) == "");
+  member.state = MemberState::kDead;
+  BOOST_TEST(lines({member}) == time + "name=a state=dead was=alive gossip=h:1 id=1f");
+  BOOST_TEST(lines({}) == time + "state=forgotten was=dead id=1f");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,6 +1,9 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "http/backend.hpp"
@@ -18,23 +21,15 @@ class FakeBackend : public Backend {
   void metrics(Exposition& out) const override { out.gauge("a", "A.").sample(1.0); }
   Health health() const override { return health_value; }
   Logs logs(const LogQuery& query) const override {
-    log_query = query;
+    calls.push_back(fmt::format("logs {} {} {}", query.level, query.limit, query.since));
     return {logs_value};
   }
   Settings config() const override { return config_value; }
   ReportStatus report() const override { return report_value; }
-  std::optional<std::filesystem::path> report_file(std::string_view name) const override {
-    for (const auto& [known, path] : files) {
-      if (known == name) return path;
-    }
-    return std::nullopt;
-  }
 
   void export_model(ModelFormat format,
                     std::move_only_function<void(ModelBytes)> completion) override {
-    calls.push_back(format == ModelFormat::kCsv      ? "export csv"
-                    : format == ModelFormat::kBinary ? "export binary"
-                                                     : "export liblinear");
+    calls.push_back(fmt::format("export {}", std::to_underlying(format)));
     if (holds_exports) {
       held_exports.push_back(std::move(completion));
     } else {
@@ -43,13 +38,10 @@ class FakeBackend : public Backend {
   }
 
   std::string model_tag() const override { return tag_value; }
-  void predict(std::string rows, const PredictionQuery& query,
+  void predict(PredictionQuery query,
                std::move_only_function<void(Predictions)> completion) override {
-    const char* const from = query.from == RowForm::kCsv    ? "csv "
-                             : query.from == RowForm::kText ? "text "
-                                                            : "";
-    calls.push_back("predict " + std::string(from) +
-                    (query.with_probabilities ? "probabilities " : "") + rows);
+    calls.push_back(fmt::format("predict {} {} {}", std::to_underlying(query.from),
+                                query.with_probabilities, query.rows));
     completion(predictions);
   }
 
@@ -57,23 +49,20 @@ class FakeBackend : public Backend {
     return note("stop " + std::string(reason));
   }
   Done request_leave() override { return note("leave"); }
-  Done request_join(std::string_view host, std::uint16_t port) override {
-    return note("join " + std::string(host) + ' ' + std::to_string(port));
-  }
+  Done request_join(const HostPort& peer) override { return note("join " + peer.text()); }
   Done set_log_level(int level) override { return note("level " + std::to_string(level)); }
   Done remove_member(std::string_view id) override { return note("remove " + std::string(id)); }
 
   // What it shows
   NodeStatus status_value;
   MemberList members_value;
-  std::vector<HistoryPoint> history_value;
+  std::vector<HistoryRow> history_value;
   std::vector<DeltaPeer> deltas_value;
   ModelSummary model_value;
   Health health_value;
   std::vector<LogLine> logs_value;
   std::vector<Setting> config_value;
   ReportStatus report_value;
-  std::vector<std::pair<std::string, std::filesystem::path>> files;
   ModelBytes model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";
   Predictions predictions = "1 0.5\n";
@@ -81,8 +70,7 @@ class FakeBackend : public Backend {
   bool holds_exports = false;  ///< Exports wait in held_exports.
 
   // What was asked
-  std::vector<std::string> calls;
-  mutable LogQuery log_query;
+  mutable std::vector<std::string> calls;
   std::vector<std::move_only_function<void(ModelBytes)>> held_exports;
 
  private:

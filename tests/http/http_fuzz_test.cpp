@@ -88,8 +88,7 @@ BOOST_AUTO_TEST_CASE(whatever_is_sent_answers_are_whole_and_the_next_client_is_s
               "ffffffffffffffff\r\n", "0\r\n\r\n", "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"},
              bytes);
     }
-    auto client = node.connect();
-    client.send(bytes);
+    auto client = node.send(bytes);
     if (random.one_in(10)) {
       client.reset();
     } else {
@@ -97,11 +96,10 @@ BOOST_AUTO_TEST_CASE(whatever_is_sent_answers_are_whole_and_the_next_client_is_s
       if (auto wrong = complaint(client.read_rest()); !wrong.empty()) return wrong + " to " + bytes;
     }
     if (!random.one_in(20)) return "";
-    auto other = node.connect();
-    other.send("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    auto other = node.send("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
     return body_of(other.read_message()) == "ok\n" ? "" : "the next client was not served";
   });
-  BOOST_TEST(node.becomes([&] { return node.server->metrics().connections == 0; }));
+  BOOST_TEST(node.has_connections(0));
 }
 
 }  // namespace

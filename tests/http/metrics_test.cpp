@@ -2,7 +2,6 @@
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>
-#include <limits>
 #include <map>
 #include <sstream>
 
@@ -11,27 +10,9 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(metrics)
 
-BOOST_AUTO_TEST_CASE(value_counts_under_the_first_bound_that_it_does_not_exceed) {
-  Histogram histogram({1, 2});
-  for (const double value : {0.5, 1.0, 1.5, 2.0, 2.5}) histogram.observe(value);
-  const std::vector<std::uint64_t> expected = {2, 2, 1};
-  BOOST_TEST(histogram.counts() == expected, boost::test_tools::per_element());
-  BOOST_TEST(histogram.sum() == 7.5);
-}
-
-BOOST_AUTO_TEST_CASE(nan_is_ignored_and_infinity_is_above_all_bounds) {
-  Histogram histogram({1});
-  histogram.observe(std::numeric_limits<double>::quiet_NaN());
-  BOOST_TEST(histogram.sum() == 0);
-  histogram.observe(std::numeric_limits<double>::infinity());
-  const std::vector<std::uint64_t> expected = {0, 1};
-  BOOST_TEST(histogram.counts() == expected, boost::test_tools::per_element());
-}
-
 BOOST_AUTO_TEST_CASE(metrics_are_written_as_prometheus_reads_them) {
-  Histogram histogram({0.001, 0.01});
-  histogram.observe(0.0005);
-  histogram.observe(5);
+  Histogram histogram{{0.001, 0.01}};
+  for (const double value : {0.0005, 0.001, std::nan(""), 5.0}) histogram.observe(value);
   Exposition out;
   out.gauge("a", "A.").sample(std::nan("")).sample(INFINITY, {{"x", "1"}}).sample(-INFINITY);
   out.counter("b_total", "B.").samples("reason", {{"odd \"label\" \\ \n \xff", 8}, {"c", 9}});
@@ -43,8 +24,8 @@ BOOST_AUTO_TEST_CASE(metrics_are_written_as_prometheus_reads_them) {
              "b_total{reason=\"odd \\\"label\\\" \\\\ \\n \xef\xbf\xbd\"} 8\n"
              "b_total{reason=\"c\"} 9\n"
              "# HELP h_seconds H.\n# TYPE h_seconds histogram\n"
-             "h_seconds_bucket{le=\"0.001\"} 1\nh_seconds_bucket{le=\"0.01\"} 1\n"
-             "h_seconds_bucket{le=\"+Inf\"} 2\nh_seconds_sum 5.0005\nh_seconds_count 2\n");
+             "h_seconds_bucket{le=\"0.001\"} 2\nh_seconds_bucket{le=\"0.01\"} 2\n"
+             "h_seconds_bucket{le=\"+Inf\"} 3\nh_seconds_sum 5.0015\nh_seconds_count 3\n");
 }
 
 BOOST_AUTO_TEST_CASE(running_process_is_seen_with_plausible_values) {

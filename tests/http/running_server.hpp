@@ -6,26 +6,22 @@
 #include <chrono>
 #include <future>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
 
 #include "http/server.hpp"
 #include "tests/http/fake_backend.hpp"
-#include "tests/http/raw_socket.hpp"
+#include "tests/http/raw_sockets.hpp"
 
 namespace hogwild::http {
 
 /// A server in front of a FakeBackend, with a network thread of its own. Its token is "t".
 class RunningServer {
  public:
-  explicit RunningServer(ServerOptions options = {}) {
-    options.access.token = "t";
-    auto listening = Server::listen(context_, std::move(options), backend);
-    if (!listening) throw std::runtime_error(listening.error().text);
-    server.emplace(std::move(*listening));
-    port = server->local_endpoint().port;
+  explicit RunningServer(ServerOptions options = {}, const std::string& host = "127.0.0.1") {
+    server.emplace(context_, std::move(options), backend).set_access({"t", {}});
+    bound = server->listen({host, 0}).value();
     thread_ = std::jthread([this] { context_.run(); });
   }
   ~RunningServer() {
@@ -45,7 +41,7 @@ class RunningServer {
     return result.get();
   }
 
-  /// Asks on the network thread again and again; false where `claim` has not come true after 20 s.
+  /// Asks on the network thread again and again; false if `claim` has not come true after 20 s.
   template <typename Claim>
   bool becomes(Claim claim) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
@@ -56,11 +52,19 @@ class RunningServer {
     return true;
   }
 
-  [[nodiscard]] RawSocket connect() const { return RawSocket::connect(port); }
+  /// A client that has sent `bytes`. For `receive_bytes` see RawSocket::connect().
+  [[nodiscard]] RawSocket send(std::string_view bytes, int receive_bytes = 0) const {
+    RawSocket client = RawSocket::connect(bound.port, "127.0.0.1", receive_bytes);
+    client.send(bytes);
+    return client;
+  }
+  bool has_connections(std::uint64_t count) {
+    return becomes([&] { return server->metrics().connections == count; });
+  }
 
   FakeBackend backend;           // Network thread once it runs, or before the first request
   std::optional<Server> server;  // Network thread
-  std::uint16_t port = 0;
+  HostPort bound;
 
  private:
   boost::asio::io_context context_;

@@ -1,42 +1,85 @@
 #include "http/text.hpp"
 
+#include <boost/json.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 
+#include "http/json_text.hpp"
+
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(text_tables)
+BOOST_AUTO_TEST_SUITE(texts)
 
-BOOST_AUTO_TEST_CASE(columns_of_numbers_alone_align_to_the_right) {
-  TextTable table({"name", "updates"});
-  table.add({"a", "5"});
-  table.add({"b", ""});
-  table.add({"node-10", "12345678"});
-  BOOST_TEST(table.text() ==
+using namespace std::chrono;
+
+void check(auto text_of, std::initializer_list<std::pair<double, std::string_view>> cases) {
+  for (const auto& [number, text] : cases) BOOST_TEST(text_of(number) == text);
+}
+
+BOOST_AUTO_TEST_CASE(numbers_and_durations_are_short) {
+  check(number_text, {{0.0001, "0.0001"},
+                      {0.1, "0.1"},
+                      {200000, "200000"},
+                      {0, "0"},
+                      {-1.5, "-1.5"},
+                      {1e-9, "1e-09"},
+                      {1e300, "1e+300"},
+                      {NAN, "null"},
+                      {-INFINITY, "null"}});
+  check(rounded_text, {{0.123456789, "0.123457"},
+                       {1234567.8, "1234568"},
+                       {99999.5, "99999.5"},
+                       {0, "0"},
+                       {NAN, "-"}});
+  check([](double number) { return short_number(number); }, {{0, "0"},
+                                                             {950, "950"},
+                                                             {999.99, "1.00 k"},
+                                                             {12345, "12.3 k"},
+                                                             {9.996e6, "10.0 M"},
+                                                             {4.5e11, "450 G"}});
+  check([](double number) { return short_number(number, "B"); },
+        {{950, "950 B"}, {1.2e6, "1.20 MB"}});
+  check(short_duration, {{0.26, "0.3 s"},
+                         {59.4, "59 s"},
+                         {59.6, "1 min 00 s"},
+                         {192.4, "3 min 12 s"},
+                         {11100, "3 h 05 min"},
+                         {187200, "2 d 04 h"},
+                         {INFINITY, "-"}});
+}
+
+BOOST_AUTO_TEST_CASE(every_double_reads_back_as_itself) {
+  std::mt19937_64 random(1);
+  for (int i = 0; i < 10'000; ++i) {
+    const auto number = std::bit_cast<double>(random());
+    if (!std::isfinite(number)) continue;
+    BOOST_TEST_REQUIRE(std::strtod(number_text(number).c_str(), nullptr) == number);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(dates_are_those_of_the_standards) {
+  BOOST_TEST(http_date(sys_days(1994y / November / 6) + 8h + 49min + 37s) ==
+             "Sun, 06 Nov 1994 08:49:37 GMT");
+  BOOST_TEST(iso_8601(WallTime(-1ms)) == "1969-12-31T23:59:59.999Z");
+  BOOST_TEST(iso_8601(WallTime(7ms)) == "1970-01-01T00:00:00.007Z");
+}
+
+BOOST_AUTO_TEST_CASE(tables_align_characters_and_numbers_to_the_right) {
+  BOOST_TEST(table_text({"name", "updates"}, {{"a", "5"}, {"b", ""}, {"node-10", "12345678"}}) ==
              "name      updates\n"
              "a               5\n"
              "b               -\n"
              "node-10  12345678\n");
+  BOOST_TEST(table_text({}, {{"éé", "x"}, {"abc", ""}, {"c"}}) == "éé   x\nabc  -\nc\n");
 }
 
-BOOST_AUTO_TEST_CASE(empty_cell_is_a_dash_and_lines_end_without_blanks) {
-  TextTable table;
-  table.add({"long name", "x"});
-  table.add({"b", ""});
-  table.add({"c"});
-  BOOST_TEST(table.text() ==
-             "long name  x\n"
-             "b          -\n"
-             "c\n");
-}
-
-BOOST_AUTO_TEST_CASE(width_counts_characters_not_bytes) {
-  TextTable table;
-  table.add({"\xc3\xa9\xc3\xa9", "x"});
-  table.add({"abc", "y"});
-  BOOST_TEST(table.text() == "\xc3\xa9\xc3\xa9   x\nabc  y\n");
+BOOST_AUTO_TEST_CASE(screen_is_cut_to_the_terminal_by_characters_not_bytes) {
+  BOOST_TEST(clipped("abcdef\nab\nx\n", 3, 2) == "abc\nab\n");
+  BOOST_TEST(clipped("äöü…\n", 3, 9) == "äöü\n");
+  BOOST_TEST(clipped("no end", 80, 1) == "no end\n");
+  BOOST_TEST(clipped("a\n\nb", 1, 9) == "a\n\nb\n");
 }
 
 BOOST_AUTO_TEST_CASE(terminal_commands_in_names_are_defused) {
@@ -46,33 +89,41 @@ BOOST_AUTO_TEST_CASE(terminal_commands_in_names_are_defused) {
   BOOST_TEST(printable("caf\xc3\xa9 \xc2\xa0") == "caf\xc3\xa9 \xc2\xa0");
 }
 
-BOOST_AUTO_TEST_CASE(no_random_bytes_leave_a_control_character) {
-  std::mt19937 random(3);
-  for (int i = 0; i < 2'000; ++i) {
-    std::string bytes(random() % 12, '\0');
-    for (char& byte : bytes) byte = static_cast<char>(random());
-    const std::string text = printable(bytes);
-    for (std::size_t at = 0; at < text.size(); ++at) {
-      const auto byte = static_cast<unsigned char>(text[at]);
-      BOOST_TEST_REQUIRE(byte >= 0x20);
-      BOOST_TEST_REQUIRE(byte != 0x7f);
-    }
+BOOST_AUTO_TEST_CASE(valid_utf8_stays_as_it_is) {
+  for (const std::string text : {"", "abc", "\xc3\xa9", "\xe2\x82\xac", "\xf0\x9f\x90\x97",
+                                 "\xef\xbf\xbf", "\xf4\x8f\xbf\xbf", "\xed\x9f\xbf"}) {
+    BOOST_TEST(valid_utf8(text) == text);
   }
 }
 
-BOOST_AUTO_TEST_CASE(numbers_for_people_have_six_digits_and_no_exponent) {
-  BOOST_TEST(rounded_text(0.123456789) == "0.123457");
-  BOOST_TEST(rounded_text(1234567.8) == "1234568");
-  BOOST_TEST(rounded_text(99999.5) == "99999.5");
-  BOOST_TEST(rounded_text(std::nan("")) == "-");
-  BOOST_TEST(rounded_text(0) == "0");
+// RFC 3629, 3 and 4: overlong forms, surrogates, values above U+10FFFF and cut sequences are not
+// UTF-8.
+BOOST_AUTO_TEST_CASE(each_wrong_byte_becomes_one_replacement_character) {
+  const std::string mark = "\xef\xbf\xbd";
+  BOOST_TEST(valid_utf8("\xc0\xaf") == mark + mark);
+  BOOST_TEST(valid_utf8("\xe0\x80\xaf") == mark + mark + mark);
+  BOOST_TEST(valid_utf8("\xed\xa0\x80") == mark + mark + mark);
+  BOOST_TEST(valid_utf8("\xf4\x90\x80\x80") == mark + mark + mark + mark);
+  BOOST_TEST(valid_utf8("\xf0\x80\x80\x80") == mark + mark + mark + mark);
+  BOOST_TEST(valid_utf8("a\xe2\x82") == "a" + mark + mark);
+  BOOST_TEST(valid_utf8("\xe2\x82z") == mark + mark + "z");
+  BOOST_TEST(valid_utf8("\x80") == mark);
 }
 
-BOOST_AUTO_TEST_CASE(date_of_the_standard_is_written_as_the_standard_does) {
-  using namespace std::chrono;
-  const auto time = sys_days(1994y / November / 6) + 8h + 49min + 37s;
-  BOOST_TEST(http_date(time) == "Sun, 06 Nov 1994 08:49:37 GMT");
-  BOOST_TEST(http_date(sys_seconds{}) == "Thu, 01 Jan 1970 00:00:00 GMT");
+BOOST_AUTO_TEST_CASE(json_is_in_order_without_blanks_and_escaped) {
+  const std::string text = R"({"b":[1,2.5,null,true],"a":{},"c":[],"d":"a\"\\\n\u0001"})";
+  BOOST_TEST(json_text(parse_json(text)) == text);
+}
+
+BOOST_AUTO_TEST_CASE(random_bytes_become_printable_text_and_valid_json) {
+  std::mt19937 random(2);
+  for (int i = 0; i < 2'000; ++i) {
+    std::string bytes(random() % 20, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(random());
+    BOOST_TEST_REQUIRE(std::ranges::none_of(printable(bytes), is_control));
+    const auto value = parse_json(json_text(boost::json::string(bytes)));
+    BOOST_TEST_REQUIRE(std::string(value.as_string()) == valid_utf8(bytes));
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,70 +1,203 @@
 #include "http/url.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <cstdlib>
+#include <map>
+#include <random>
 
 namespace hogwild::http {
 namespace {
 
 BOOST_AUTO_TEST_SUITE(urls)
 
-BOOST_AUTO_TEST_CASE(parts_are_found_and_put_together_again) {
-  const auto url = parse_url("http://Host.example:8080/a/b/");
-  BOOST_TEST_REQUIRE(url.has_value());
-  BOOST_TEST(!url->is_tls);
-  BOOST_TEST(url->server.host == "Host.example");
-  BOOST_TEST(url->server.port == 8080);
-  BOOST_TEST(url->target("x y.csv") == "/a/b/x%20y.csv");
-  BOOST_TEST(url->link("x.csv") == "http://Host.example:8080/a/b/x.csv");
-}
-
-BOOST_AUTO_TEST_CASE(scheme_gives_the_port_and_root_needs_no_slash) {
-  const auto secure = parse_url("HTTPS://transfer.sh");
-  BOOST_TEST_REQUIRE(secure.has_value());
-  BOOST_TEST(secure->is_tls);
-  BOOST_TEST(secure->server.port == 443);
-  BOOST_TEST(secure->link("a") == "https://transfer.sh/a");
-  BOOST_TEST(parse_url("http://h:80/")->link("a") == "http://h/a");
-  BOOST_TEST(parse_url("http://h:443")->authority() == "h:443");
-}
-
-BOOST_AUTO_TEST_CASE(ipv6_address_keeps_its_brackets_in_links_only) {
-  const auto url = parse_url("http://[2001:db8::1]:81/p");
-  BOOST_TEST_REQUIRE(url.has_value());
-  BOOST_TEST(url->server.host == "2001:db8::1");
-  BOOST_TEST(url->link("a") == "http://[2001:db8::1]:81/p/a");
-  BOOST_TEST(parse_url("http://[::1]")->server.port == 80);
-}
-
-BOOST_AUTO_TEST_CASE(what_is_not_such_a_url_is_refused_with_a_reason) {
-  for (const auto* text : {"",
-                           "host",
-                           "ftp://host/",
-                           "http:/host",
-                           "http://",
-                           "http:///a",
-                           "http://:80",
-                           "http://h:0",
-                           "http://h:65536",
-                           "http://h:",
-                           "http://h:8x",
-                           "http://h:-1",
-                           "http://u@h/",
-                           "http://h/?a",
-                           "http://h/#a",
-                           "http://h/a b",
-                           "http://[::1",
-                           "http://[::1]x",
-                           "http://h\r\n/",
-                           "http://h/\x80"}) {
-    const auto url = parse_url(text);
-    BOOST_TEST(!url.has_value(), text);
-    if (!url) BOOST_TEST(!url.error().empty());
+BOOST_AUTO_TEST_CASE(host_and_port_are_read_and_printed_back) {
+  for (const std::string text : {"127.0.0.1:7420", "0.0.0.0:0", "node-1.pods.svc:65535", "a_b:1",
+                                 "[::1]:7420", "[2001:db8::7]:1", "[::ffff:10.0.0.1]:2"}) {
+    const auto parsed = parse_host_port(text);
+    BOOST_TEST_REQUIRE(parsed.has_value(), text);
+    BOOST_TEST(parsed->text() == text);
   }
 }
 
-BOOST_AUTO_TEST_CASE(encoding_leaves_nothing_that_has_a_meaning) {
-  BOOST_TEST(percent_encode("aZ09-._~") == "aZ09-._~");
-  BOOST_TEST(percent_encode("../a b?#%\r\n\xff") == "..%2Fa%20b%3F%23%25%0D%0A%FF");
+BOOST_AUTO_TEST_CASE(wrong_host_or_port_is_refused) {
+  for (const std::string text :
+       {"",      ":",    "a",           ":1",       "a:",         "a:x",   "a:-1",      "a:65536",
+        "a:1x",  "a: 1", "a b:1",       "::1:7420", "::1",        "[::1]", "[::1]7420", "[::1",
+        "[a]:1", "[]:1", "[1.2.3.4]:1", "a/b:1",    "http://a:1", "a:1:2", "a:+1"}) {
+    BOOST_TEST(!parse_host_port(text).has_value(), text);
+  }
+  BOOST_TEST(!parse_host_port(std::string(254, 'a') + ":1").has_value());
+  BOOST_TEST(!parse_host_port(std::string("a\0b:1", 5)).has_value());
+  BOOST_TEST(parse_host_port("http://a:1").error() == "expected HOST:PORT, not a URL");
+  BOOST_TEST(parse_host_port("::1:7420").error() ==
+             "an IPv6 address needs brackets, such as [::1]:7420");
+}
+
+BOOST_AUTO_TEST_CASE(a_port_that_is_left_out_is_the_default_only_where_that_is_allowed) {
+  BOOST_TEST(parse_host_port("10.0.0.1", 9)->port == 9U);
+  BOOST_TEST(parse_host_port("[::1]", 9)->port == 9U);
+  BOOST_TEST(parse_host_port("10.0.0.1:8", 9)->port == 8U);
+  BOOST_TEST(!parse_host_port("10.0.0.1:", 9).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(loopback_and_every_interface_are_recognized) {
+  for (const std::string host : {"127.0.0.1", "127.8.9.10", "::1", "localhost"}) {
+    BOOST_TEST((HostPort{host}.is_loopback()), host);
+  }
+  for (const std::string host :
+       {"0.0.0.0", "::", "10.0.0.1", "128.0.0.1", "127.example", "localhost.example"}) {
+    BOOST_TEST(!(HostPort{host}.is_loopback()), host);
+  }
+  BOOST_TEST((HostPort{"0.0.0.0"}.is_any_address()));
+  BOOST_TEST((HostPort{"::"}.is_any_address()));
+  BOOST_TEST(!(HostPort{"10.0.0.1"}.is_any_address()));
+}
+
+BOOST_AUTO_TEST_CASE(random_text_is_read_back_as_itself_or_refused) {
+  std::mt19937_64 random(7);
+  constexpr std::string_view kLetters = "[]:.019afx-%\n ";
+  for (int i = 0; i < 200'000; ++i) {
+    std::string text(random() % 12, ' ');
+    for (auto& letter : text) letter = kLetters[random() % kLetters.size()];
+    const auto parsed = parse_host_port(text);
+    if (parsed) BOOST_TEST_REQUIRE((parse_host_port(parsed->text()) == parsed));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(url_is_taken_apart_and_put_together_again) {
+  for (const auto& [text, server, link] :
+       {std::tuple("http://Host.example:8080/a/b/", "Host.example:8080",
+                   "http://Host.example:8080/a/b/x"),
+        {"HTTPS://transfer.sh", "transfer.sh:443", "https://transfer.sh/x"},
+        {"http://h:80/", "h:80", "http://h/x"},
+        {"http://h:443", "h:443", "http://h:443/x"},
+        {"http://[2001:db8::1]:81/p", "[2001:db8::1]:81", "http://[2001:db8::1]:81/p/x"},
+        {"http://[::1]", "[::1]:80", "http://[::1]/x"}}) {
+    BOOST_TEST(parse_url(text).value().server.text() == server);
+    BOOST_TEST(parse_url(text).value().link("x") == link);
+  }
+  BOOST_TEST(Url().target("aZ09-._~/ ?#%\r\n\xff") == "/aZ09-._~%2F%20%3F%23%25%0D%0A%FF");
+  for (const std::string text :
+       {"", "host", "ftp://host/", "http:/host", "http://", "http:///a", "http://:80", "http://h:0",
+        "http://h:", "http://u@h/", "http://h/?a", "http://h/#a", "http://h/a b", "http://[::1]x",
+        "http://h\r\n/", "http://h/\x80"}) {
+    BOOST_TEST(!parse_url(text).has_value(), text);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(path_and_query_are_split_and_decoded) {
+  const auto target = parse_target("/v1/re%70ort/a%20b?x=1&y=a+b%2Bc&z&&=e&x=2");
+  BOOST_TEST_REQUIRE(target.has_value());
+  BOOST_TEST(target->path == "/v1/report/a b");
+  BOOST_TEST(target->find("x").value() == "1");
+  BOOST_TEST(target->find("y").value() == "a b+c");
+  BOOST_TEST(target->find("z").value() == "");
+  BOOST_TEST(!target->find("q").has_value());
+  BOOST_TEST(target->query.size() == 5U);
+  BOOST_TEST(!target->authority.has_value());
+}
+
+BOOST_AUTO_TEST_CASE(absolute_form_gives_its_authority) {
+  const auto target = parse_target("HTTP://host:80/livez?verbose");
+  BOOST_TEST_REQUIRE(target.has_value());
+  BOOST_TEST(target->authority.value() == "host:80");
+  BOOST_TEST(target->path == "/livez");
+  BOOST_TEST(parse_target("http://host")->path == "/");
+  BOOST_TEST(parse_target("http://host?a=b")->path == "/");
+}
+
+BOOST_AUTO_TEST_CASE(what_is_no_path_or_wrongly_encoded_is_refused) {
+  for (const auto* text : {"", "*", "livez", "?a", "host:80", "/%", "/%4", "/%zz", "/%00", "/a%0ab",
+                           "/?a=%", "/?%1=b", "/?a=%0d", "/%7f", "ftp://host/"}) {
+    BOOST_TEST(!parse_target(text).has_value(), text);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(random_bytes_never_leave_a_control_character) {
+  std::mt19937 random(4);
+  constexpr std::string_view kAlphabet = "/?&=%+:0aF\n\x80 .h";
+  for (int i = 0; i < 20'000; ++i) {
+    std::string text = "/";
+    for (auto length = random() % 16; length > 0; --length) {
+      text += kAlphabet[random() % kAlphabet.size()];
+    }
+    const auto target = parse_target(text);
+    if (!target) continue;
+    BOOST_TEST_REQUIRE(target->path.find('\n') == std::string::npos);
+    BOOST_TEST_REQUIRE(target->path.starts_with('/'));
+  }
+}
+
+using Variables = std::map<std::string, std::string>;
+
+auto proxy_for(const std::string& url, const Variables& variables) {
+  for (const char* name : {"http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy",
+                           "ALL_PROXY", "no_proxy", "NO_PROXY"}) {
+    variables.contains(name) ? ::setenv(name, variables.at(name).c_str(), 1) : ::unsetenv(name);
+  }
+  return find_proxy(parse_url(url).value());
+}
+
+/// "host:port" of the proxy, or empty without one.
+std::string place_of(const std::string& url, const Variables& variables) {
+  const auto proxy = proxy_for(url, variables).value();
+  return proxy ? proxy->server.text() : "";
+}
+
+BOOST_AUTO_TEST_CASE(environment_names_a_proxy_for_each_scheme) {
+  const Variables both = {{"http_proxy", "http://p:3128/"}, {"https_proxy", "q:8080"}};
+  BOOST_TEST(place_of("http://x", both) == "p:3128");
+  BOOST_TEST(place_of("https://x", both) == "q:8080");
+  BOOST_TEST(place_of("https://x", {{"http_proxy", "p:1"}}) == "");
+  BOOST_TEST(place_of("https://x", {{"HTTPS_PROXY", "p:1"}}) == "p:1");
+  BOOST_TEST(place_of("https://x", {{"https_proxy", "p:1"}, {"HTTPS_PROXY", "q:1"}}) == "p:1");
+  BOOST_TEST(place_of("https://x", {{"https_proxy", ""}, {"all_proxy", "r:1"}}) == "r:1");
+  BOOST_TEST(place_of("http://x", {{"ALL_PROXY", "r"}}) == "r:1080");
+  BOOST_TEST(place_of("http://x", {{"http_proxy", "http://[::1]:3128"}}) == "[::1]:3128");
+  BOOST_TEST(place_of("http://x", {}) == "");
+  // A CGI server sets HTTP_PROXY from the header "Proxy" of its client (CVE-2016-5385).
+  BOOST_TEST(place_of("http://x", {{"HTTP_PROXY", "p:1"}}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(no_proxy_exempts_names_what_is_below_them_addresses_and_blocks) {
+  const auto is_direct = [](const std::string& host, const std::string& list) {
+    return place_of("http://" + host, {{"http_proxy", "p:1"}, {"no_proxy", list}}).empty();
+  };
+  BOOST_TEST(is_direct("a.example", "*"));
+  BOOST_TEST(is_direct("a.example", "x, a.EXAMPLE"));
+  BOOST_TEST(is_direct("b.a.example", "a.example"));
+  BOOST_TEST(is_direct("b.a.example", ".a.example"));
+  BOOST_TEST(!is_direct("ba.example", "a.example"));
+  BOOST_TEST(!is_direct("a.example", "b.a.example"));
+  BOOST_TEST(!is_direct("a.example", ""));
+  BOOST_TEST(is_direct("127.0.0.1", "localhost,127.0.0.1"));
+  BOOST_TEST(is_direct("10.1.2.3", "10.0.0.0/8"));
+  BOOST_TEST(!is_direct("11.1.2.3", "10.0.0.0/8"));
+  BOOST_TEST(is_direct("172.31.255.1", "172.16.0.0/12"));
+  BOOST_TEST(!is_direct("172.32.0.1", "172.16.0.0/12"));
+  BOOST_TEST(!is_direct("10.1.2.3", "10.0.0.0/x"));
+  BOOST_TEST(!is_direct("10.1.2.3", "10.0.0.0/33"));
+  BOOST_TEST(!is_direct("1.10.0.0.1", "10.0.0.1"));
+  BOOST_TEST(is_direct("[fd00::1]", "fd00::/8"));
+  BOOST_TEST(is_direct("[::1]", "[::1]"));
+  BOOST_TEST(place_of("http://a", {{"http_proxy", "p:1"}, {"NO_PROXY", "a"}}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(user_and_password_become_a_field_and_appear_nowhere_else) {
+  const auto proxy =
+      proxy_for("http://x", {{"http_proxy", "http://us%40er:pa%3As?@p:3128"}}).value();
+  BOOST_TEST(proxy->authorization == "Basic dXNAZXI6cGE6cz8=");
+  BOOST_TEST(proxy->server.text() == "p:3128");
+}
+
+BOOST_AUTO_TEST_CASE(proxy_that_cannot_be_used_is_named_by_its_variable_without_its_value) {
+  for (const auto* value : {"socks5://user:secret@p:1", "http://user:secret@p:99999",
+                            "http://user:secret@", "http://user:secret@p:x"}) {
+    const auto proxy = proxy_for("https://x", {{"https_proxy", value}});
+    BOOST_TEST_REQUIRE(!proxy.has_value(), value);
+    BOOST_TEST(proxy.error().contains("https_proxy"), proxy.error());
+    BOOST_TEST(!proxy.error().contains("secret"), proxy.error());
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,0 +1,119 @@
+#include "http/connection.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <array>
+#include <boost/asio/write.hpp>
+#include <boost/beast/http/read.hpp>
+#include <cerrno>
+#include <system_error>
+#include <utility>
+
+#include "http/lookup.hpp"
+
+namespace hogwild::http {
+
+namespace asio = boost::asio;
+namespace beast = boost::beast;
+
+Connection::Step Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
+                                     std::chrono::milliseconds each) {
+  tls_.reset();
+  buffer.clear();
+  Error error;
+  for (const auto& address : addresses) {
+    close();
+    limit(each);
+    std::tie(error) = co_await stream_.async_connect(address, kAwait);
+    if (!error || error == asio::error::operation_aborted) break;
+  }
+  co_return error;
+}
+
+Connection::Step Connection::shake_hands(asio::ssl::context& context, std::string host) {
+  SSL* const session = tls_.emplace(stream_, context).native_handle();
+  X509_VERIFY_PARAM* const expected = SSL_get0_param(session);
+  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) != 1) {  // a name
+    X509_VERIFY_PARAM_set1_host(expected, host.c_str(), 0);
+    SSL_set_tlsext_host_name(session, host.c_str());
+  }
+  const auto side = host.empty() ? asio::ssl::stream_base::server : asio::ssl::stream_base::client;
+  const auto [error] = co_await tls_->async_handshake(side, kAwait);
+  co_return error;
+}
+
+std::string_view Connection::certificate_problem() {
+  const long verdict = SSL_get_verify_result(tls_->native_handle());
+  return verdict == X509_V_OK ? "" : X509_verify_cert_error_string(verdict);
+}
+
+Connection::Step Connection::write(std::string_view first, std::string_view second) {
+  const std::array<asio::const_buffer, 2> texts{asio::buffer(first), asio::buffer(second)};
+  auto writing =
+      tls_ ? asio::async_write(*tls_, texts, kAwait) : asio::async_write(stream_, texts, kAwait);
+  const auto [error, count] = co_await std::move(writing);
+  co_return error;
+}
+
+Connection::Step Connection::read_some() {
+  const auto room = buffer.prepare(8 * 1024);
+  auto reading = tls_ ? tls_->async_read_some(room, kAwait) : stream_.async_read_some(room, kAwait);
+  const auto [error, count] = co_await std::move(reading);
+  buffer.commit(count);
+  co_return error;
+}
+
+template <bool kIsRequest>
+Connection::Step Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
+  auto reading = tls_ ? beast::http::async_read_some(*tls_, buffer, parser, kAwait)
+                      : beast::http::async_read_some(stream_, buffer, parser, kAwait);
+  const auto [error, count] = co_await std::move(reading);
+  co_return error;
+}
+template Connection::Step Connection::read_some(beast::http::basic_parser<true>&);
+template Connection::Step Connection::read_some(beast::http::basic_parser<false>&);
+
+Connection::Step Connection::finish_sending() {
+  if (tls_) co_await tls_->async_shutdown(kAwait);
+  tls_.reset();
+  Error error;
+  socket().shutdown(asio::ip::tcp::socket::shutdown_send, error);
+  co_return error;
+}
+
+std::string reason_of(const Connection::Error& error) {
+  return error == beast::error::timeout ? "no answer in time" : error.message();
+}
+
+std::expected<BodyReader, std::string> BodyReader::open(Body body) {
+  BodyReader reader;
+  if (const auto* path = std::get_if<std::filesystem::path>(&body)) {
+    // Without O_NONBLOCK, a named pipe in the place of the file would block the thread.
+    reader.file_.native_handle(::open(path->c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    struct stat status {};
+    if (!reader.file_.is_open() || ::fstat(reader.file_.native_handle(), &status) != 0) {
+      return std::unexpected(path->string() + ": " + std::generic_category().message(errno));
+    }
+    if (!S_ISREG(status.st_mode)) return std::unexpected(path->string() + ": not a regular file");
+    reader.size_ = static_cast<std::uint64_t>(status.st_size);
+    return reader;
+  }
+  auto* const text = std::get_if<std::string>(&body);
+  reader.bytes_ = text != nullptr ? std::make_shared<const std::string>(std::move(*text))
+                                  : std::get<SharedBytes>(body);
+  reader.size_ = reader.bytes_->size();
+  return reader;
+}
+
+std::optional<std::string_view> BodyReader::next() {
+  const auto count = std::min<std::uint64_t>(64 * 1024, size_ - offset_);
+  const auto offset = std::exchange(offset_, offset_ + count);
+  if (bytes_) return std::string_view(*bytes_).substr(offset, count);
+  piece_.resize(count);
+  Connection::Error error;
+  if (file_.read(piece_.data(), count, error) != count) return std::nullopt;
+  return piece_;
+}
+
+}  // namespace hogwild::http

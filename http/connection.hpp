@@ -1,0 +1,89 @@
+#pragma once
+
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/ssl/stream.hpp>
+#include <boost/beast/core/file_posix.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
+#include <boost/beast/core/tcp_stream.hpp>
+#include <boost/beast/http/basic_parser.hpp>
+#include <chrono>
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "http/body.hpp"
+
+namespace hogwild::http {
+
+/// A TCP connection, with or without TLS, for the server, the client and the uploader.
+///
+/// Call limit() before each phase. If the limit passes, the socket closes, and the operation fails
+/// with beast::error::timeout. Threads: one.
+class Connection {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Error = boost::system::error_code;
+  using Step = boost::asio::awaitable<Error>;
+
+  explicit Connection(boost::asio::ip::tcp::socket socket) : stream_(std::move(socket)) {}
+
+  void limit(std::chrono::milliseconds phase) {
+    stream_.expires_at(std::min(give_up_at, Clock::now() + phase));
+  }
+  /// Tries each address for at most `each`, until one accepts. Ends an earlier connection.
+  Step connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
+               std::chrono::milliseconds each);
+  /// Opens TLS: as a client that expects a certificate for `host`, or as a server if it is empty.
+  Step shake_hands(boost::asio::ssl::context& context, std::string host = {});
+  Step write(std::string_view first, std::string_view second = {});
+  /// Reads at least one byte into `buffer`.
+  Step read_some();
+  /// Reads a whole header, or a part of a body.
+  template <bool kIsRequest>
+  Step read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
+  /// Ends TLS and the sending side. Later reads return bytes as they are on the wire.
+  Step finish_sending();
+  void close() { stream_.close(); }
+
+  [[nodiscard]] boost::asio::ip::tcp::socket& socket() { return stream_.socket(); }
+  /// Why the handshake refused the server's certificate. Empty if that was not the reason.
+  [[nodiscard]] std::string_view certificate_problem();
+
+  /// Bytes that are read but not parsed yet.
+  boost::beast::flat_buffer buffer;
+  /// No phase lasts beyond this.
+  Clock::time_point give_up_at = Clock::time_point::max();
+
+ private:
+  boost::beast::tcp_stream stream_;
+  std::optional<boost::asio::ssl::stream<boost::beast::tcp_stream&>> tls_;
+};
+
+/// The message of `error` for people.
+[[nodiscard]] std::string reason_of(const Connection::Error& error);
+
+/// Reads a Body in pieces of 64 KiB. A call may wait for the disk.
+class BodyReader {
+ public:
+  /// Fails for a path that is not a readable, regular file. The error names it and the cause.
+  [[nodiscard]] static std::expected<BodyReader, std::string> open(Body body);
+
+  /// The size at the time of open(). A file that grows is read up to here.
+  [[nodiscard]] std::uint64_t size() const { return size_; }
+  [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  /// Returns the next piece, which is valid until the next call. It is empty at the end.
+  /// Returns nothing if the file became shorter or cannot be read.
+  [[nodiscard]] std::optional<std::string_view> next();
+
+ private:
+  SharedBytes bytes_;  // Null for a file
+  boost::beast::file_posix file_;
+  std::string piece_;  // Of the file
+  std::uint64_t size_ = 0;
+  std::uint64_t offset_ = 0;
+};
+
+}  // namespace hogwild::http

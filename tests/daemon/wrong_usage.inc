@@ -1,0 +1,175 @@
+R"~(
+# Commands, flags and words
+$ data
+data: expected info, convert or synth after it
+$ data x
+data: expected info, convert or synth after it
+$ node --epoch 3
+--epoch: unknown, did you mean --epochs?
+$ node --epoch=3
+--epoch: unknown, did you mean --epochs?
+$ train --tran x
+--tran: unknown, did you mean --train?
+$ node --quux
+--quux: no option of hogwild node
+$ node -x
+-x: no option of hogwild node
+$ node -bias
+-bias: expected --bias
+$ train x --gossip a:1
+--gossip: not an option of hogwild train
+$ stop --watch
+--watch: not an option of hogwild stop
+$ HOGWILD_EPOCH=1 node
+HOGWILD_EPOCH in the environment: no option has this name
+$ node --bias --name
+--name: its value is missing
+$ node --name --bias
+--name: its value is missing
+$ node --train=
+--train: its value is missing
+$ node --bias --bias
+--bias: given 2 times, expected once
+$ train --train a --train b
+--train: given 2 times, expected once; to read several files: cat FILE... | hogwild ... --train -
+$ train a.csv b.csv
+'b.csv': not expected here
+$ node async
+'async': not expected here
+$ data info
+DATA is missing
+$ report
+DIR is missing
+$ train --label y
+--train DATA is missing
+$ node --config /nonexistent/c.toml
+--config /nonexistent/c.toml:
+$ node --config /tmp
+--config /tmp: a directory, expected a file
+
+# Values
+$ node --lambda abc
+--lambda 'abc': expected a number such as 0.5 or 1e-4
+$ node --lambda -1
+--lambda '-1': out of range, expected 0 to 1000
+$ node --l1 1001
+--l1 '1001': out of range, expected 0 to 1000
+$ train x --cv 3 --lambda 1,
+--lambda '1,': expected a number
+$ train x --cv 3 --lambda 1,1
+--lambda '1,1': 1 appears twice
+$ node --class-weight 5
+--class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
+$ node --labels 1,1
+--labels '1,1': expected two or more different classes such as -1,1 or no,yes
+$ node --features 0
+--features '0': out of range, expected 1 to 2147483647
+$ node --epochs 0
+--epochs '0': out of range, expected above 0, up to 1000000
+$ node --threads 0
+--threads '0': out of range, expected 1 to 1024
+$ node --updates 0
+--updates '0': out of range, expected 1 or more
+$ node --log-level 4
+--log-level '4': out of range, expected 0 to 3
+$ node --max-time 60
+--max-time '60': expected a time with its unit, such as 5ms, 60s or 2m
+$ node --mode asinc
+--mode 'asinc': expected async or sync or idle
+$ node --quorum some
+--quorum 'some': expected any or majority
+$ status --format xml
+--format 'xml': expected text or json
+$ HOGWILD_JSON=maybe status
+HOGWILD_JSON 'maybe': expected true or false
+$ HOGWILD_BIAS=maybe node
+HOGWILD_BIAS 'maybe': expected true or false
+$ node --bandwidth 1
+--bandwidth '1': expected a rate such as 200Mbit or 1Gbit
+$ node --broadcast-interval 5
+--broadcast-interval '5': expected a number of updates such as 1000i, or a time such as 1s
+$ node --broadcast-interval 10us
+--broadcast-interval '10us': out of range, expected 100us to 1h
+$ train x --test 0%
+--test '0%': expected a share above 0% and below 100%
+$ train x --test 100%
+--test '100%': expected a share above 0% and below 100%
+$ train x --test 0.1
+--test '0.1': expected DATA, or a share of the training rows such as 10%
+$ node --name 'a b'
+--name 'a b': expected 1 to 63 of the characters a-z A-Z 0-9 . _ -
+$ node --http 7421
+--http '7421': expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420
+$ node --gossip 1.2.3.4:99999
+--gossip '1.2.3.4:99999': the port is not a number from 0 to 65535
+$ node --join a:0
+--join 'a:0': port 0 cannot be reached
+$ status 10.0.0.1:0
+HOST:PORT '10.0.0.1:0': port 0 cannot be reached
+$ node --advertise 0.0.0.0
+--advertise '0.0.0.0': expected an address that other nodes can reach, not that of every interface
+$ node --http-host a:1
+--http-host 'a:1': expected a host name without a port
+$ node --upload ftp://x
+--upload 'ftp://x': expected none or a URL such as https://transfer.sh: it must begin with http:// or https://
+$ node --upload http://
+--upload 'http://': expected none or a URL such as https://transfer.sh: it has no host
+
+# Options that contradict each other
+$ train x --lambda 1,2
+--lambda: several values need test rows to compare them; expected --test DATA or --cv K
+$ node --train x --lambda 1,2
+--lambda: several values need test rows to compare them; expected --test DATA
+$ node --lambda 1,2 --init m
+--init: expected one --lambda with it
+$ train x --cv 2 --init m
+--init: expected one --lambda and no --cv with it
+$ node --test 10%
+--test 10%: a share of the training rows; expected --train with it
+$ node --shard --train x --test 10%
+--shard and --test 10%: no node has rows of all parts; expected the same test DATA on each
+$ node --shard --train a.csv
+--shard: each node would learn its own recipe for raw data; expected --recipe with one recipe for all
+$ data convert --hash 9 in out.svm
+--hash: only for raw data; expected --from text or --from csv
+$ train a.svm --label y
+--label: only for raw data; expected --from text or --from csv
+$ data convert --recipe r --fit f in out.svm
+--fit: the recipe in --recipe defines this already; expected one of them
+$ predict d --model m --scores --probabilities
+--scores and --probabilities: expected one of them
+$ node --gossip 10.0.0.1:7420
+--gossip '10.0.0.1:7420': other machines could join without a key; add --key-file, or --insecure
+$ HOGWILD_GOSSIP=0.0.0.0:1 node
+HOGWILD_GOSSIP '0.0.0.0:1': other machines could join
+$ node --http 127.0.0.1:7420
+--http '127.0.0.1:7420': --gossip uses this port, too
+
+# An output that is an input or another output. "link" and "hard" lead to "a", and "dangling" to "new".
+$ train a --model a
+--model and --train name the same file, 'a'; expected two files
+$ train a --report link
+--report and --train name the same file
+$ train a --model hard
+--model and --train name the same file
+$ train x --test a --model ./a
+--model and --test name the same file
+$ train a --model new --report ./new
+--model and --report name the same file
+$ train a --model new --report dangling
+--model and --report name the same file
+$ predict a --model m --output a
+--data and --output name the same file
+$ predict d --model a --output a
+--model and --output name the same file
+$ predict a --model m --output x --report x
+--output and --report name the same file
+$ data convert b.svm b.svm
+IN and OUT name the same file
+$ data convert --from csv a b.svm --fit b.svm
+--fit and OUT name the same file
+$ node --train a --log-file a
+--log-file and --train name the same file
+$ train - --test -
+--test and --train name the same file
+)~"

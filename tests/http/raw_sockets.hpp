@@ -1,0 +1,189 @@
+#pragma once
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <boost/asio/ip/tcp.hpp>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace hogwild::http {
+
+/// A blocking TCP connection that sends exactly what a test wants. Anything that takes 20 s throws.
+class RawSocket {
+ public:
+  /// `receive_bytes` limits what the system buffers for a client that does not read.
+  static RawSocket connect(std::uint16_t port, const std::string& host = "127.0.0.1",
+                           int receive_bytes = 0) {
+    const boost::asio::ip::tcp::endpoint to(boost::asio::ip::make_address(host), port);
+    RawSocket raw(::socket(to.protocol().family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (receive_bytes > 0) raw.set(SO_RCVBUF, receive_bytes);
+    if (::connect(raw.descriptor_, to.data(), static_cast<socklen_t>(to.size())) != 0) {
+      throw std::runtime_error("cannot connect");
+    }
+    return raw;
+  }
+  /// Listens at `port` of 127.0.0.1, or for 0 at a free one, which it stores there.
+  static RawSocket listen(std::uint16_t& port, int backlog) {
+    boost::asio::ip::tcp::endpoint at(boost::asio::ip::address_v4::loopback(), port);
+    auto size = static_cast<socklen_t>(at.size());
+    RawSocket raw(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    raw.set(SO_REUSEADDR, 1);
+    raw.set(SO_RCVBUF, 64 * 1024);  // So a client cannot send much more than was read.
+    if (::bind(raw.descriptor_, at.data(), size) != 0 || ::listen(raw.descriptor_, backlog) != 0) {
+      throw std::runtime_error("cannot listen");
+    }
+    ::getsockname(raw.descriptor_, at.data(), &size);
+    port = at.port();
+    return raw;
+  }
+  explicit RawSocket(int descriptor) : descriptor_(descriptor) {
+    for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO}) set(option, timeval{20, 0});
+  }
+  RawSocket(RawSocket&& other) noexcept
+      : descriptor_(std::exchange(other.descriptor_, -1)), unread_(std::move(other.unread_)) {}
+  ~RawSocket() { ::close(descriptor_); }
+
+  [[nodiscard]] int descriptor() const { return descriptor_; }
+  /// Drops what the other side no longer accepts.
+  void send(std::string_view bytes) {
+    while (!bytes.empty()) {
+      const auto count = checked(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
+      bytes.remove_prefix(count > 0 ? count : bytes.size());
+    }
+  }
+  void finish_sending() { ::shutdown(descriptor_, SHUT_WR); }
+  /// Closes with a reset.
+  void reset() {
+    set(SO_LINGER, linger{1, 0});
+    ::close(std::exchange(descriptor_, -1));
+  }
+
+  // These four throw if the other side closes too early.
+  std::string read(std::size_t count) {
+    while (unread_.size() < count) receive_more();
+    std::string text = unread_.substr(0, count);
+    unread_.erase(0, count);
+    return text;
+  }
+  std::string read_through(std::string_view mark) {
+    while (!unread_.contains(mark)) receive_more();
+    return read(unread_.find(mark) + mark.size());
+  }
+  std::string read_head() { return read_through("\r\n\r\n"); }
+  /// A header, and as many bytes as its Content-Length says.
+  std::string read_message() {
+    const std::string head = read_head();
+    const auto field = head.find("\r\nContent-Length: ");
+    return field == std::string::npos ? head : head + read(std::stoul(head.substr(field + 18)));
+  }
+
+  /// Everything until the other side closes or resets.
+  std::string read_rest() {
+    while (receive()) {
+    }
+    return std::exchange(unread_, {});
+  }
+  /// Forwards in both directions until one side closes, as the tunnel of a proxy does.
+  void join(RawSocket& other) {
+    for (bool is_open = true; is_open;) {
+      std::array sides{pollfd{descriptor_, POLLIN, 0}, pollfd{other.descriptor_, POLLIN, 0}};
+      is_open = ::poll(sides.data(), sides.size(), 20'000) > 0 &&
+                (sides[0].revents == 0 || receive()) && (sides[1].revents == 0 || other.receive());
+      other.send(std::exchange(unread_, {}));
+      send(std::exchange(other.unread_, {}));
+    }
+  }
+
+ private:
+  void set(int option, const auto& value) {
+    ::setsockopt(descriptor_, SOL_SOCKET, option, &value, sizeof value);
+  }
+  static std::size_t checked(ssize_t count) {
+    if (count < 0 && errno == EAGAIN) throw std::runtime_error("no progress for 20 s");
+    return count < 0 ? 0 : static_cast<std::size_t>(count);
+  }
+  bool receive() {
+    std::array<char, 65536> buffer;
+    const auto count = checked(::recv(descriptor_, buffer.data(), buffer.size(), 0));
+    unread_.append(buffer.data(), count);
+    return count > 0;
+  }
+  void receive_more() {
+    if (!receive()) throw std::runtime_error("closed too early");
+  }
+
+  int descriptor_;
+  std::string unread_;
+};
+
+/// Serves its n-th connection with the n-th script, and all further ones with the last script.
+class RawServer {
+ public:
+  /// A text is the answer to one request, which requests() then lists.
+  using Script = std::variant<std::string, std::function<void(RawSocket&)>>;
+  /// A script that reads until the client closes.
+  static void silence(RawSocket& client) { client.read_rest(); }
+
+  explicit RawServer(std::vector<Script> scripts, std::uint16_t port = 0)
+      : port_(port), thread_([this, scripts] { serve(scripts); }) {}
+  /// Waits for the current script.
+  ~RawServer() { ::shutdown(listener_.descriptor(), SHUT_RDWR); }
+
+  [[nodiscard]] std::uint16_t port() const { return port_; }
+  [[nodiscard]] std::string url() const { return "http://127.0.0.1:" + std::to_string(port_); }
+  [[nodiscard]] std::vector<std::string> requests() {
+    const std::scoped_lock lock(mutex_);
+    return requests_;
+  }
+
+ private:
+  void serve(const std::vector<Script>& scripts) {
+    for (std::size_t n = 0;; ++n) {
+      RawSocket client(::accept4(listener_.descriptor(), nullptr, nullptr, SOCK_CLOEXEC));
+      if (client.descriptor() < 0) return;
+      const Script& script = scripts[std::min(n, scripts.size() - 1)];
+      try {
+        if (const auto* const answer = std::get_if<std::string>(&script)) {
+          const std::string request = client.read_message();
+          const std::scoped_lock lock(mutex_);
+          requests_.push_back(request);
+          client.send(*answer);
+        } else {
+          std::get<1>(script)(client);
+        }
+      } catch (const std::runtime_error&) {  // The test decides whether the client may break off.
+      }
+    }
+  }
+
+  std::uint16_t port_;
+  RawSocket listener_ = RawSocket::listen(port_, 16);
+  std::mutex mutex_;
+  std::vector<std::string> requests_;
+  std::jthread thread_;  // Last: it uses all of the above.
+};
+
+/// A port of this machine on which nobody listens.
+inline std::uint16_t silent_port() {
+  std::uint16_t port = 0;
+  RawSocket::listen(port, 1);
+  return port;
+}
+
+/// The part of a message after the empty line.
+inline std::string body_of(const std::string& message) {
+  return message.substr(message.find("\r\n\r\n") + 4);
+}
+
+}  // namespace hogwild::http
