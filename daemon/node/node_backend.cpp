@@ -11,7 +11,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/node/node.hpp"
-#include "daemon/report/run_settings.hpp"
+#include "daemon/report/run_files.hpp"
 #include "daemon/training/run_model.hpp"
 #include "http/described.hpp"
 #include "sgd/data/recipe.hpp"

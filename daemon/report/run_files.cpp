@@ -14,8 +14,8 @@
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
+#include "daemon/options/quantity.hpp"
 #include "daemon/report/measures_report.hpp"
-#include "daemon/report/run_settings.hpp"
 #include "http/json_text.hpp"
 #include "sgd/model/binary_model.hpp"
 
@@ -47,6 +47,31 @@ json::value run_of(const sgd::RunInfo* run, const sgd::Resumed* resumed) {
       {"resumed_from", resumed != nullptr ? json::value(sgd::hex(resumed->from_run)) : nullptr},
       {"resumed_updates", resumed != nullptr ? json::value(resumed->updates) : nullptr},
   };
+}
+
+/// Settings for which 0 means "none".
+constexpr std::array<std::string_view, 5> kOptional{"epochs", "max-time", "updates", "min-loss",
+                                                    "features"};
+
+json::value setting_value(std::string_view name, const std::string& text) {
+  if (text.empty()) return {};
+  if (text == "true" || text == "false") return text == "true";
+  const json::string_view word = text;
+  if (name == "seed" || name == "init" || name == "recipe") return word;  // 64 bits, and digests
+  if (text == "0" && std::ranges::find(kOptional, name) != kOptional.end()) return {};
+  if (const auto interval = parse_interval(text)) return json::string(interval_text(*interval));
+  const auto number = parse_number(text);
+  if (!number) return word;
+  if (name == "max-time") {
+    return json::string(
+        duration_text(duration_cast<Duration>(std::chrono::duration<double>(*number))));
+  }
+  const auto count = parse_count(text);
+  // A count without a fraction is one in JSON, too.
+  if (count && *count <= std::numeric_limits<std::int64_t>::max()) {
+    return static_cast<std::int64_t>(*count);
+  }
+  return *number;
 }
 
 /// Reports may be uploaded: classes have their numbers there, and no names.
@@ -122,6 +147,14 @@ json::value result_of(const RunReportFacts& facts) {
 }
 
 }  // namespace
+
+http::Settings run_settings(const sgd::RunSettings& settings) {
+  http::Settings shown;
+  for (const auto& [name, text] : settings.items()) {
+    shown.push_back({name, setting_value(name, text), "cluster"});
+  }
+  return shown;
+}
 
 std::vector<std::string> present_files(const std::filesystem::path& directory) {
   std::vector<std::string> names;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/host/output_file.hpp"
+#include "http/status.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/weight_table.hpp"
 #include "sgd/replica/block_tally.hpp"
@@ -37,6 +38,10 @@ inline constexpr std::array<const char*, 9> kRunFiles{
 /// sgd::advice_of() for a run that is over.
 [[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
                                                     const sgd::FinalRecord& record);
+
+/// The settings of a run, by the names of their flags. Times have their unit, and a setting that is
+/// not set is null. The seed is text, because it may have more digits than JSON readers keep.
+[[nodiscard]] http::Settings run_settings(const sgd::RunSettings& settings);
 
 /// The order of nodes in all lists: "node-2" comes before "node-10".
 [[nodiscard]] bool is_listed_before(const std::string& name, const std::string& other);
