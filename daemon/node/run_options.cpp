@@ -10,7 +10,7 @@ namespace hogwild::daemon {
 sgd::RunOptions run_options(const NodeOptions& options, const std::string& initial,
                             std::uint64_t seed) {
   const LearnOptions& learn = options.learn;
-  const auto to_interval = [](const Interval& interval) {
+  const auto to_interval = [](const UpdatesOrTime& interval) {
     if (interval.counts_updates()) return sgd::Interval{true, interval.updates};
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(interval.time).count();
     return sgd::Interval{false, static_cast<std::uint64_t>(std::max<std::int64_t>(1, ms))};

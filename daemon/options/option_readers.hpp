@@ -85,7 +85,7 @@ Read<T> read_value(const OptionSpec& option, std::string_view text) {
     return in_range(option, parse_number(text));
   } else if constexpr (std::same_as<T, Duration>) {
     return in_range(option, parse_duration(text));
-  } else if constexpr (std::same_as<T, Interval>) {
+  } else if constexpr (std::same_as<T, UpdatesOrTime>) {
     const auto interval = parse_interval(text);
     if (!interval || interval->counts_updates()) return interval;
     const auto time = in_range<Duration>(option, interval->time);

@@ -112,8 +112,8 @@ struct NodeOptions {
   bool insecure = false;
   NodeMode mode = NodeMode::kAsync;
   Quorum quorum = Quorum::kAny;
-  Interval loss_interval;
-  Interval broadcast_interval;
+  UpdatesOrTime loss_interval;
+  UpdatesOrTime broadcast_interval;
   bool shard = false;
   bool split = false;
   unsigned expect = 1;

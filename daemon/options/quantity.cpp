@@ -66,13 +66,13 @@ std::expected<Duration, std::string> parse_duration(std::string_view text) {
   return std::unexpected("expected a time with its unit, such as 5ms, 60s or 2m");
 }
 
-std::expected<Interval, std::string> parse_interval(std::string_view text) {
+std::expected<UpdatesOrTime, std::string> parse_interval(std::string_view text) {
   if (text.ends_with('i')) {
     const auto updates = parse_count(text.substr(0, text.size() - 1));
-    if (updates && *updates > 0) return Interval{.updates = *updates};
+    if (updates && *updates > 0) return UpdatesOrTime{.updates = *updates};
     return std::unexpected("expected a number of updates from 1, such as 1000i");
   }
-  if (const auto time = parse_duration(text)) return Interval{.time = *time};
+  if (const auto time = parse_duration(text)) return UpdatesOrTime{.time = *time};
   return std::unexpected("expected a number of updates such as 1000i, or a time such as 1s");
 }
 
@@ -113,7 +113,7 @@ std::string bandwidth_text(std::uint64_t bits_per_second) {
   return amount_text(static_cast<double>(bits_per_second), kRates);
 }
 
-std::string interval_text(const Interval& interval) {
+std::string interval_text(const UpdatesOrTime& interval) {
   return interval.counts_updates() ? fmt::format("{}i", interval.updates)
                                    : duration_text(interval.time);
 }
