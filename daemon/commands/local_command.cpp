@@ -28,7 +28,7 @@
 #include "daemon/training/training_data.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/svmlight.hpp"
-#include "sgd/learn/learner_memory.hpp"
+#include "sgd/learn/sums_layout.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -33,7 +33,7 @@
 #include "daemon/training/search.hpp"
 #include "http/json_text.hpp"
 #include "sgd/data/recipe.hpp"
-#include "sgd/learn/learner_memory.hpp"
+#include "sgd/learn/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
 #include "sgd/model/main_effects.hpp"
 #include "sgd/replica/history.hpp"

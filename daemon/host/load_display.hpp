@@ -8,7 +8,7 @@
 #include <string>
 #include <thread>
 
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::daemon {
 

@@ -12,7 +12,7 @@
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "sgd/data/cache_image.hpp"
+#include "sgd/data/cache.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "sgd/data/mix64.hpp"
-#include "sgd/learn/latency.hpp"
+#include "sgd/learn/pace.hpp"
 
 namespace hogwild::daemon {
 namespace {

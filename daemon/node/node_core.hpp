@@ -178,7 +178,7 @@ class NodeCore {
   [[nodiscard]] const membership::Swim& swim() const { return swim_; }
   [[nodiscard]] const sgd::Run& run() const { return run_; }
   [[nodiscard]] sgd::Run& run() { return run_; }
-  /// Run::lookahead(), and what is on the way to this node: see sgd/learn/latency.hpp.
+  /// Run::lookahead(), and what is on the way to this node: see sgd/learn/pace.hpp.
   [[nodiscard]] double lookahead(Instant now) const;
   [[nodiscard]] const NodeTraffic& traffic() const { return traffic_; }
   [[nodiscard]] const SendRate& send_rate() const { return rate_; }

@@ -17,7 +17,7 @@
 #include "daemon/options/option_table.hpp"
 #include "http/status.hpp"
 #include "http/url.hpp"
-#include "sgd/learn/candidate.hpp"
+#include "sgd/learn/rule.hpp"
 
 /// Readers that turn the text of an option into a value. The type of the member chooses the reader,
 /// unless the option names its own. Errors say what was expected.

@@ -19,7 +19,7 @@
 #include "sgd/data/labels.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/learn/class_weight.hpp"
-#include "sgd/learn/instruction_path.hpp"
+#include "sgd/learn/kernels.hpp"
 #include "sgd/learn/loss.hpp"
 
 namespace hogwild::daemon {

@@ -9,8 +9,8 @@
 #include <numeric>
 
 #include "sgd/data/parallel.hpp"
-#include "sgd/learn/candidate.hpp"
 #include "sgd/learn/evaluate.hpp"
+#include "sgd/learn/rule.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "sgd/learn/candidate.hpp"
+#include "sgd/learn/rule.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -14,12 +14,11 @@
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "sgd/data/cache.hpp"
-#include "sgd/data/cache_image.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"
-#include "sgd/learn/learner_memory.hpp"
+#include "sgd/learn/sums_layout.hpp"
 #include "sgd/replica/part.hpp"
 
 namespace hogwild::daemon {

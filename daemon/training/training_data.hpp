@@ -10,7 +10,7 @@
 #include "daemon/host/log_line.hpp"
 #include "daemon/options/options.hpp"
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/standardization.hpp"
 #include "sgd/data/text_files.hpp"
 #include "sgd/data/training_rows.hpp"

@@ -5,8 +5,7 @@
 #include <string_view>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
 

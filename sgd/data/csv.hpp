@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
 

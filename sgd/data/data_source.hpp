@@ -7,8 +7,8 @@
 #include <string_view>
 #include <variant>
 
-#include "sgd/data/data_part.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/dataset.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/recipe.hpp"
 
 namespace hogwild::sgd {

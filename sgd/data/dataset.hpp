@@ -8,10 +8,13 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
+
+/// Which part of a data set that has two.
+enum class DataPart : std::uint8_t { kTrain, kTest };
 
 /// On which line of its file a row stood: lines that are empty or only a comment are not rows.
 ///

@@ -11,8 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/load_error.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {

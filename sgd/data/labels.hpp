@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
 

@@ -9,7 +9,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/training_rows.hpp"
 
 namespace hogwild::sgd {

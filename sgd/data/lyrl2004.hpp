@@ -3,10 +3,8 @@
 #include <expected>
 #include <string>
 
-#include "sgd/data/data_part.hpp"
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
 

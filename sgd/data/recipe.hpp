@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/raw_date.hpp"
 #include "sgd/data/text.hpp"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {

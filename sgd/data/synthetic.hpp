@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <string>
 
-#include "sgd/data/data_part.hpp"
 #include "sgd/data/dataset.hpp"
 
 namespace hogwild::sgd {

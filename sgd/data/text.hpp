@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
 

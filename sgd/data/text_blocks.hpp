@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/data/input.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/text.hpp"
 #include "sgd/data/unpacker.hpp"
 

@@ -8,8 +8,7 @@
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/load_error.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/data/text_blocks.hpp"
 

@@ -12,8 +12,7 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/growing_array.hpp"
-#include "sgd/data/load_error.hpp"
-#include "sgd/data/load_progress.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/row_room.hpp"
 #include "sgd/data/training_rows.hpp"
 

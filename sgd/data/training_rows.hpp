@@ -13,7 +13,7 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/feature_order.hpp"
 #include "sgd/data/labels.hpp"
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/mix64.hpp"
 #include "sgd/data/row_check.hpp"
 #include "sgd/data/sparse_rows.hpp"

@@ -1,7 +1,6 @@
 #include <atomic>
 
 #include "sgd/learn/kernel_body.hpp"
-#include "sgd/learn/kernel_paths.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -7,7 +7,7 @@ learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
 sgd_kernels_lib = static_library('hogwild_sgd_kernels', ['kernels_avx2.cpp', 'kernels_avx512.cpp', 'kernels_portable.cpp'],
   include_directories: root_include, dependencies: [eigen, sgd_data_dep, threads], cpp_args: learn_args, override_options: ['unity=off'])
 sgd_learn_lib = static_library('hogwild_sgd_learn',
-  ['candidate.cpp', 'class_weight.cpp', 'evaluate.cpp', 'instruction_path.cpp', 'kernels.cpp', 'measures.cpp', 'own_work.cpp',
+  ['class_weight.cpp', 'evaluate.cpp', 'kernels.cpp', 'measures.cpp', 'own_work.cpp',
    'private_replica.cpp', 'published_sums.cpp', 'round_board.cpp', 'row_queue.cpp', 'rule.cpp', 'sigmoid.cpp', 'target.cpp', 'worker.cpp'],
   include_directories: root_include, dependencies: [eigen, sgd_data_dep, threads], cpp_args: learn_args)
 sgd_learn_dep = declare_dependency(link_with: [sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib],

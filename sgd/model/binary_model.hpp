@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {

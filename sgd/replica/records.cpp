@@ -5,7 +5,7 @@
 
 #include "sgd/data/labels.hpp"
 #include "sgd/data/mix64.hpp"
-#include "sgd/learn/candidate.hpp"
+#include "sgd/learn/rule.hpp"
 
 namespace hogwild::sgd {
 namespace {

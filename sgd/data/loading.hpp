@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <expected>
 #include <functional>
@@ -45,5 +46,14 @@ struct SourceFile {
 
 /// `error`, whose line counts from the first of `files`, with the file and the line in it.
 [[nodiscard]] DataError located_in(const std::vector<SourceFile>& files, DataError error);
+
+/// How far the loading of a data set has come, for somebody who watches it. Threads: any; relaxed,
+/// since each number stands for itself.
+struct LoadProgress {
+  std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed where it is
+  std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 where nobody knows
+  std::atomic<std::uint64_t> rows{0};
+  std::atomic<std::uint64_t> laid_out_rows{0};  ///< once all have been read
+};
 
 }  // namespace hogwild::sgd

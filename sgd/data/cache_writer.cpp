@@ -1,5 +1,4 @@
-#include "sgd/data/cache_image.hpp"
-
+// How a cache is written.
 #include <algorithm>
 #include <cassert>
 #include <cstring>

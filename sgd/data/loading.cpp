@@ -1,4 +1,4 @@
-#include "sgd/data/load_error.hpp"
+#include "sgd/data/loading.hpp"
 
 #include <algorithm>
 #include <iterator>
