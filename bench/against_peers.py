@@ -16,6 +16,7 @@ seconds of training with loading; nnz is the share of features in use whose weig
 Needs numpy, scipy and scikit-learn for the judging; LIBLINEAR's `train` under the name liblinear-train or train.
 """
 import argparse
+import gzip
 import json
 import math
 import shutil
@@ -49,6 +50,7 @@ CASES = [
     ("hinge, L1", "hinge", 0, 1e-4, None, None),
     ("logistic, elastic net", "logistic", 5e-5, 5e-5, None, None),
 ]
+LIBLINEAR = shutil.which("liblinear-train") or shutil.which("train")
 SKLEARN_LOSS = {"hinge": "hinge", "squared-hinge": "squared_hinge", "logistic": "log_loss"}
 
 
@@ -89,39 +91,34 @@ def read_model(path, features, positive):
     lines = Path(path).read_text().split("\n")
     at = lines.index("w")
     head = dict(line.split(" ", 1) for line in lines[:at])
-    w = np.array([float(line.split()[0]) for line in lines[at + 1:] if line.strip()])
+    w = np.array([float(line.split()[0]) for line in lines[at + 1:at + 1 + int(head["nr_feature"])]])
     w = np.concatenate([w, np.zeros(max(0, features - len(w)))])[:features]
     return w if float(head["label"].split()[0]) == positive else -w
 
 
+def timed(command, rows, model):
+    """The weights of the model that a command writes, and its seconds."""
+    begin = time.monotonic()
+    subprocess.run([str(word) for word in command], check=True, stdout=subprocess.DEVNULL)
+    took = time.monotonic() - begin
+    return read_model(model, rows.x.shape[1], rows.labels[1]), took
+
+
 def hogwild(args, rows, loss, l2, l1, class_weight, *more):
-    with tempfile.TemporaryDirectory() as directory:
-        model = Path(directory) / "model"
-        weighted = ["--class-weight", class_weight] if class_weight else []
-        command = [args.hogwild, "train", "--train", rows.path, "--loss", loss, "--lambda", l2, "--l1", l1, "--seed", 1,
-                   "--threads", args.threads, "--log-level", 0, "--bias=false", "--model", model, "--report", f"{model}.json",
-                   *weighted, *(more or ["--epochs", epochs_of(args, rows)])]
-        begin = time.monotonic()
-        subprocess.run([str(c) for c in command], check=True)
-        took = time.monotonic() - begin
-        w = read_model(model, rows.x.shape[1], rows.labels[1])
-        reported = json.loads(Path(f"{model}.json").read_text())["objective"]
-        ours = rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
-        if not math.isclose(reported, ours, rel_tol=1e-4):
-            sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {ours}")
-        return w, took
+    model, report = args.work / "hogwild.model", args.work / "report.json"
+    w, took = timed([args.hogwild, "train", "--train", rows.path, "--loss", loss, "--lambda", l2, "--l1", l1, "--seed", 1,
+                     "--threads", args.threads, "--log-level", 0, "--bias=false", "--model", model, "--report", report,
+                     *(["--class-weight", class_weight] if class_weight else []), *(more or ["--epochs", epochs_of(args, rows)])], rows, model)
+    reported, ours = json.loads(report.read_text())["objective"], rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
+    if not math.isclose(reported, ours, rel_tol=1e-4):
+        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {ours}")
+    return w, took
 
 
-def liblinear(program, rows, solver, l2, l1, weights, tolerance, out=None):
-    c = 1 / ((l1 if solver in (5, 6) else l2) * rows.x.shape[0])
-    with tempfile.TemporaryDirectory() as directory:
-        model = out or Path(directory) / "model"
-        weighted = [f"-w{label:g}" for label in rows.labels]
-        weighted = [each for pair in zip(weighted, (weights[-1], weights[1])) for each in pair]
-        begin = time.monotonic()
-        subprocess.run([program, "-s", str(solver), "-c", repr(float(c)), "-e", str(tolerance), "-q", *map(str, weighted),
-                        str(rows.path), str(model)], check=True, stdout=subprocess.DEVNULL)
-        return read_model(model, rows.x.shape[1], rows.labels[1]), time.monotonic() - begin
+def liblinear(args, rows, solver, l2, l1, weights):
+    model = args.work / "liblinear.model"
+    return timed([LIBLINEAR, "-q", "-s", solver, "-c", 1 / ((l1 or l2) * rows.x.shape[0]), "-e", 0.01 if solver in (1, 3, 7) else 1e-4,
+                  f"-w{rows.labels[0]:g}", weights[-1], f"-w{rows.labels[1]:g}", weights[1], rows.path, model], rows, model)
 
 
 def scikit(rows, loss, l2, l1, weights, epochs):
@@ -144,14 +141,13 @@ def plain(path, work):
     with open(path, "rb") as file:
         if file.read(2) != b"\x1f\x8b":
             return Path(path)
-    import gzip
     out = work / Path(path).stem
     with gzip.open(path, "rb") as source, open(out, "wb") as target:
         shutil.copyfileobj(source, target)
     return out
 
 
-def table_of(args, rows, test, program):
+def table_of(args, rows, test):
     print(f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
           f"{epochs_of(args, rows)} epochs\n")
     print("| objective | hogwild | nnz % | LIBLINEAR | nnz % | scikit-learn | nnz % | test error %, ours and theirs | |")
@@ -162,9 +158,8 @@ def table_of(args, rows, test, program):
             continue
         weights = rows.class_weights(class_weight)
         found = {"hogwild": hogwild(args, rows, loss, l2, l1, class_weight)}
-        if program and solver is not None:
-            tolerance = 0.01 if solver in (1, 3, 7) else 1e-4
-            found["LIBLINEAR"] = liblinear(program, rows, solver, l2, l1, weights, tolerance)
+        if LIBLINEAR and solver is not None:
+            found["LIBLINEAR"] = liblinear(args, rows, solver, l2, l1, weights)
         found["scikit-learn"] = scikit(rows, loss, l2, l1, weights, epochs_of(args, rows))
         objective = {who: rows.objective(w, loss, l2, l1, weights) for who, (w, _) in found.items()}
         lowest = min(objective.values())
@@ -187,21 +182,12 @@ def table_of(args, rows, test, program):
     return failed
 
 
-def warm_starts(args, rows, program):
-    if not program:
-        return 0
-    l2, loss = 1e-4, "hinge"
+def warm_starts(args, rows):
+    l2, loss, weights = 1e-4, "hinge", rows.class_weights(None)
     most = max(rows.x.shape[0], args.updates // 10)
-    weights = {1: 1.0, -1: 1.0}
-    with tempfile.TemporaryDirectory() as directory:
-        model = Path(directory) / "model"
-        start, _ = liblinear(program, rows, 3, 3 * l2, 0, weights, 0.01, model)  # of another lambda
-        best, _ = liblinear(program, rows, 3, l2, 0, weights, 0.01)
-        best = rows.objective(best, loss, l2, 0, weights)
-        at_start = rows.objective(start, loss, l2, 0, weights)
-        first, _ = hogwild(args, rows, loss, l2, 0, None, "--updates", 1, "--init", model)
-        warm, _ = hogwild(args, rows, loss, l2, 0, None, "--updates", most, "--init", model)
-        cold, _ = hogwild(args, rows, loss, l2, 0, None, "--updates", most)
+    best, at_start = (rows.objective(liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights) for strength in (l2, 3 * l2))
+    start = ["--init", args.work / "liblinear.model"]  # the last one, of another lambda
+    first, warm, cold = (hogwild(args, rows, loss, l2, 0, None, "--updates", *more)[0] for more in ([1, *start], [most, *start], [most]))
     percent = [100 * (rows.objective(w, loss, l2, 0, weights) / best - 1) for w in (first, warm, cold)]
     print(f"\nWarm start from LIBLINEAR's optimum at three times the lambda (hinge; {100 * (at_start / best - 1):+.2f} %): "
           f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {most:,}; from zeros {percent[2]:+.2f} %.")
@@ -215,20 +201,19 @@ def main():
     parser.add_argument("--updates", type=int, default=2_000_000)
     parser.add_argument("--tolerance", type=float, default=1.0, help="percent")
     parser.add_argument("--only", default="", metavar="WORDS", help="objectives with these words in their name")
-    parser.add_argument("--work", type=Path, help="where packed files are unpacked")
+    parser.add_argument("--work", type=Path, help="where models and unpacked files go")
     parser.add_argument("sets", nargs="+", metavar="TRAIN[,TEST]")
     args = parser.parse_args()
-    program = shutil.which("liblinear-train") or shutil.which("train")
-    if not program:
+    if not LIBLINEAR:
         print("LIBLINEAR is not there (Debian: liblinear-tools): left out.")
     failed = 0
     with tempfile.TemporaryDirectory() as directory:
-        work = args.work or Path(directory)
+        args.work = args.work or Path(directory)
         for each in args.sets:
             train, *test = each.split(",")
-            rows = Rows(plain(train, work))
-            failed += table_of(args, rows, Rows(plain(test[0], work)) if test else None, program)
-            failed += warm_starts(args, rows, program)
+            rows = Rows(plain(train, args.work))
+            failed += table_of(args, rows, Rows(plain(test[0], args.work)) if test else None)
+            failed += warm_starts(args, rows) if LIBLINEAR else 0
     if failed:
         sys.exit(f"\n{failed} of ours are more than {args.tolerance:g} % above the lowest")
 

@@ -105,14 +105,8 @@ double reading_time(const TrainingRows& rows, const std::vector<float>& u, const
 int run(const char* data, unsigned most_threads, int epochs, int runs, const Kernels& kernels) {
   const auto source = parse_data_source(data);
   if (!source) return fmt::print(stderr, "epoch_bench: {}\n", source.error()), 2;
-  std::optional<TrainingSet> set;
-  {
-    const auto dataset = load_data(*source, DataPart::kTrain, 2);
-    if (!dataset) return fmt::print(stderr, "epoch_bench: {}\n", dataset.error().message()), 3;
-    auto prepared = prepare_training(*dataset, 2);
-    if (!prepared) return fmt::print(stderr, "epoch_bench: {}\n", prepared.error().message()), 3;
-    set = std::move(*prepared);
-  }
+  const auto set = load_training(*source, 2);
+  if (!set) return fmt::print(stderr, "epoch_bench: {}\n", set.error().message()), 3;
   const auto nonzeros = static_cast<double>(set->rows.nonzero_count());
   fmt::print("{}: {} rows, {} nonzeros, {} features; {}\n", data, set->rows.row_count(),
              set->rows.nonzero_count(), set->rows.feature_count(), to_string(kernels.path));

@@ -22,6 +22,7 @@ import ctypes
 import http.client
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -33,275 +34,194 @@ import time
 
 GOSSIP, STATUS = 20000, 30000  # ports: base + number of the node
 CLONE_NEWNET = 0x40000000
-LIMIT_SECONDS = 60
-libc = ctypes.CDLL(None, use_errno=True)
 
 
-def wait_until(holds, limit=LIMIT_SECONDS, pause=0.02):
-    """Seconds until holds(); nothing when it never does."""
+def wait_until(holds):
+    """Seconds until holds(); None if that does not happen within a minute."""
     start = time.monotonic()
-    while time.monotonic() - start < limit:
+    while time.monotonic() - start < 60:
         if holds():
             return time.monotonic() - start
-        time.sleep(pause)
+        time.sleep(0.02)
     return None
 
 
-class Node:
-    """One process and how to ask it. A member is {name: (state, id)}; the state is alive, suspect, dead or left."""
+class Hogwild:
+    """How to start a node and how to ask it. A member is (name, state, id); the state is alive, suspect, dead or left."""
 
-    def __init__(self, cluster, number):
-        self.number, self.name, self.cluster = number, f"n{number}", cluster
-        self.log = os.path.join(cluster.directory, self.name)
-        self.start()
+    goodbye, suspicion, death = signal.SIGTERM, rb"event=member_suspect .*no ack", rb"event=member_failed "
 
-    def start(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=self.in_child)
+    def __init__(self, options):
+        self.program, self.flags = os.path.abspath(options.hogwild), ["--mode", "idle"]
+        self.key = ["--key-file", os.path.abspath(options.key_file)] if options.key_file else []
+        self.connections = {}
 
-    def in_child(self):
-        libc.prctl(1, signal.SIGKILL)  # ends with this script
-        if self.cluster.group_of(self.number):
-            os.setgid(self.cluster.group_of(self.number))
-            os.setuid(self.cluster.group_of(self.number))
+    def command(self, number):
+        return [self.program, "node", "--name", f"n{number}", "--gossip", f"127.0.0.1:{GOSSIP + number}", "--log-level", "2",
+                "--http", f"127.0.0.1:{STATUS + number}", *self.flags, *self.key, *(["--join", f"127.0.0.1:{GOSSIP}"] if number else [])]
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def join_arguments(self):
-        return [] if self.number == 0 else [f"127.0.0.1:{GOSSIP}"]
-
-
-class HogwildNode(Node):
-    connection = None
-
-    def command(self):
-        return [self.cluster.binary, "node", "--name", self.name, "--gossip", f"127.0.0.1:{GOSSIP + self.number}",
-                "--http", f"127.0.0.1:{STATUS + self.number}", "--log-level", "2", "--out", self.log + ".out",
-                *self.cluster.arguments, *(part for seed in self.join_arguments() for part in ("--join", seed))]
-
-    def members(self):
+    def members(self, number):
+        connection = self.connections.setdefault(number, http.client.HTTPConnection("127.0.0.1", STATUS + number, timeout=5))
         with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
-            if self.connection is None:
-                self.connection = http.client.HTTPConnection("127.0.0.1", STATUS + self.number, timeout=5)
-            self.connection.request("GET", "/v1/members")
-            rows = json.loads(self.connection.getresponse().read())["members"]
-            return [(row["name"], row["state"], row["id"]) for row in rows]
-        self.connection = None
+            connection.request("GET", "/v1/members")
+            return [(row["name"], row["state"], row["id"]) for row in json.load(connection.getresponse())["members"]]
+        connection.close()
         return []
 
-    def say_goodbye(self):
-        self.process.send_signal(signal.SIGTERM)
 
-    suspicion = re.compile(rb"event=member_suspect .*no ack")
-    death = re.compile(rb"event=member_failed ")
+class Serf:
+    """The same for serf, in its profile for local networks."""
 
+    goodbye, suspicion, death = signal.SIGINT, rb"Suspect \S+ has failed", rb"EventMemberFailed: "
 
-class SerfNode(Node):
-    """serf in its profile for local networks, asked by `serf members`."""
+    def __init__(self, options):
+        self.program, self.connections = shutil.which(options.serf), {}
 
-    def command(self):
-        return [self.cluster.binary, "agent", f"-node={self.name}", f"-bind=127.0.0.1:{GOSSIP + self.number}",
-                f"-rpc-addr=127.0.0.1:{STATUS + self.number}", "-profile=lan", "-log-level=info",
-                *(f"-join={seed}" for seed in self.join_arguments())]
+    def command(self, number):
+        return [self.program, "agent", f"-node=n{number}", f"-bind=127.0.0.1:{GOSSIP + number}", "-profile=lan", "-log-level=info",
+                f"-rpc-addr=127.0.0.1:{STATUS + number}", *([f"-join=127.0.0.1:{GOSSIP}"] if number else [])]
 
-    def members(self):
-        asked = subprocess.run([self.cluster.binary, "members", f"-rpc-addr=127.0.0.1:{STATUS + self.number}",
-                                "-format=json"], capture_output=True, check=False)
-        if asked.returncode != 0:
-            return []
-        states = {"alive": "alive", "failed": "dead", "left": "left", "leaving": "left"}
-        return [(row["name"], states.get(row["status"], row["status"]), row["name"])
-                for row in json.loads(asked.stdout)["members"]]
-
-    def say_goodbye(self):
-        self.process.send_signal(signal.SIGINT)
-
-    suspicion = re.compile(rb"Suspect \S+ has failed")
-    death = re.compile(rb"EventMemberFailed: ")
+    def members(self, number):
+        asked = subprocess.run([self.program, "members", f"-rpc-addr=127.0.0.1:{STATUS + number}", "-format=json"],
+                               capture_output=True, check=False)
+        rows = json.loads(asked.stdout)["members"] if asked.returncode == 0 else []
+        return [(row["name"], {"failed": "dead", "leaving": "left"}.get(row["status"], row["status"]), row["name"]) for row in rows]
 
 
 class Cluster:
-    def __init__(self, kind, binary, arguments=(), group_of=lambda number: 0):
-        self.kind, self.binary, self.arguments, self.group_of = kind, binary, list(arguments), group_of
-        self.directory = tempfile.mkdtemp(prefix="hogwild-bench-")
-        os.chmod(self.directory, 0o777)
-        self.nodes = []
+    def __init__(self, system, directory):
+        self.system, self.directory = system, pathlib.Path(directory)
+        self.directory.chmod(0o777)
+        self.nodes = {}  # processes by number
 
-    def __enter__(self):
-        return self
+    def start(self, number, user=0):
+        with (self.directory / f"{number}.log").open("ab") as log:  # the kernel ends the node with this script
+            self.nodes[number] = subprocess.Popen(["setpriv", f"--reuid={user}", "--pdeathsig=KILL", *self.system.command(number)],
+                                                  cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
-    def __exit__(self, *_):
-        for node in self.nodes:
-            if node.process.poll() is None:
-                node.process.send_signal(signal.SIGCONT)
-                node.kill()
-        shutil.rmtree(self.directory, ignore_errors=True)
+    def close(self):
+        for process in self.nodes.values():
+            process.kill()
+            process.wait()
 
-    def add(self, number):
-        node = self.kind(self, number)
-        self.nodes.append(node)
-        return node
-
-    def boot(self, count):
+    def boot(self, count, user_of=lambda number: 0):
         """Starts so many back to back; seconds from the last start until all know all."""
-        self.add(0)
-        if wait_until(lambda: self.live_of(self.nodes[0]) == 1) is None:
-            sys.exit(f"{self.binary} does not start: see {self.directory}")
+        self.start(0, user_of(0))
+        if self.until_all_count(1) is None:
+            sys.exit(f"{self.system.program} does not start:\n{(self.directory / '0.log').read_text()}")
         for number in range(1, count):
-            self.add(number)
+            self.start(number, user_of(number))
         return self.until_all_count(count)
 
-    @staticmethod
-    def live_of(node):
-        return sum(state in ("alive", "suspect") for _, state, _ in node.members())
-
-    def until_all(self, holds, nodes=None, limit=LIMIT_SECONDS):
-        """Seconds until holds(members) was true at each; who has answered so is not asked again."""
-        waiting = list(nodes or self.nodes)
+    def until_all(self, holds):
+        """Seconds until holds(members) was true at each node. A node that has answered so is not asked again."""
+        waiting = list(self.nodes)
 
         def is_over():
-            waiting[:] = [node for node in waiting if not holds(node.members())]
+            waiting[:] = [number for number in waiting if not holds(self.system.members(number))]
             return not waiting
-        return wait_until(is_over, limit)
 
-    def until_all_count(self, count, limit=LIMIT_SECONDS):
-        return self.until_all(lambda rows: sum(state in ("alive", "suspect") for _, state, _ in rows) == count,
-                              limit=limit)
+        return wait_until(is_over)
 
-    def id_of(self, name):
-        return next(key for n, state, key in self.nodes[0].members() if n == name and state == "alive")
+    def until_all_count(self, count):
+        return self.until_all(lambda rows: sum(state in ("alive", "suspect") for _, state, _ in rows) == count)
 
-    def until_gone(self, key, state):
-        """Of the very process: another of its name may have gone before."""
-        return self.until_all(lambda rows: any(k == key and s == state for _, s, k in rows))
+    def end(self, number, way, seen_as):
+        """Sends a signal; seconds until all others see this very process in that state. Then it is gone."""
+        key = next(key for name, state, key in self.system.members(0) if (name, state) == (f"n{number}", "alive"))
+        process = self.nodes.pop(number)
+        process.send_signal(way)
+        seconds = self.until_all(lambda rows: any(row[1:] == (seen_as, key) for row in rows))
+        process.kill()
+        process.wait()
+        return seconds
 
-    def logged(self, what):
-        return sum(len(what.findall(open(node.log, "rb").read())) for node in self.nodes)
+    def logged(self, pattern):
+        return sum(len(re.findall(pattern, (self.directory / f"{number}.log").read_bytes())) for number in self.nodes)
 
 
-# ---- What is measured ----
+# ---- What is measured: each part yields (title, value) ----
 
 def times(cluster, options):
-    results = {}
-
-    def note(title, seconds):
-        results.setdefault(title, []).append(seconds)
-    note("all started", cluster.boot(options.nodes))
+    yield "all started", cluster.boot(options.nodes)
     time.sleep(3)
     for run in range(options.runs):
-        start = time.monotonic()
-        late = cluster.add(100 + run)
-        if cluster.until_all_count(options.nodes + 1) is not None:
-            note("late join", time.monotonic() - start)
+        cluster.start(100 + run)
+        yield "late join", cluster.until_all_count(options.nodes + 1)
         time.sleep(1)
-        key = cluster.id_of(late.name)
-        cluster.nodes.remove(late)
-        late.say_goodbye()
-        note("goodbye", cluster.until_gone(key, "left"))
-        late.process.wait()
-        # Another one each time, at another moment between probes.
-        for title, way in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)):
-            victim = cluster.nodes.pop(1 + run % (options.nodes - 2))
-            key = cluster.id_of(victim.name)
+        yield "goodbye", cluster.end(100 + run, cluster.system.goodbye, "left")
+        for turn, (title, way) in enumerate([("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)]):
+            victim = 1 + (2 * run + turn) % (options.nodes - 1)  # another one each time, at another moment between probes
             time.sleep(1 + 0.13 * run)
-            victim.process.send_signal(way)
-            note(title, cluster.until_gone(key, "dead"))
-            victim.kill()
-            victim.start()
-            cluster.nodes.append(victim)
-            note(f"restart after {title}", cluster.until_all_count(options.nodes))
+            yield title, cluster.end(victim, way, "dead")
+            cluster.start(victim)
+            yield f"restart after {title}", cluster.until_all_count(options.nodes)
             time.sleep(2)
-    return results
 
 
 def idle(cluster, options):
+    def totals():
+        counter = json.loads(nft("list counter inet bench gossip", "-j"))["nftables"][-1]["counter"]
+        cpu = sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)  # each process's own clock, threads that ended included
+        return {"CPU s/min": 60 * cpu, "gossip B/s": counter["bytes"], "gossip packets/s": counter["packets"]}
+
+    nft("add counter inet bench gossip")
     cluster.boot(options.nodes)
+    cluster.system.connections.clear()
     time.sleep(10)
-    for node in cluster.nodes:
-        node.connection = None
-    pids = [node.process.pid for node in cluster.nodes]
-
-    def cpu():  # the process's own clock, threads that ended included
-        return sum(time.clock_gettime_ns((~pid << 3) | 2) for pid in pids) / 1e9
-
-    def counted():
-        listed = json.loads(nft("list counters table inet bench", "-j"))
-        return next(x["counter"] for x in listed["nftables"] if "counter" in x)
-    seconds, before, packets = 20, cpu(), counted()
+    pids = [process.pid for process in cluster.nodes.values()]
+    seconds, before = 20, totals()
+    nft(f"add rule inet bench input udp dport {GOSSIP}-{GOSSIP + 999} counter name gossip")
     time.sleep(seconds)
-    spent, after = cpu() - before, counted()
-
-    def memory(field):
-        found = [re.search(rf"^{field}: +(\d+)", open(f"/proc/{pid}/smaps_rollup").read(), re.M) for pid in pids]
-        return statistics.mean(int(match.group(1)) for match in found) / 1024
-    count = len(pids)
-    return {"CPU s/min": [spent / count / seconds * 60], "RSS MiB": [memory("Rss")], "PSS MiB": [memory("Pss")],
-            "gossip B/s": [(after["bytes"] - packets["bytes"]) / seconds / count],
-            "gossip packets/s": [(after["packets"] - packets["packets"]) / seconds / count]}
+    for title, total in totals().items():
+        yield title, (total - before[title]) / seconds / len(pids)
+    memory = "".join(pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
+    for field in ["Rss", "Pss"]:
+        yield f"{field.upper()} MiB", statistics.mean(map(int, re.findall(rf"(?m)^{field}: +(\d+)", memory))) / 1024
 
 
 def busy(cluster, options):
-    cluster.arguments = ["--train", "synth:rcv1?n=20000", "--threads", "1", "--max-time", "10m", "--expect",
-                         str(options.nodes), "--on-finish", "serve"]
+    cluster.system.flags = f"--train synth:rcv1?n=20000 --threads 1 --max-time 10m --expect {options.nodes} --on-finish serve".split()
     cluster.boot(options.nodes)
     time.sleep(8)
-    found = []
-    for _ in range(min(options.runs, options.nodes - 2)):
-        victim = cluster.nodes.pop(1)
-        key = cluster.id_of(victim.name)
+    victims = range(1, 1 + min(options.runs, options.nodes - 2))
+    for victim in victims:
         time.sleep(0.7)
-        victim.kill()
-        found.append(cluster.until_gone(key, "dead"))
-    return {"kill -9, all cores training": found, "false deaths": [cluster.logged(cluster.kind.death) -
-                                                                  len(found) * len(cluster.nodes)]}
+        yield "kill -9, all cores training", cluster.end(victim, signal.SIGKILL, "dead")
+    yield "false deaths", cluster.logged(cluster.system.death) - len(victims) * len(cluster.nodes)
 
 
 def loss(cluster, options):
     cluster.boot(options.nodes)
     time.sleep(3)
-    results = {}
     for percent in (10, 25):
-        deaths, suspicions = cluster.logged(cluster.kind.death), cluster.logged(cluster.kind.suspicion)
-        nft(f"add rule inet bench input meta l4proto {{ tcp, udp }} th dport {GOSSIP}-{GOSSIP + 999} "
-            f"numgen random mod 100 < {percent} drop")
+        deaths, suspicions = cluster.logged(cluster.system.death), cluster.logged(cluster.system.suspicion)
+        nft(f"add rule inet bench input meta l4proto {{ tcp, udp }} th dport {GOSSIP}-{GOSSIP + 999} numgen random mod 100 < {percent} drop")
         time.sleep(60)
         nft("flush chain inet bench input")
-        count_gossip()
-        results[f"false deaths, {percent} %"] = [cluster.logged(cluster.kind.death) - deaths]
-        results[f"suspicions begun, {percent} %"] = [cluster.logged(cluster.kind.suspicion) - suspicions]
-    return results
+        yield f"false deaths, {percent} %", cluster.logged(cluster.system.death) - deaths
+        yield f"suspicions begun, {percent} %", cluster.logged(cluster.system.suspicion) - suspicions
 
 
 def split(cluster, options):
-    cluster.group_of = lambda number: 61001 + (number % 2)
-    cluster.boot(options.nodes)
+    cluster.boot(options.nodes, user_of=lambda number: 61001 + number % 2)  # a packet's user shows which half sent it
     time.sleep(3)
-    nft("add table inet cut")
-    nft("add chain inet cut out { type filter hook output priority 0; }")
-    nft("add chain inet cut in { type filter hook input priority 10; }")
-    for group in (0, 1):
-        ports = ", ".join(str(GOSSIP + node.number) for node in cluster.nodes if node.number % 2 != group)
-        nft(f"add rule inet cut out meta skuid {61001 + group} meta mark set {group + 1}")
-        nft(f"add rule inet cut in meta mark {group + 1} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} drop")
-    start = time.monotonic()
-    half = options.nodes // 2
-    noticed = cluster.until_all_count(half)
-    time.sleep(max(0.0, options.cut - (time.monotonic() - start)))
-    nft("delete table inet cut")
-    return {"split noticed": [noticed], f"merged after {options.cut:.0f} s": [cluster.until_all_count(options.nodes)]}
+    nft("add chain inet bench output { type filter hook output priority 0; }")
+    for half in (0, 1):
+        ports = ", ".join(str(GOSSIP + number) for number in cluster.nodes if number % 2 != half)
+        nft(f"add rule inet bench output meta skuid {61001 + half} meta mark set {half + 1}")
+        nft(f"add rule inet bench input meta mark {half + 1} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} drop")
+    healed_at = time.monotonic() + options.cut
+    yield "split noticed", cluster.until_all_count(options.nodes // 2)
+    time.sleep(max(0.0, healed_at - time.monotonic()))
+    nft("flush table inet bench")
+    yield f"merged after {options.cut:.0f} s", cluster.until_all_count(options.nodes)
 
 
 # ---- The command ----
 
 def nft(command, *flags):
     return subprocess.run(["nft", *flags, command], capture_output=True, text=True, check=True).stdout
-
-
-def count_gossip():
-    nft(f"add rule inet bench input udp dport {GOSSIP}-{GOSSIP + 999} counter name gossip")
 
 
 def shown(values):
@@ -312,6 +232,20 @@ def shown(values):
     if len(values) > 1:
         text += f"  (worst {max(known):.3g} of {len(values)})"
     return text + ("" if len(known) == len(values) else f", {len(values) - len(known)} never")
+
+
+def measure(part, system, options):
+    """Runs one part in a new network namespace, and prints its figures."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
+        sys.exit("a network namespace of its own needs root")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    nft("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
+    figures = {}
+    with tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory, contextlib.closing(Cluster(system, directory)) as cluster:
+        for title, value in part(cluster, options):
+            figures.setdefault(title, []).append(value)
+    for title, values in figures.items():
+        print(f"{type(system).__name__.lower():8} {options.nodes:4} nodes  {title:30} {shown(values)}", flush=True)
 
 
 def main():
@@ -328,27 +262,11 @@ def main():
     for part in options.parts:
         if part not in parts:
             parser.error(f"no part {part}: {', '.join(parts)}")
-    if libc.unshare(CLONE_NEWNET) != 0:
-        sys.exit("a network namespace of its own needs root")
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    nft("add table inet bench")
-    nft("add counter inet bench gossip")
-    nft("add chain inet bench input { type filter hook input priority 0; }")
-    count_gossip()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    systems = [("hogwild", HogwildNode, os.path.abspath(options.hogwild))]
-    if shutil.which(options.serf) and not options.key_file:
-        systems.append(("serf", SerfNode, shutil.which(options.serf)))
     for part in options.parts:
-        for name, kind, binary in systems:
-            if part == "busy" and kind is SerfNode:
-                continue
-            arguments = ["--mode", "idle"] if kind is HogwildNode else []
-            if options.key_file:
-                arguments += ["--key-file", options.key_file]
-            with Cluster(kind, binary, arguments) as cluster:
-                for title, values in parts[part](cluster, options).items():
-                    print(f"{name:8} {options.nodes:4} nodes  {title:30} {shown(values)}", flush=True)
+        measure(parts[part], Hogwild(options), options)
+        if shutil.which(options.serf) and not options.key_file and part != "busy":
+            measure(parts[part], Serf(options), options)
 
 
 if __name__ == "__main__":

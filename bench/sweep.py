@@ -15,9 +15,11 @@ run) and each node's own files and log. The target is a test loss: --target, or 
 import argparse
 import csv
 import html
+import itertools
 import math
 import os
 import pathlib
+import re
 import statistics
 import sys
 import tempfile
@@ -31,8 +33,6 @@ def measure(options, mode, replicas, number):
     """One run: its figures and its curve of (seconds, test loss)."""
     flags = ["--cluster", f"sweep-{os.getpid()}", "--mode", mode, "--threads", options.threads, "--train", options.train, "--test",
              options.test, "--epochs", options.epochs, "--loss-interval", options.loss_interval, "--log-level", 1]
-    if "--early-stopping" not in options.more:
-        flags += ["--early-stopping", 0]  # all runs go through as many epochs
     if options.rate != "none":
         flags += ["--rate", options.rate]
     with Swarm(options.hogwild, options.out / f"{mode}-{replicas}-{number}", replicas, *flags, *options.more) as nodes:
@@ -66,18 +66,14 @@ def median(values):
 def summarize(runs):
     """A row for each mode and number of nodes: medians, and the speed-up over the fewest nodes of that mode."""
     rows = []
-    for mode in dict.fromkeys(run["mode"] for run in runs):
-        of_mode = [run for run in runs if run["mode"] == mode]
-        counts = sorted({run["replicas"] for run in of_mode})
-        for replicas in counts:
-            same = [run for run in of_mode if run["replicas"] == replicas]
-            row = {"mode": mode, "replicas": replicas, "runs": len(same)}
-            for key in ["seconds", "updates_per_second", "epochs", "test_loss", "test_accuracy", "time_to_target"]:
-                row[key] = median(run[key] for run in same)
-            first = row if replicas == counts[0] else next(
-                each for each in rows if each["mode"] == mode and each["replicas"] == counts[0])
-            row["speed_up"] = first["time_to_target"] / row["time_to_target"] * counts[0] if row["time_to_target"] else math.nan
-            rows.append(row)
+    for mode, replicas in sorted({(run["mode"], run["replicas"]) for run in runs}):
+        same = [run for run in runs if (run["mode"], run["replicas"]) == (mode, replicas)]
+        row = {"mode": mode, "replicas": replicas, "runs": len(same)}
+        for key in ["seconds", "updates_per_second", "epochs", "test_loss", "test_accuracy", "time_to_target"]:
+            row[key] = median(run[key] for run in same)
+        rows.append(row)
+        fewest = next(each for each in rows if each["mode"] == mode)
+        row["speed_up"] = fewest["replicas"] * fewest["time_to_target"] / (row["time_to_target"] or math.nan)
     return rows
 
 
@@ -161,28 +157,22 @@ def chart(title, x_label, curves, *, ideal=(), x_ticks=None):
     return "\n".join([*parts, "</svg>"])
 
 
-def cell(value, digits):
-    return f"{value:.{digits}f}" if value is not None and math.isfinite(value) else "-"
+COLUMNS = {"mode": "{mode}", "nodes": "{replicas}", "runs": "{runs}", "s to target": "{time_to_target:.3f}", "speed-up": "{speed_up:.2f}",
+           "updates/s": "{updates_per_second:.0f}", "s in all": "{seconds:.2f}", "epochs": "{epochs:.2f}",
+           "test loss": "{test_loss:.5f}", "accuracy": "{test_accuracy:.2%}"}
 
 
-COLUMNS = [("mode", lambda row: row["mode"]), ("nodes", lambda row: str(row["replicas"])),
-           ("runs", lambda row: str(row["runs"])), ("s to target", lambda row: cell(row["time_to_target"], 3)),
-           ("speed-up", lambda row: cell(row["speed_up"], 2)), ("updates/s", lambda row: cell(row["updates_per_second"], 0)),
-           ("s in all", lambda row: cell(row["seconds"], 2)), ("epochs", lambda row: cell(row["epochs"], 2)),
-           ("test loss", lambda row: cell(row["test_loss"], 5)),
-           ("accuracy %", lambda row: cell(None if row["test_accuracy"] is None else 100 * row["test_accuracy"], 2))]
+def cells(row):
+    return [re.sub("^nan.*", "-", form.format(**row)) for form in COLUMNS.values()]
 
 
 def page(options, runs, rows, target, failures):
     modes = list(dict.fromkeys(row["mode"] for row in rows))
     counts = sorted({row["replicas"] for row in rows})
 
-    def by_nodes(key):
-        return [(mode, index, [(row["replicas"], row[key]) for row in rows if row["mode"] == mode])
-                for index, mode in enumerate(modes)]
-
     def nodes_chart(title, key, **more):
-        return chart(title, "nodes", by_nodes(key), x_ticks=counts, **more)
+        curves = [(mode, index, [(row["replicas"], row[key]) for row in rows if row["mode"] == mode]) for index, mode in enumerate(modes)]
+        return chart(title, "nodes", curves, x_ticks=counts, **more)
 
     curves = [(f"{run['mode']} {run['replicas']}", counts.index(run["replicas"]) + COLOURS * modes.index(run["mode"]), run["curve"])
               for run in runs if run["run"] == 1]
@@ -191,8 +181,8 @@ def page(options, runs, rows, target, failures):
               nodes_chart("Speed-up to the same loss (dotted: ideal)", "speed_up",
                           ideal=[(count, count) for count in counts] if len(counts) > 1 else ()),
               nodes_chart("Updates a second, all nodes", "updates_per_second")]
-    head = "".join(f"<th scope=\"col\">{html.escape(name)}</th>" for name, _ in COLUMNS)
-    body = "\n".join("<tr>" + "".join(f"<td>{html.escape(show(row))}</td>" for _, show in COLUMNS) + "</tr>" for row in rows)
+    head = "".join(f"<th scope=\"col\">{html.escape(name)}</th>" for name in COLUMNS)
+    body = "\n".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in cells(row)) + "</tr>" for row in rows)
     said = "".join(f"<p><strong>{html.escape(failure)}</strong></p>\n" for failure in failures)
     said_more = "; " + " ".join(options.more) if options.more else ""
     rate = "as fast as it can" if options.rate == "none" else f"{options.rate} updates a second"
@@ -226,27 +216,15 @@ that mode, times their number, over the time of these.</p>
 
 
 def numbers(text):
-    try:
-        counts = [int(word) for word in text.split(",")]
-    except ValueError:
-        counts = []
-    if not counts or min(counts) < 1 or max(counts) > 1000:
+    if not re.fullmatch(r"([1-9]\d{0,2}|1000)(,([1-9]\d{0,2}|1000))*", text):
         raise argparse.ArgumentTypeError(f"'{text}': expected numbers of nodes, such as 1,2,4,8")
-    return sorted(set(counts))
-
-
-def modes_of(text):
-    modes = text.split(",")
-    if not set(modes) <= {"async", "sync"}:
-        raise argparse.ArgumentTypeError(f"'{text}': expected async, sync or async,sync")
-    return list(dict.fromkeys(modes))
+    return sorted(set(map(int, text.split(","))))
 
 
 def parse_arguments():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0], epilog="What follows -- goes to each hogwild node.",
-                                     formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0], formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--replicas", type=numbers, default="1,2,4,8", help="numbers of nodes")
-    parser.add_argument("--mode", type=modes_of, default="async", help="async, sync, or both with a comma")
+    parser.add_argument("--mode", choices=["async", "sync", "async,sync", "sync,async"], default="async", metavar="async,sync", help="one or both")
     parser.add_argument("--runs", type=int, default=1, help="of each; figures are medians")
     parser.add_argument("--rate", default="20000", help="updates a second of each node, or none")
     parser.add_argument("--epochs", default="3", help="over all nodes together")
@@ -258,13 +236,8 @@ def parse_arguments():
     parser.add_argument("--limit", type=float, default=600, help="seconds that one run may take")
     parser.add_argument("--out", type=pathlib.Path, default=pathlib.Path("sweep"), help="directory of the results")
     parser.add_argument("--hogwild", type=pathlib.Path, default=REPOSITORY / "build" / "daemon" / "hogwild")
-    arguments = sys.argv[1:]
-    more = []
-    if "--" in arguments:
-        at = arguments.index("--")
-        arguments, more = arguments[:at], arguments[at + 1:]
-    options = parser.parse_args(arguments)
-    options.more = more
+    parser.add_argument("more", nargs="*", metavar="-- FLAG", help="for each hogwild node")
+    options = parser.parse_args()
     if not options.hogwild.is_file():
         parser.error(f"--hogwild {options.hogwild}: there is no such file; sh run.sh build makes it")
     if not options.test:
@@ -283,14 +256,6 @@ def cached(options, source, part, directory):
     return make_cache(options.hogwild, source, pathlib.Path(directory) / f"{part}.hwd")
 
 
-def write_csv(path, runs):
-    columns = [key for key in runs[0] if key != "curve"]
-    with path.open("w", newline="") as file:
-        writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
-        writer.writeheader()
-        writer.writerows(runs)
-
-
 def main():
     options = parse_arguments()
     options.out.mkdir(parents=True, exist_ok=True)
@@ -299,19 +264,14 @@ def main():
     with tempfile.TemporaryDirectory(prefix="hogwild-sweep-") as scratch:
         options.train = cached(options, options.train, "train", scratch)
         options.test = cached(options, options.test, "test", scratch)
-        for number in range(1, options.runs + 1):
-            for mode in options.mode:
-                for replicas in options.replicas:
-                    name = f"{mode}, {replicas} node{'' if replicas == 1 else 's'}, run {number}"
-                    try:
-                        run = measure(options, mode, replicas, number)
-                    except Failure as failure:
-                        failures.append(f"{name}: {failure}")
-                        print(failures[-1], file=sys.stderr, flush=True)
-                        continue
-                    runs.append(run)
-                    print(f"{name}: {run['seconds']:.2f} s, {run['updates_per_second']:.0f} updates/s, test loss "
-                          f"{cell(run['test_loss'], 5)}", flush=True)
+        for number, mode, replicas in itertools.product(range(1, options.runs + 1), options.mode.split(","), options.replicas):
+            name = f"{mode}, {replicas} node{'' if replicas == 1 else 's'}, run {number}"
+            try:
+                runs.append(measure(options, mode, replicas, number))
+                print("{}: {seconds:.2f} s, {updates_per_second:.0f} updates/s, test loss {test_loss}".format(name, **runs[-1]), flush=True)
+            except Failure as failure:
+                failures.append(f"{name}: {failure}")
+                print(failures[-1], file=sys.stderr, flush=True)
     if not runs:
         sys.exit(1)
     losses = [loss for run in runs for _, loss in run["curve"] if math.isfinite(loss)]
@@ -319,10 +279,12 @@ def main():
     for run in runs:
         run["time_to_target"] = time_to(run["curve"], target)
     rows = summarize(runs)
-    write_csv(options.out / "sweep.csv", runs)
+    with (options.out / "sweep.csv").open("w", newline="") as file:
+        columns = [key for key in runs[0] if key != "curve"]
+        csv.writer(file, lineterminator="\n").writerows([columns, *([run[key] for key in columns] for run in runs)])
     (options.out / "sweep.html").write_text(page(options, runs, rows, target, failures))
     print(f"\ntarget: test loss {target:.5f}")
-    table = [[name for name, _ in COLUMNS], *([show(row) for _, show in COLUMNS] for row in rows)]
+    table = [list(COLUMNS), *map(cells, rows)]
     widths = [max(len(line[i]) for line in table) for i in range(len(COLUMNS))]
     for line in table:
         print("  ".join(text.rjust(width) for text, width in zip(line, widths)))
