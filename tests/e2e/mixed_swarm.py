@@ -3,10 +3,8 @@
 import os
 import pathlib
 import unittest
-from unittest import mock
 
-import swarm
-from swarm import HOGWILD, TEST, TRAIN, SwarmTest
+from swarm import DATA, HOGWILD, SwarmTest
 
 ARM = pathlib.Path(os.environ["E2E_ARM"])
 
@@ -15,12 +13,11 @@ class MixedSwarm(SwarmTest):
 
     def train(self, programs, *arguments):
         """The digest of a run that has a node of each program."""
+        common = [*DATA, "--expect", len(programs), "--epochs", 2, "--instructions", "portable", *arguments]
         nodes = []
         for number, program in enumerate(programs, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
-            with mock.patch.object(swarm, "HOGWILD", program):
-                nodes.append(self.start(f"{len(self.nodes)}", "--train", TRAIN, "--test", TEST, "--expect", len(programs),
-                                        "--epochs", "2", "--instructions", "portable", *arguments, *join, called=f"node-{number}"))
+            nodes.append(self.start(f"node-{number}", *common, *join, program=[program]))
         return self.assert_same_result(nodes)["result"]["state_digest"]
 
     def test_sync_runs_with_one_seed_give_equal_bits_on_x86_arm_and_both(self):

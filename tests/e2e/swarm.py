@@ -22,15 +22,22 @@ import unittest
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "daemon" / "hogwild"))
 SHARED_DATA = REPOSITORY.parent / "shared" / "data"
+NOBODY = 65534
+SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
+AT_ONCE = 2  # seconds for what waits for nothing
 LIMIT_SECONDS = 60  # of any single wait; a loaded machine is slow
 
 # Of nodes that a test kills, too, the tokens are gone at the end.
 RUNTIME = tempfile.TemporaryDirectory(prefix="hogwild-e2e-runtime-")
 os.environ["XDG_RUNTIME_DIR"] = RUNTIME.name
+# Shell commands find the program under test as `hogwild`. Some tools are in directories that only root has on the PATH.
+pathlib.Path(RUNTIME.name, "bin").mkdir()
+pathlib.Path(RUNTIME.name, "bin", "hogwild").symlink_to(HOGWILD.resolve())
+os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
 
-# Small enough to be quick, large enough to train on.
-SYNTHETIC_TRAIN = "synth:rcv1?n=20000"
-SYNTHETIC_TEST = "synth:rcv1?n=2000&part=test"
+ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
+IDLE = ("--mode", "idle", "--log-level", 2)
+ENDLESS = ("--rate", 4000, "--max-time", "10m")  # needs little CPU, and lasts until the test ends it
 FILES = ["all_logs.txt", "filtered_logs.txt", "model.bin", "model.liblinear", "report.html", "report.json", "train_stats.csv",
          "val_stats.csv", "weights.csv"]
 
@@ -58,10 +65,33 @@ def wait_until(condition, what, limit=LIMIT_SECONDS):
 
 
 def run(*arguments, limit=LIMIT_SECONDS, **options):
-    """`hogwild ARGUMENTS...` to its end."""
-    options.setdefault("env", clean_environment())
-    return subprocess.run([HOGWILD, *map(str, arguments)], capture_output=True, text=True, timeout=limit,
-                          stdin=subprocess.DEVNULL, check=False, **options)
+    """Runs `hogwild ARGUMENTS...` to its end."""
+    usual = {"env": clean_environment(), "text": True, **({} if "input" in options else {"stdin": subprocess.DEVNULL})}
+    return subprocess.run([HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **usual | options)
+
+
+def hogwild(*arguments, code=0, **options):
+    """Like run(), and checks the exit code."""
+    ended = run(*arguments, **options)
+    assert ended.returncode == code, f"{arguments} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}"
+    return ended
+
+
+def trained(*arguments):
+    """The report of `hogwild train ARGUMENTS...`."""
+    return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
+
+
+def shell(command):
+    """What a shell command prints. It must succeed."""
+    ended = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=LIMIT_SECONDS, env=clean_environment(), check=False)
+    assert ended.returncode == 0, f"{command}\n{ended.stdout}{ended.stderr}"
+    return ended.stdout
+
+
+def synthetic_rows(count, part="train"):
+    """Lines of svmlight text."""
+    return hogwild("data", "synth", f"synth:rcv1?n={count}&part={part}").stdout.splitlines(keepends=True)
 
 
 @contextlib.contextmanager
@@ -83,15 +113,15 @@ def control_group(controller, **limits):
 def cache(source, name):
     """A cache of the rows of `source`, which is mapped: making them would take each daemon a second."""
     path = pathlib.Path(CACHES.name) / name
-    made = run("data", "convert", source, path)
-    if made.returncode != 0:
-        raise RuntimeError(made.stderr)
+    hogwild("data", "convert", source, path)
     return str(path)
 
 
 CACHES = tempfile.TemporaryDirectory(prefix="hogwild-e2e-caches-")
-TRAIN = cache(SYNTHETIC_TRAIN + "&part=train", "train.hwd")
-TEST = cache(SYNTHETIC_TEST, "test.hwd")
+# Small enough to be quick, large enough to train on.
+TRAIN = cache("synth:rcv1?n=20000&part=train", "train.hwd")
+TEST = cache("synth:rcv1?n=2000&part=test", "test.hwd")
+DATA = ("--train", TRAIN, "--test", TEST)
 
 
 def free_port():
@@ -101,20 +131,22 @@ def free_port():
         return probe.getsockname()[1]
 
 
+def connect(address):
+    return socket.create_connection(address.rsplit(":", 1), timeout=LIMIT_SECONDS)
+
+
 class Node:
     """One `hogwild node`."""
 
-    def __init__(self, directory, name, arguments, called=None):
-        self.name = name
-        self.out = directory / name
-        self._log = directory / f"{name}.log"
-        self._stdout = directory / f"{name}.out"
-        usual = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": "1"}
+    def __init__(self, name, out, arguments, program=(HOGWILD,), env=None, **options):
+        self.name, self.out = name, out
+        self._log, self._stdout = pathlib.Path(f"{out}.log"), pathlib.Path(f"{out}.out")
+        usual = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": 1}
         given = [part for flag, value in usual.items() if flag not in arguments for part in (flag, value)]
+        command = [*program, "node", "--name", name, *given, "--out", out, *arguments]
         with self._log.open("wb") as log, self._stdout.open("wb") as stdout:
-            self.process = subprocess.Popen(
-                [HOGWILD, "node", "--name", called or name, *given, "--out", str(self.out), *map(str, arguments)],
-                stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, env=clean_environment())
+            self.process = subprocess.Popen(map(str, command), stdin=subprocess.DEVNULL, stdout=stdout, stderr=log,
+                                            env=clean_environment(**env or {}), **options)
 
     @property
     def log(self):
@@ -125,13 +157,7 @@ class Node:
         return self._stdout.read_text(errors="replace")
 
     def await_started(self):
-        def ports():
-            found = re.search(r" event=started .*?gossip=(\S+) http=\"?https?://([^\s\"]+)", self.log)
-            if not found and self.process.poll() is not None:
-                raise AssertionError(f"{self.name} ended with {self.process.returncode}:\n{self.log}")
-            return found
-        found = wait_until(ports, f"{self.name} started")
-        self.gossip, self.http = found.group(1), found.group(2)
+        self.gossip, self.http = self.await_log(r" event=started .*?gossip=(\S+) http=\"?https?://([^\s\"]+)").groups()
         return self
 
     def authorization(self):
@@ -143,16 +169,19 @@ class Node:
         """(status, headers, text) of one request; a change shows the token unless it has headers of its own."""
         if headers is None and method not in ["GET", "HEAD"] and not path.startswith("/v1/predict"):
             headers = self.authorization()
-        host, port = self.http.rsplit(":", 1)
-        with contextlib.closing(http.client.HTTPConnection(host, int(port), timeout=10)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=10)) as connection:
             connection.request(method, path, body=body, headers=headers or {})
             answer = connection.getresponse()
             return answer.status, answer.headers, answer.read().decode(errors="replace")
 
+    def text(self, path, method="GET", body=None, status=200):
+        """The body of an answer, which must have this status."""
+        found, _, text = self.request(path, method, body=body)
+        assert found == status, f"{method} {path}: {found} {text[:500]}"
+        return text
+
     def json(self, path):
-        status, _, text = self.request(path)
-        assert status == 200, f"{path}: {status} {text}"
-        return json.loads(text)
+        return json.loads(self.text(path))
 
     def status(self):
         return self.json("/v1/status")
@@ -170,8 +199,20 @@ class Node:
     def await_training(self):
         return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > 0, "training")
 
+    def await_own_updates(self):
+        return self.await_status(lambda s: s["training"]["node_updates_total"], "it trains")
+
+    def await_finished(self, limit=LIMIT_SECONDS):
+        return self.await_status(lambda s: s["node"]["state"] == "finished", "finished", limit)
+
+    def await_members(self, limit=LIMIT_SECONDS, **counts):
+        return self.await_status(lambda s: counts.items() <= s["cluster"]["members"].items(), f"members are {counts}", limit)
+
     def await_alive(self, count, limit=LIMIT_SECONDS):
-        return self.await_status(lambda s: s["cluster"]["members"]["alive"] == count, f"{count} members alive", limit)
+        return self.await_members(limit, alive=count)
+
+    def stop_run(self):
+        self.text("/v1/stop", "POST", status=202)
 
     def signal(self, number):
         self.process.send_signal(number)
@@ -186,6 +227,11 @@ class Node:
             except (OSError, http.client.HTTPException) as error:
                 status = f"no status: {error!r}"
             raise AssertionError(f"{self.name} still runs after {limit} s:\n{status}\n{self.log[-4000:]}") from None
+
+    def assert_ends(self, code=0, logged="", limit=LIMIT_SECONDS):
+        """It ends with this exit code, and its log matches `logged`."""
+        assert self.end(limit) == code, f"{self.name} ended with {self.process.returncode}:\n{self.log[-4000:]}"
+        self.await_log(logged)
 
     def await_log(self, pattern, limit=LIMIT_SECONDS):
         """The first match. A line may come a moment after what it tells of can be seen elsewhere."""
@@ -211,54 +257,101 @@ class SwarmTest(unittest.TestCase):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="hogwild-e2e-"))
         self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.nodes = []
-        self.addCleanup(self._end_nodes)
+        self.addCleanup(self.kill_nodes)
 
-    def _end_nodes(self):
+    def kill_nodes(self):
         for node in self.nodes:
-            if node.process.poll() is None:
-                node.process.kill()
+            node.process.kill()
             node.process.wait()
 
-    def launch(self, name, *arguments, called=None):
-        """A node, perhaps one that does not get far; `called` is its --name where that is not `name`."""
-        node = Node(self.directory, name, arguments, called)
-        self.nodes.append(node)
+    def write(self, name, content):
+        """A file that only its owner can read. `content` is bytes, text or lines."""
+        path = self.directory / name
+        path.touch(mode=0o600)
+        path.write_bytes(content if isinstance(content, bytes) else "".join(content).encode())
+        return path
+
+    def certificate(self):
+        """The files of a new, self-signed certificate for 127.0.0.1 and of its key."""
+        certificate, key = self.directory / "certificate.pem", self.directory / "key.pem"
+        shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=t "
+              f"-addext subjectAltName=IP:127.0.0.1 -keyout {key} -out {certificate}")
+        return certificate, key
+
+    def as_nobody(self):
+        """The command that runs the program as another user."""
+        self.directory.chmod(0o755)
+        return ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", shutil.copy(HOGWILD, self.directory)]
+
+    def spawn(self, *arguments, **options):
+        """`hogwild ARGUMENTS...` in the background, with pipes for all three streams."""
+        usual = {"env": clean_environment(), "text": True, **dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)}
+        process = self.enterContext(subprocess.Popen([HOGWILD, *map(str, arguments)], **usual | options))
+        self.addCleanup(process.kill)
+        return process
+
+    def launch(self, name, *arguments, **options):
+        """A node that may not get far. It has its own files, also if an earlier node had its name."""
+        is_taken = any(node.name == name for node in self.nodes)
+        self.nodes.append(Node(name, self.directory / (f"{name}.{len(self.nodes)}" if is_taken else name), arguments, **options))
+        return self.nodes[-1]
+
+    def start(self, name, *arguments, **options):
+        return self.launch(name, *arguments, **options).await_started()
+
+    def start_finished(self, *arguments, data=DATA):
+        """A node that serves the result of a short run."""
+        node = self.start("node-1", *data, "--epochs", 2, "--on-finish", "serve", *arguments)
+        node.await_finished()
         return node
 
-    def start(self, name, *arguments, called=None):
-        return self.launch(name, *arguments, called=called).await_started()
+    def start_together(self, *arguments_of_each):
+        """node-1, node-2, ..., which join through the first one and wait for each other."""
+        nodes = []
+        for number, arguments in enumerate(arguments_of_each, 1):
+            join = ["--join", nodes[0].gossip] if nodes else []
+            nodes.append(self.start(f"node-{number}", *arguments, "--expect", len(arguments_of_each), *join))
+        return nodes
 
-    def start_swarm(self, count, *arguments, expect=None, data=("--train", TRAIN, "--test", TEST)):
-        """So many nodes, all joining through the first."""
-        common = [*data, "--expect", expect or count, *arguments]
-        nodes = [self.start("node-1", *common)]
-        for number in range(2, count + 1):
-            nodes.append(self.start(f"node-{number}", *common, "--join", nodes[0].gossip))
+    def start_swarm(self, count, *arguments, data=DATA):
+        return self.start_together(*[[*data, *arguments]] * count)
+
+    def start_idle(self, count, *arguments):
+        """Members without a run that all know each other."""
+        nodes = self.start_swarm(count, *IDLE, *arguments, data=())
+        for node in nodes:
+            node.await_alive(count)
         return nodes
 
     def assert_same_result(self, nodes, accuracy=0.85):
         """All nodes ended well with one state and one model."""
         for node in nodes:
-            self.assertEqual(node.end(), 0, f"{node.name}:\n{node.log[-4000:]}")
+            node.assert_ends()
         reports = [node.report() for node in nodes]
         self.assertRegex(reports[0]["result"]["state_digest"], r"^[0-9a-f]{16}$")
         self.assertEqual(len({report["result"]["state_digest"] for report in reports}), 1,
                          {node.name: node.digest() for node in nodes})
         for name in ["model.liblinear", "weights.csv", "val_stats.csv"]:
             self.assertEqual(len({(node.out / name).read_bytes() for node in nodes}), 1, f"{name} differs")
-        self.assertGreaterEqual(reports[0]["result"]["test_accuracy"], accuracy)
+        if accuracy is not None:
+            self.assertGreaterEqual(reports[0]["result"]["test_accuracy"], accuracy)
         self.assertFalse(reports[0]["result"]["partial"], reports[0]["result"])
         return reports[0]
 
 
 def needs_tool(name):
     """Skips a test where a program is missing; where everything must be there, tests/run.sh counts that as failed."""
-    return unittest.skipIf(shutil.which(name) is None and not pathlib.Path("/usr/sbin", name).exists(),
-                           f"{name} is not installed")
+    return unittest.skipIf(shutil.which(name) is None, f"{name} is not installed")
+
+
+needs_root = unittest.skipIf(os.geteuid() != 0, "needs root")
+needs_reuters = unittest.skipUnless(SHARED_DATA.is_dir(), "the Reuters files are not here")
 
 
 def enter_own_network(test, *addresses):
     """Gives the thread of `test`, and all that it starts, a network and mounts that nobody else has, until the test ends."""
+    if os.geteuid() != 0 or not shutil.which("ip"):
+        test.skipTest("a network of its own needs root and iproute2")
     libc = ctypes.CDLL(None, use_errno=True)
     clone_fs, clone_newns, clone_newnet = 0x200, 0x20000, 0x40000000  # <sched.h>
     usual = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in ["net", "mnt"]]
@@ -277,13 +370,10 @@ def enter_own_network(test, *addresses):
     check(libc.unshare(clone_newnet | clone_newns))
     test.addCleanup(leave)
     for command in ["mount --make-rprivate /", "ip link set lo up", *(f"ip address add {address} dev lo" for address in addresses)]:
-        subprocess.run(command.split(), check=True, env={"PATH": "/usr/sbin:/sbin:/usr/bin:/bin"})
+        shell(command)
 
 
 def alone(test):
     """Marks a test that needs the machine for itself: it measures times, or keeps every core busy."""
     test.runs_alone = True
     return test
-
-
-SIGKILL, SIGTERM, SIGINT = signal.SIGKILL, signal.SIGTERM, signal.SIGINT

@@ -1,241 +1,207 @@
 """Where members are: names with several addresses, names that work later, addresses behind a router, IPv6."""
 
-import contextlib
-import os
-import pathlib
-import selectors
-import shlex
+import re
 import socket
-import subprocess
+import struct
 import threading
 import time
-import unittest
-from unittest import mock
 
-import swarm
-from swarm import HOGWILD, SwarmTest, needs_tool, wait_until
+from swarm import (DATA, ENDLESS, HOGWILD, IDLE, LIMIT_SECONDS, REPOSITORY, SIGINT, SIGKILL, TRAIN, SwarmTest, enter_own_network, hogwild,
+                   needs_tool, run, shell, wait_until)
+from terminal import Terminal
 
-IDLE = ["--mode", "idle", "--log-level", 2]
-NAME = "swarm.test"
+CACHED_SECONDS = 30  # as CoreDNS does with `cache 30`
+A, AAAA = 1, 28
 
 
-@needs_tool("unshare")
-@unittest.skipIf(os.geteuid() != 0, "a file of hosts of one's own needs root")
-class Names(SwarmTest):
-    """Nodes whose /etc/hosts is a file of the test."""
+class CachingNames(threading.Thread):
+    """A DNS server that remembers for long that a name was missing. `records` has the addresses of each name."""
 
+    def __init__(self, test, address, records):
+        super().__init__(daemon=True)
+        self.records = records
+        self.missing = {}  # when it forgets that (*labels, type) was missing
+        is_v6 = ":" in address
+        self._kind, self._family = (AAAA, socket.AF_INET6) if is_v6 else (A, socket.AF_INET)
+        self._socket = socket.socket(self._family, socket.SOCK_DGRAM)
+        self._socket.bind((address, 53))
+        resolver = test.write("resolv.conf", f"nameserver {address}\nsearch lab.svc.cluster.local\noptions timeout:1 ndots:5\n")
+        shell(f"mount --bind {resolver} /etc/resolv.conf")
+        self.start()
+
+    def run(self):
+        while True:
+            question, peer = self._socket.recvfrom(4096)
+            self._socket.sendto(self._answer(question), peer)
+
+    def _answer(self, question):
+        labels, at = [], 12
+        while question[at]:
+            labels.append(question[at + 1:at + 1 + question[at]].decode())
+            at += 1 + question[at]
+        kind, = struct.unpack(">H", question[at + 1:at + 3])
+        addresses = self.records.get(labels[0]) if "svc" in labels else None
+        if time.monotonic() < self.missing.get((*labels, kind), 0):
+            addresses = None
+        elif addresses is None:
+            self.missing[*labels, kind] = time.monotonic() + CACHED_SECONDS
+        found = [socket.inet_pton(self._family, each) for each in addresses or [] if kind == self._kind]
+        head = question[:2] + struct.pack(">HHHHH", 0x8180 | (3 if addresses is None else 0), 1, len(found), 0, 0)
+        return head + question[12:at + 5] + b"".join(
+            b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 5, len(each)) + each for each in found)
+
+
+class OwnNetwork(SwarmTest):
     def setUp(self):
         super().setUp()
-        self.hosts = self.directory / "hosts"
-        self.name_hosts()
-        script = self.directory / "hogwild"
-        inner = f"mount --bind {shlex.quote(str(self.hosts))} /etc/hosts && exec {shlex.quote(str(HOGWILD))} \"$@\""
-        script.write_text(f"#!/bin/sh\nexec unshare -m sh -c {shlex.quote(inner)} hogwild \"$@\"\n")
-        script.chmod(0o755)
-        patch = mock.patch.object(swarm, "HOGWILD", script)
-        patch.start()
-        self.addCleanup(patch.stop)
+        enter_own_network(self)
+
+
+class Hosts(OwnNetwork):
+    def setUp(self):
+        super().setUp()
+        shell(f"mount --bind {self.name_hosts()} /etc/hosts")
 
     def name_hosts(self, *addresses):
-        """In place: what is bound is the file, not its name."""
-        lines = ["127.0.0.1 localhost", *(f"{address} {NAME}" for address in addresses)]
-        self.hosts.write_text("\n".join(lines) + "\n")
+        return self.write("hosts", ["127.0.0.1 localhost\n", *(f"{address} swarm.test\n" for address in addresses)])
 
-    def test_a_name_that_has_no_address_yet_is_asked_for_again_and_stands_for_all_it_gets(self):
-        seed = self.start("seed", *IDLE)
-        port = seed.gossip.rsplit(":", 1)[1]
-        seeker = self.start("seeker", *IDLE, "--join", f"{NAME}:{port}")
-        time.sleep(1)
-        self.assertEqual(seeker.status()["cluster"]["members"]["alive"], 1)
-        self.name_hosts("127.0.0.9", "127.0.0.1")  # nobody is at the first
-        seeker.await_alive(2)
-        seed.await_alive(2)
-
-    def test_groups_that_met_under_a_name_find_those_that_it_gets_later(self):
-        far = self.start("far-1", *IDLE)
-        self.start("far-2", *IDLE, "--join", far.gossip)
-        near = self.start("near-1", *IDLE, "--join", f"{NAME}:{far.gossip.rsplit(':', 1)[1]}")
-        other = self.start("near-2", *IDLE, "--join", near.gossip)
+    def test_a_name_that_gets_addresses_later_stands_for_all_of_them_and_joins_a_node_alone_or_a_group(self):
+        far = self.start("far", *IDLE, "--gossip", "127.0.0.1:7420")
+        alone, near = (self.start(name, *IDLE, "--join", "swarm.test:7420") for name in ["alone", "near"])
+        other = self.start("other", *IDLE, "--join", near.gossip)
         other.await_alive(2)
-        far.await_alive(2)
-        self.name_hosts("127.0.0.1")
-        for node in [far, near, other]:
+        time.sleep(1)
+        alone.await_alive(1, limit=0)
+        self.name_hosts("127.0.0.9", "127.0.0.1")  # nobody is at the first
+        for node in [far, alone, near, other]:
             node.await_alive(4)
 
     def test_a_node_that_listens_with_ipv4_announces_the_ipv4_address_of_its_name(self):
         self.name_hosts("::1", "127.0.0.9")
-        node = self.start("node", *IDLE, "--gossip", "127.0.0.1:0", "--advertise", NAME)
+        node = self.start("node", *IDLE, "--advertise", "swarm.test")
         self.assertRegex(node.status()["node"]["gossip"], r"^127\.0\.0\.9:\d+$")
 
 
-class Router:
-    """What a router with a mapped port does: what comes to `outside` goes to `inside`, and answers come back."""
+class Pods(OwnNetwork):
+    """Nodes that find each other by the names of manifests/."""
 
-    def __init__(self, outside):
-        self.udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.udp.bind((outside, 0))
-        self.port = self.udp.getsockname()[1]
-        self.tcp = socket.create_server((outside, self.port))
-        self.inside = None
-        self.is_over = False
-        self.flows = {}
-        self.datagrams = 0
+    seeds = re.search(r"HOGWILD_JOIN: (\S+)", (REPOSITORY / "manifests/base/settings.yaml").read_text()).group(1)
 
-    def lead_to(self, inside):
-        self.inside = inside
-        threading.Thread(target=self.pass_datagrams, daemon=True).start()
-        threading.Thread(target=self.accept, daemon=True).start()
+    @needs_tool("iptables")
+    def test_pods_meet_in_time_where_missing_names_are_cached(self):
+        addresses = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
+        # As kube-proxy does it: the Service has an address that no pod has.
+        shell("ip route add 10.96.0.0/16 dev lo src 127.0.0.1")
+        shell(f"iptables -t nat -A OUTPUT -d 10.96.0.1 -p tcp --dport 7420 -j DNAT --to-destination {addresses[0]}:7420")
+        names = CachingNames(self, "127.0.0.2", {"hogwild-0": ["10.96.0.1"]})
+        began = time.monotonic()
+        pods = [self.start(f"hogwild-{number}", *IDLE, "--gossip", f"{address}:7420", "--http", f"{address}:7421", "--join", self.seeds)
+                for number, address in enumerate(addresses)]
+        wait_until(lambda: any("hogwild-gossip" in question for question in list(names.missing)), "a pod asks too early")
+        names.records["hogwild-gossip"] = addresses
+        for pod in pods:
+            pod.await_alive(3, limit=5)
+        self.assertLess(time.monotonic() - began, 5)
 
-    def close(self):
-        self.is_over = True
-        self.udp.close()
-        self.tcp.close()
+    def test_a_pod_that_stays_alone_begins_at_once(self):
+        CachingNames(self, "127.0.0.2", {})
+        seeds = self.seeds.replace("hogwild-0", socket.gethostname())
+        pod = self.start("hogwild-0", "--gossip", "127.0.0.1:7420", "--join", seeds, "--train", TRAIN, "--on-finish", "serve")
+        pod.await_finished(limit=5)
+        self.assertNotIn("join_fails", pod.log)
 
-    def pass_datagrams(self):
-        """One socket for each outside peer, so that the answers of the inside find their way."""
-        with selectors.DefaultSelector() as selector, contextlib.suppress(OSError, ValueError):
-            selector.register(self.udp, selectors.EVENT_READ)
-            while not self.is_over:
-                for key, _ in selector.select(0.2):
-                    if key.fileobj is self.udp:
-                        data, peer = self.udp.recvfrom(65536)
-                        if peer not in self.flows:
-                            self.flows[peer] = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-                            selector.register(self.flows[peer], selectors.EVENT_READ, peer)
-                        self.datagrams += 1
-                        self.flows[peer].sendto(data, self.inside)
-                    else:
-                        with contextlib.suppress(OSError):
-                            self.udp.sendto(key.fileobj.recv(65536), key.data)
-
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                outer, _ = self.tcp.accept()
-                threading.Thread(target=self.pass_stream, args=(outer,), daemon=True).start()
-
-    def pass_stream(self, outer):
-        with outer, contextlib.suppress(OSError), socket.create_connection(self.inside) as inner:
-            back = threading.Thread(target=self.copy, args=(inner, outer), daemon=True)
-            back.start()
-            self.copy(outer, inner)
-            back.join()
-
-    @staticmethod
-    def copy(source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                target.sendall(data)
-            target.shutdown(socket.SHUT_WR)
+    def test_nodes_meet_by_name_where_there_is_no_ipv4(self):
+        """As docs/kubernetes.md sets it up. In one network they cannot all have the same port."""
+        addresses = ["fd00::1", "fd00::2", "fd00::3"]
+        for address in addresses:
+            shell(f"ip address add {address}/128 dev lo")
+        shell("ip address delete 127.0.0.1/8 dev lo")
+        CachingNames(self, "::1", {"hogwild-gossip": addresses, "hogwild-0": addresses[:1], "hogwild-http": addresses[:1]})
+        for number, address in enumerate(addresses):
+            node = self.start(f"hogwild-{number}", "--gossip", f"[::]:{7420 + 2 * number}", "--http", f"[::]:{7421 + 2 * number}", *DATA,
+                              "--advertise", address, "--http-host", "hogwild-http", "--insecure", "--join", self.seeds, "--expect", 3)
+            self.assertEqual(node.gossip, f"[{address}]:{7420 + 2 * number}")
+            if number == 0:  # it waits for the others
+                hogwild("status", "hogwild-http")
+        self.assert_same_result(self.nodes)
 
 
-class BehindARouter(SwarmTest):
-
+class Addresses(OwnNetwork):
+    @needs_tool("iptables")
     def test_a_run_with_a_node_that_only_one_mapped_port_leads_to(self):
-        router = Router("127.0.0.9")
-        self.addCleanup(router.close)
-        common = ["--train", swarm.TRAIN, "--test", swarm.TEST, "--expect", 2, "--epochs", "3"]
-        # Its own sockets are at 127.0.0.1; the others know 127.0.0.9 and the router's port alone.
-        port = swarm.free_port()
-        router.lead_to(("127.0.0.1", port))
-        hidden = self.start("hidden", *common, "--gossip", f"127.0.0.1:{port}",
-                            "--advertise", f"127.0.0.9:{router.port}")
-        other = self.start("other", *common, "--join", f"127.0.0.9:{router.port}")
-        self.assert_same_result([hidden, other])
-        self.assertGreater(router.datagrams, 10)
-        for node in [hidden, other]:
-            self.assertNotIn("member_suspect", node.log)
+        for protocol in ["tcp", "udp"]:
+            shell(f"iptables -t nat -A OUTPUT -d 127.0.0.9 -p {protocol} --dport 9000 -j DNAT --to-destination 127.0.0.1:7420")
+        shell("iptables -t mangle -A OUTPUT -d 127.0.0.9 -p udp --dport 9000")  # only counts
+        common = [*DATA, "--epochs", 3, "--log-level", 2]
+        nodes = self.start_together([*common, "--gossip", "127.0.0.1:7420", "--advertise", "127.0.0.9:9000"], common)
+        self.assert_same_result(nodes)
+        self.assertGreater(int(shell("iptables -t mangle -vnxL OUTPUT 1").split()[0]), 10)
+        self.assertNotIn("member_suspect", nodes[0].log + nodes[1].log)
 
-
-def has_ipv6():
-    with contextlib.suppress(OSError), socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
-        probe.bind(("::1", 0))
-        return True
-    return False
-
-
-@unittest.skipUnless(has_ipv6(), "there is no IPv6 here")
-class Ipv6(SwarmTest):
-
-    def test_a_run_over_ipv6(self):
-        at = ["--gossip", "[::1]:0", "--http", "[::1]:0"]
-        common = ["--train", swarm.TRAIN, "--test", swarm.TEST, "--expect", 2, "--epochs", "3", *at]
-        first = self.start("first", *common)
-        self.assertRegex(first.gossip, r"^\[::1\]:\d+$")
-        second = self.start("second", *common, "--join", first.gossip)
-        self.assert_same_result([first, second])
-
-
-# In a network of its own: 30 ports, and the UDP side of most of them taken.
-FEW_PORTS = """
-ip link set lo up
-echo "40000 40029" >/proc/sys/net/ipv4/ip_local_port_range
-exec python3 - "$1" <<'END'
-import socket, subprocess, sys
-taken = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for port in range(40000, 40030) if port % 5]
-for port, one in zip([port for port in range(40000, 40030) if port % 5], taken):
-    one.bind(("127.0.0.1", port))
-for number in range(10):
-    node = subprocess.Popen([sys.argv[1], "node", "--name", "n", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0",
-                             "--mode", "idle"], stderr=subprocess.PIPE, text=True)
-    print(node.stderr.readline(), end="")
-    node.kill()
-    node.wait()
-END
-"""
-
-
-# A host with a network and no default route. The second node joins the first one through localhost.
-NO_DEFAULT_ROUTE = """
-ip link set lo up
-ip link add lan type veth peer name wall
-ip address add 10.9.0.1/24 dev lan
-ip link set lan up
-ip link set wall up
-exec python3 - "$1" <<'END'
-import re, subprocess, sys
-join = []
-nodes = []
-for name in ["first", "second"]:
-    nodes.append(subprocess.Popen([sys.argv[1], "node", "--name", name, "--insecure", "--gossip", "0.0.0.0:0", "--http",
-                                   "127.0.0.1:0", "--mode", "idle", *join], stderr=subprocess.PIPE, text=True))
-    gossip = next(found for line in nodes[-1].stderr if (found := re.search("event=started .*gossip=([0-9.]+):([0-9]+)", line)))
-    print(gossip[1])
-    join = ["--join", "127.0.0.1:" + gossip[2]]
-for node in nodes:
-    node.kill()
-    node.wait()
-END
-"""
-
-
-@needs_tool("unshare")
-@needs_tool("ip")
-@unittest.skipIf(os.geteuid() != 0, "a network of one's own needs root")
-class OwnNetwork(SwarmTest):
-
-    def printed_by(self, script):
-        path = os.environ["PATH"] + ":/usr/sbin:/sbin"
-        return subprocess.run(["unshare", "--net", "sh", "-c", script, "sh", HOGWILD], capture_output=True, text=True, timeout=60,
-                              check=True, env={**os.environ, "PATH": path}).stdout
+    def test_a_run_on_the_loopback_address_of_ipv6_needs_no_key(self):
+        self.assert_same_result(self.start_swarm(2, "--epochs", 3, "--gossip", "[::1]:0", "--http", "[::1]:0"))
 
     def test_port_0_takes_one_that_is_free_for_tcp_and_udp(self):
-        self.assertEqual(self.printed_by(FEW_PORTS).count("event=started"), 10)
+        shell("echo 40000 40029 >/proc/sys/net/ipv4/ip_local_port_range")
+        for port in range(40000, 40030):
+            if port % 5:
+                self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
+        for _ in range(10):
+            self.start("node", *IDLE)
+            self.kill_nodes()
 
     def test_without_a_default_route_nodes_announce_an_address_that_other_machines_reach(self):
-        self.assertEqual(self.printed_by(NO_DEFAULT_ROUTE).split(), ["10.9.0.1"] * 2)
-
-
-class FirstOfItsCluster(SwarmTest):
+        shell("ip link add lan type veth peer name wall && ip address add 10.9.0.1/24 dev lan && ip link set lan up && ip link set wall up")
+        first = self.start("first", *IDLE, "--insecure", "--gossip", "0.0.0.0:7420")
+        second = self.start("second", *IDLE, "--insecure", "--gossip", "0.0.0.0:7422", "--join", "127.0.0.1:7420")
+        self.assertEqual([first.gossip, second.gossip], ["10.9.0.1:7420", "10.9.0.1:7422"])
 
     def test_a_name_that_leads_to_the_node_alone_lets_it_begin(self):
         """The only pod of a set finds itself behind the first name that it is to join through."""
-        address, nobody = (f"127.0.0.1:{swarm.free_port()}" for _ in range(2))
-        node = self.start("node-1", "--gossip", address, "--join", f"{address},{nobody}", "--train", swarm.TRAIN, "--on-finish", "serve")
-        self.assertEqual(node.request("/readyz")[0], 503)
-        node.await_status(lambda status: status["node"]["state"] == "finished", "it begins", limit=30)
-        self.assertEqual(node.request("/readyz")[0], 200)
+        node = self.start("node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve")
+        node.text("/readyz", status=503)
+        node.await_finished(limit=30)
+        node.text("/readyz")
 
 
-if __name__ == "__main__":
-    unittest.main()
+class UsualPorts(OwnNetwork):
+    """Commands without an address, and nodes of yesterday beside those of today."""
+
+    def start_usual(self, name, http, *arguments):
+        return self.start(name, "--gossip", f"127.0.0.1:{http - 1}", "--http", f"127.0.0.1:{http}", *DATA, *arguments)
+
+    def test_a_joiner_that_starts_first_leaves_the_usual_ports_to_its_seed(self):
+        joiner = self.spawn("node", "--name", "b", "--join", "localhost", cwd=self.directory)
+        wait_until(lambda: run("status").returncode == 0, "the joiner has its ports")
+        hogwild("node", "--name", "a", "--train", TRAIN, "--expect", 2, "--epochs", 1, cwd=self.directory)
+        self.assertEqual(joiner.wait(LIMIT_SECONDS), 0)
+
+    def test_any_node_of_this_machine_answers_when_the_first_one_is_gone(self):
+        first = self.start_usual("node-1", 7421, "--expect", 3, *ENDLESS)
+        rest = [self.start_usual(f"node-{i}", 7419 + 2 * i, "--expect", 3, "--join", first.gossip, *ENDLESS) for i in [2, 3]]
+        rest[0].await_training()
+        first.signal(SIGKILL)
+        first.end()
+        self.assertRegex(run("status").stdout, r"node\.name +node-2")
+        self.assertIn("node-3", run("members").stdout)
+        hogwild("leave", code=1)  # of 7421, and of no other node
+        hogwild("stop")
+        self.assert_same_result(rest, accuracy=None)
+
+    def test_a_run_under_way_is_meant_before_one_that_is_over(self):
+        self.start_usual("a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
+        said = r"This run ended \S+ s ago; its nodes serve the result"
+        wait_until(lambda: re.match(said, run("watch").stdout), said, limit=5)
+        self.assertIn("the run is over; hogwild leave", hogwild("stop", code=1).stderr)
+        new = self.start_usual("b", 7423, *ENDLESS)
+        new.await_training()
+        self.assertRegex(run("status").stdout, r"node\.name +b\n")
+        hogwild("stop")
+        new.assert_ends()
+
+    def test_a_first_node_says_that_another_one_has_the_usual_ports(self):
+        self.start_usual("a", 7421, "--expect", 2)
+        with Terminal([HOGWILD, "node", "--name", "b", "--train", TRAIN, "--expect", 2, "--out", self.directory / "b"]) as terminal:
+            terminal.await_text(r"(?s)(?=.*Port 7420 is taken).*--join 127\.0\.0\.1:7422\n")
+            terminal.process.send_signal(SIGINT)
+            self.assertEqual(terminal.end(), 130)

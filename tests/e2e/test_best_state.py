@@ -2,9 +2,8 @@
 
 import csv
 import json
-import unittest
 
-from swarm import SIGKILL, SwarmTest, cache, run
+from swarm import SIGKILL, SwarmTest, cache, hogwild, run
 
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 # So little regularisation on so few rows that the test loss soon rises.
@@ -21,11 +20,8 @@ class BestState(SwarmTest):
         best = float(rows[report["result"]["best_row"]]["loss"])
         self.assertLessEqual(best, min(losses) * 1.0002)
         self.assertAlmostEqual(best, report["result"]["test_loss"], places=6)
-        predicted = run("predict", "--model", node.out / "model.liblinear", "--data", TEST,
-                        "--output", node.out / "labels")
-        accuracy = report["result"]["test_accuracy"]
-        self.assertIn(f"{100 * accuracy:.2f}"[:4], predicted.stdout + predicted.stderr)
-        return report
+        predicted = hogwild("predict", "--model", node.out / "model.liblinear", "--data", TEST)
+        self.assertIn(f"accuracy {100 * report['result']['test_accuracy']:.4f}%", predicted.stderr)
 
     def test_a_run_stops_when_it_no_longer_improves(self):
         nodes = self.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
@@ -42,25 +38,13 @@ class BestState(SwarmTest):
             self.assertLess(min(losses), losses[-1])
             self.assertAlmostEqual(json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4)
 
-    def test_zero_switches_it_off(self):
-        nodes = self.start_swarm(1, "--epochs", "40", "--rate", "40000", "--early-stopping", "0", data=OVERFITS)
-        report = self.assert_same_result(nodes, accuracy=0.8)
-        self.assertEqual(report["result"]["stop_reason"], "epochs")
-        rows = (nodes[0].out / "val_stats.csv").read_text().splitlines()
-        self.assertLess(report["result"]["best_row"], len(rows) - 2)
-        self.check_model(nodes[0])
-
-    def test_the_best_weights_outlive_the_evaluator(self):
+    def test_without_early_stopping_the_best_weights_are_kept_and_outlive_the_evaluator(self):
         nodes = self.start_swarm(3, "--epochs", "80", "--rate", "20000", "--early-stopping", "0", data=OVERFITS)
         status = nodes[2].await_status(lambda s: (s["training"]["epoch"] or 0) > 40, "the best epoch is over")
         evaluator = next(node for node in nodes if node.name == status["cluster"]["evaluator"]["name"])
         evaluator.signal(SIGKILL)
         survivors = [node for node in nodes if node is not evaluator]
         report = self.assert_same_result(survivors, accuracy=0.8)
-        self.assertLess(report["result"]["best_row"], 50)
+        self.assertEqual(report["result"]["stop_reason"], "epochs")
+        self.assertLess(report["result"]["best_row"], min(50, len((survivors[0].out / "val_stats.csv").read_text().splitlines()) - 2))
         self.check_model(survivors[0])
-        self.check_model(survivors[1])
-
-
-if __name__ == "__main__":
-    unittest.main()

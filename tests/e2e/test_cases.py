@@ -3,19 +3,18 @@
     ## The name of a case
     --- a.csv                    a file: the lines up to the next line that begins with ---, $ or ##
     --- b.csv escaped            the same, joined without line ends; \\r, \\n and \\xNN stand for bytes
-    $ hogwild data info a.csv    a command in the directory of these files
+    $ hogwild data info a.csv    a shell command in the directory of these files
     a.csv: no rows               what it prints on standard output and standard error; … stands for any text
     [3]                          its exit code, where it is not 0
+
+Each file is a class of tests: `run.py test_cases.Csv` runs cases/csv.txt.
 """
 
 import pathlib
 import re
-import shlex
 import subprocess
-import tempfile
-import unittest
 
-from swarm import HOGWILD, LIMIT_SECONDS, clean_environment
+from swarm import LIMIT_SECONDS, SwarmTest, clean_environment
 
 CASES = pathlib.Path(__file__).parent / "cases"
 
@@ -31,41 +30,37 @@ def steps_of(text):
     return steps
 
 
-def write(directory, head, lines):
-    name, *form = head.split()
-    content = "".join(line + "\n" for line in lines).encode()
+def content_of(lines, form):
     if form == ["escaped"]:
-        content = "".join(lines).encode("latin-1", "backslashreplace").decode("unicode_escape").encode("latin-1")
-    (directory / name).write_bytes(content)
+        return "".join(lines).encode("latin-1", "backslashreplace").decode("unicode_escape").encode("latin-1")
+    return "".join(line + "\n" for line in lines).encode()
 
 
-class Cases(unittest.TestCase):
-    maxDiff = None
-
-    def check(self, directory, command, lines):
-        words = shlex.split(command)
-        self.assertEqual(words[0], "hogwild")
-        ended = subprocess.run([HOGWILD, *words[1:]], cwd=directory, env=clean_environment(), stdin=subprocess.DEVNULL,
-                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_SECONDS, check=False)
-        lines = [line for line in lines if line]
-        code = int(lines.pop()[1:-1]) if lines and re.fullmatch(r"\[\d+\]", lines[-1]) else 0
-        printed = ended.stdout.decode(errors="replace")
-        expected = "".join(line + "\n" for line in lines)
-        if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), printed, re.DOTALL):
-            self.assertEqual(printed, expected, command)
-        self.assertEqual(ended.returncode, code, command + "\n" + printed)
-
-    def test_cases(self):
-        for path in sorted(CASES.glob("*.txt")):
-            for case in re.split(r"^## ", path.read_text(), flags=re.MULTILINE)[1:]:
-                name, _, text = case.partition("\n")
-                with self.subTest(path.name, case=name), tempfile.TemporaryDirectory(prefix="hogwild-case-") as directory:
-                    for head, lines in steps_of(text):
-                        if head.startswith("$ "):
-                            self.check(directory, head[2:], lines)
-                        else:
-                            write(pathlib.Path(directory), head[4:], lines)
+def check(test, command, lines):
+    ended = subprocess.run(command, shell=True, cwd=test.directory, env=clean_environment(), stdin=subprocess.DEVNULL,
+                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_SECONDS, check=False)
+    lines = [line for line in lines if line]
+    code = int(lines.pop()[1:-1]) if lines and re.fullmatch(r"\[\d+\]", lines[-1]) else 0
+    printed = ended.stdout.decode(errors="replace")
+    expected = "".join(line + "\n" for line in lines)
+    if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), printed, re.DOTALL):
+        test.assertEqual(printed, expected, command)
+    test.assertEqual(ended.returncode, code, command + "\n" + printed)
 
 
-if __name__ == "__main__":
-    unittest.main()
+def as_test(text):
+    def test(self):
+        for head, lines in steps_of(text):
+            if head.startswith("$ "):
+                check(self, head[2:], lines)
+            else:
+                name, *form = head.split()[1:]
+                self.write(name, content_of(lines, form))
+
+    return test
+
+
+for path in CASES.glob("*.txt"):
+    cases = re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", path.read_text())
+    tests = {"test_" + re.sub(r"\W+", "_", title.lower()): as_test(text) for title, text in cases}
+    globals()[path.stem.title()] = type(path.stem.title(), (SwarmTest,), {**tests, "maxDiff": None})

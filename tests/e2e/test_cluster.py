@@ -7,13 +7,12 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
 import time
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, free_port, run, wait_until
+from swarm import HOGWILD, REPOSITORY, SIGTERM, SwarmTest, clean_environment, free_port, run, wait_until
 
 LAB = REPOSITORY.parent / "shared" / "kubelab" / "kubelab"
 GUIDE = (REPOSITORY / "docs" / "kubernetes.md").read_text()
@@ -120,7 +119,7 @@ class Cluster(SwarmTest):
 
         def end():  # what it started, too
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGTERM)
+                os.killpg(process.pid, SIGTERM)
             process.wait(30)
 
         self.addCleanup(end)
@@ -312,7 +311,3 @@ spec: {accessModes: [ReadOnlyMany], resources: {requests: {storage: 1Gi}}}
 """
         self.shell(environment, f"kubectl apply -f - <<YAML{volumes}---{claim}YAML")
         self.addCleanup(self.shell, environment, f"kubectl delete persistentvolume data-{os.getpid()} work-{os.getpid()} --wait=false")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,214 +1,124 @@
-"""Commands of one process: exit codes, messages, files."""
+"""Commands of one process, where a file of cases/ cannot express what happens: signals, terminals, memory, binary rows."""
 
-import hashlib
-import json
 import os
-import re
+import pathlib
+import shlex
 import shutil
+import signal
+import struct
 import subprocess
+import sys
 import time
-import unittest
+from array import array
 
-from swarm import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment, needs_tool, run, wait_until
+from swarm import (ANY_PORTS, AT_ONCE, HOGWILD, REPOSITORY, SIGHUP, SIGINT, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, hogwild,
+                   needs_root, shell, synthetic_rows, wait_until)
+from terminal import Terminal
+
+signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
+ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
 
 
-class ExitCodes(SwarmTest):
+class Endings(SwarmTest):
+    def setUp(self):
+        super().setUp()
+        self.data, self.model = self.write("data.svm", ROWS), self.directory / "model"
+        self.endless = ["train", self.data, "--epochs", "1000000"]
 
-    def assert_refused(self, code, words, *arguments, **options):
-        ended = run(*arguments, **options)
-        self.assertEqual(ended.returncode, code, f"{arguments}: {ended.stdout}{ended.stderr}")
-        for word in words:
-            self.assertIn(word, ended.stderr, arguments)
+    def test_a_signal_ends_each_command_and_leaves_no_file(self):
+        hogwild("train", self.data, "--model", self.model, "--epochs", 1)
+        for number in [SIGINT, SIGTERM, SIGHUP]:
+            for command in ["predict --model model --data - --output labels", "data convert - c.svm.gz", "train - --model m"]:
+                process = self.spawn(*command.split(), cwd=self.directory)
+                print(ROWS, file=process.stdin, flush=True)
+                process.send_signal(number)
+                self.assertIn(process.wait(AT_ONCE), (128 + number, -number), command)  # -number: before main() began
+        self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
 
-    def test_wrong_usage_is_2_and_names_flag_value_and_what_is_right(self):
-        for arguments, words in [
-            (["node", "--lambda", "much"], ["--lambda", "much", "number"]),
-            (["node", "--train", "synth:nothing"], ["synth:nothing", "synth:rcv1"]),
-            (["train", "--train", "synth:rcv1?n=0"], ["synth:rcv1?n=0", "from 1"]),
-            (["data", "info", "synth:rcv1?n=x"], ["synth:rcv1?n=x", "number"]),
-        ]:
-            with self.subTest(arguments=arguments):
-                self.assert_refused(2, words, *arguments)
-        self.assert_refused(2, ["HOGWILD_LAMDA"], "node", env=clean_environment(HOGWILD_LAMDA="1"))
+    def test_ctrl_c_keeps_the_model_so_far_and_says_what_is_saved(self):
+        for arguments, said in [(["train", "-", "--model", self.model], "nothing was saved"), (self.endless, "the model was not saved"),
+                                ([*self.endless, "--model", self.model], f"{self.model} has the model so far")]:
+            process = self.spawn(*arguments)
+            if "-" in arguments:
+                process.stdin.write(2 * ROWS)  # more than a pipe holds: it reads
+            else:
+                wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "it trains")
+            process.send_signal(SIGINT)
+            self.assertIn(said, process.communicate(timeout=AT_ONCE)[1])
+            self.assertEqual([process.returncode, self.model.exists()], [130, "so far" in said])
 
-    def test_programs_get_a_json_object_per_line(self):
-        ended = run("train", "--train", TEST, "--epochs", 3, "--log-format", "json")
-        events = [json.loads(line) for line in ended.stdout.splitlines()]
-        self.assertEqual([event["event"] for event in events], ["evaluation"] * 3 + ["result"])
-        self.assertEqual(events[2]["epoch"], 3)
-        self.assertLess(events[3]["objective"], 1)
-        for arguments, code, reason in [(["--train", "nowhere"], 3, "nowhere"), (["--epochs", "x"], 2, "--epochs")]:
-            ended = run("train", *arguments, "--log-format=json")
-            self.assertEqual(ended.returncode, code)
-            error = json.loads(ended.stderr)
-            self.assertEqual([error["event"], error["command"], error["exit_code"]], ["error", "train", code])
-            self.assertIn(reason, error["reason"])
+    @needs_root
+    def test_the_first_process_of_a_container_can_be_stopped(self):
+        for number in [SIGINT, SIGTERM]:
+            with subprocess.Popen(["unshare", "--pid", "--kill-child", HOGWILD, *self.endless], stdout=subprocess.PIPE,
+                                  stderr=subprocess.DEVNULL, env=clean_environment()) as outer:
+                outer.stdout.readline()  # it trains
+                os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
+                self.assertEqual(outer.wait(AT_ONCE), 128 + number)
 
     def test_ends_with_its_parent_if_asked(self):
-        for command in [["train"], ["node", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"]]:
-            with self.subTest(command[0]):
-                shell = subprocess.Popen(
-                    ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", HOGWILD, *command, "--train", TEST,
-                     "--max-time", "60s", "--exit-with-parent", *([] if command[0] == "train" else ["--out", self.directory / "out"])],
-                    stdout=subprocess.PIPE, text=True, env=clean_environment())
-                with shell:
-                    process = int(shell.stdout.readline())
-                    time.sleep(0.5)  # until it has read its options
-                    self.assertTrue(os.path.exists(f"/proc/{process}"), "it ended before its parent")
-                    shell.kill()
-                wait_until(lambda process=process: not os.path.exists(f"/proc/{process}"), "it ended")
+        for command in [["train"], ["node", *ANY_PORTS]]:
+            words = [HOGWILD, *command, "--train", TEST, "--max-time", "60s", "--exit-with-parent"]
+            with subprocess.Popen(["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *words], stdout=subprocess.PIPE,
+                                  env=clean_environment(), cwd=self.directory) as parent:
+                process = pathlib.Path(f"/proc/{int(parent.stdout.readline())}")
+                time.sleep(0.5)  # until it has read its options
+                self.assertTrue(process.exists(), "it ended before its parent")
+                parent.kill()
+            wait_until(lambda process=process: not process.exists(), "it ended", limit=30)
 
-    def test_help_and_version_are_0(self):
-        for arguments in [["--help"], ["node", "--help"], ["data", "synth", "--help"]]:
-            ended = run(*arguments)
-            self.assertEqual(ended.returncode, 0)
-            self.assertIn("usage: hogwild", ended.stdout)
+    def test_a_cache_that_becomes_shorter_while_it_is_used_is_3_and_named(self):
+        shrinking = shutil.copy(TRAIN, self.directory)
+        process = self.spawn("train", shrinking, "--epochs", 1000000)
+        process.stdout.readline()  # it trains
+        os.truncate(shrinking, 5000)
+        self.assertIn("train.hwd: became shorter", process.communicate(timeout=AT_ONCE)[1])
+        self.assertEqual(process.returncode, 3)
+
+
+class Reading(SwarmTest):
+    def test_the_version_names_the_commit(self):
         commit = r" \([0-9a-f]{7,}(-dirty)?\)" if (REPOSITORY / ".git").exists() and shutil.which("git") else ""
-        self.assertRegex(run("--version").stdout, rf"^hogwild \d+\.\d+\.\d+{commit}\n$")
+        self.assertRegex(hogwild("--version").stdout, rf"^hogwild \d+\.\d+\.\d+{commit}\n$")
 
-    def test_unusable_data_is_3_with_file_line_and_column(self):
-        bad = self.directory / "bad.svm"
-        for text, place in [("+1 1:1\n+1 1:x\n", ":2:6"), ("+1 1:1\nabc 1:1\n", ":2:1"), ("+1 1:1 1:2\n", ":1:")]:
-            bad.write_text(text)
-            for command in [["train", "--train", bad], ["data", "info", bad]]:
-                with self.subTest(text=text, command=command[0]):
-                    self.assert_refused(3, [f"bad.svm{place}"], *command)
-        good = self.directory / "good.svm"
-        good.write_text("+1 1:1\n-1 2:1\n")
-        for text in ["", "\n\r\n# no row at all\n"]:
-            bad.write_text(text)
-            self.assert_refused(3, ["bad.svm: no rows"], "train", "--train", bad)
-            self.assert_refused(3, ["bad.svm: no rows"], "train", "--train", good, "--test", bad)
-        self.assert_refused(3, ["missing.svm"], "train", "--train", self.directory / "missing.svm")
+    def test_only_a_terminal_has_a_live_line_while_rows_come_and_it_goes_away(self):
+        rows = self.write("rows.svm", synthetic_rows(3000))
+        slowly = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
+        with Terminal(["sh", "-c", f"{slowly} >/dev/null"]) as terminal:
+            self.assertEqual(terminal.end(), 0)
+            self.assertRegex(terminal.read(), r"\rloading: 0\.00 GB, 0\.0 million rows, 0\.0\d GB/s\x1b\[K(?s:.*)\r\x1b\[K$")
+        self.assertRegex(shell(f"{slowly} 2>&1"), r"\Aname .*\nrows 3000\n")
 
-    def test_a_daemon_with_unusable_data_ends_with_3(self):
-        bad = self.directory / "bad.svm"
-        bad.write_text("+1 1:1\n+1 1:x\n")
-        node = self.start("node-1", "--train", bad)
-        self.assertEqual(node.end(limit=2), 3, node.log)
-        node.await_log("bad.svm:2:6")
+    def test_training_takes_the_memory_that_is_stated_and_not_much_less(self):
+        """The refusal of what does not fit stands on this figure: docs/data.md, "Memory"."""
+        features = 1_000_000
+        rows = self.write("rows.svm", [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)])
+        held_by_rows = features * (8 + 8 + 8)  # each feature comes once: an entry, its number, its mean square
+        program = 50 << 20  # and what the allocator holds
+        # A process counts the memory that its parent had at the start, so the parent is a small one.
+        measure = "from resource import *; import os, sys; assert not os.system(sys.argv[1]); print(getrusage(RUSAGE_CHILDREN).ru_maxrss)"
+        for threads in [1, 2]:
+            train = f"hogwild train {rows} --threads {threads} --epochs 2 --log-level 0 --model {self.directory}/m.bin"
+            peak = 1024 * int(shell(shlex.join([sys.executable, "-S", "-c", measure, train])))
+            stated = features * (72 + 16 * threads)
+            self.assertTrue(stated / 2 < peak < stated + held_by_rows + program, (threads, peak))
 
-    def test_an_unusable_model_is_3_with_file_line_and_column(self):
-        model = self.directory / "m"
-        rows = self.directory / "rows.svm"
-        rows.write_text("1 1:1\n")
-        model.write_text("solver_type L2R_LR\nnr_class x\n")
-        self.assert_refused(3, [f"{model}:2:10", '"x"', "2 to 65536"], "predict", "--model", model, "--data", rows)
-
-    def test_an_unusable_binary_model_is_3(self):
-        model, text = self.directory / "m.bin", self.directory / "m.txt"
-        rows = self.directory / "rows.svm"
-        rows.write_text("1 1:1\n-1 2:1\n")
-        for path in [model, text]:
-            ended = run("train", "--train", rows, "--model", path, "--seed", "1", "--threads", "1")
-            self.assertEqual(ended.returncode, 0, ended.stderr)
-        whole = model.read_bytes()
-        self.assertEqual(whole[:4], b"\x89HWM")
-        told = [run("predict", "--scores", "--model", path, "--data", rows).stdout for path in [model, text]]
-        self.assertEqual(told[0], told[1])
-        self.assertEqual(told[0].split()[::2], ["1", "-1"])
-        for changed, word in [(whole[:-1], "checksum"), (whole[:20], "ends early"), (whole[:3], "first bytes"),
-                              (whole[:50] + b"x" + whole[51:], "checksum"), (whole + b"\0", "checksum"),
-                              (whole[:8] + b"\2" + whole[9:], "version 2")]:
-            with self.subTest(word=word, size=len(changed)):
-                model.write_bytes(changed)
-                self.assert_refused(3, [str(model), word], "predict", "--model", model, "--data", rows)
-
-    def test_values_too_large_for_the_sums_end_training_with_1(self):
-        rows = self.directory / "rows.svm"
-        for value in ["1e30", "2e9"]:
-            rows.write_text("+1 1:1 2:0.5\n-1 2:1 3:0.5\n" * 50 + f"+1 3:{value}\n")
-            for threads in ["1", "2"]:
-                with self.subTest(value=value, threads=threads):
-                    # With --l1 columns stay as they are.
-                    self.assert_refused(1, [str(rows), "of another size than the rest", "norms up to"], "train", "--train", rows,
-                                        "--threads", threads, "--l1", "1e-9")
-                    self.assertEqual(run("train", "--train", rows, "--threads", threads).returncode, 0)
-
-    def test_what_cannot_be_written_is_1_and_said_before_the_work(self):
-        rows = self.directory / "rows.svm"
-        rows.write_text("1 1:1\n-1 2:1\n")
-        nowhere = self.directory / "missing" / "m"
-        for flag in ["--model", "--report"]:
-            self.assert_refused(1, [str(nowhere)], "train", "--train", self.directory / "not read yet", flag, nowhere)
-        model = self.directory / "m"
-        self.assertEqual(run("train", "--train", rows, "--model", model).returncode, 0)
-        self.assert_refused(1, [str(nowhere)], "predict", "--model", model, "--data", rows, "--output", nowhere)
-        # A device is written to; nothing takes its place.
-        full = self.directory / "full"
-        full.symlink_to("/dev/full")
-        self.assert_refused(1, [str(full), "No space"], "predict", "--model", model, "--data", rows, "--output", full)
-        self.assert_refused(1, [str(full), "No space"], "train", "--train", rows, "--model", full)
-        self.assertTrue(full.is_symlink())
-
-    def test_rows_before_a_bad_one_are_predicted_and_no_file_is_left(self):
-        model, rows, output = (self.directory / name for name in ["m", "rows.svm", "out"])
-        rows.write_text("1 1:1\n-1 2:1\n")
-        self.assertEqual(run("train", "--train", rows, "--model", model).returncode, 0)
-        rows.write_text("1 1:1\n-1 2:1\n1 1:x\n")
-        self.assert_refused(3, ["rows.svm:3:5", '"x"'], "predict", "--model", model, "--data", rows, "--output", output)
-        self.assertEqual(sorted(path.name for path in self.directory.glob("out*")), [])
-
-    def test_a_port_that_is_taken_is_named(self):
-        first = self.start("node-1", "--mode", "idle")
-        second = run("node", "--gossip", "127.0.0.1:0", "--http", first.http)
-        self.assertEqual(second.returncode, 1, second.stderr)
-        self.assertIn(first.http, second.stderr)
-
-
-class OneMachine(SwarmTest):
-
-    def test_a_model_is_trained_and_used(self):
-        model, report, labels = (self.directory / name for name in ["m", "r.json", "labels"])
-        trained = run("train", "--train", "synth:rcv1?n=20000", "--test", "synth:rcv1", "--threads", "1", "--epochs", "3",
-                      "--model", model, "--report", report)
-        self.assertEqual(trained.returncode, 0, trained.stderr)
-        facts = json.loads(report.read_text())
-        for key in ["load_s", "train_s", "updates", "nonzeros", "test_accuracy", "test_loss", "objective", "threads",
-                    "epochs"]:
-            self.assertIn(key, facts)
-        self.assertEqual(facts["updates"], 60000)
-        self.assertGreater(facts["test_accuracy"], 0.9)
-
-        predicted = run("predict", "--model", model, "--data", "synth:rcv1", "--output", labels)
-        self.assertEqual(predicted.returncode, 0, predicted.stderr)
-        self.assertEqual(len(labels.read_text().splitlines()), 23149)
-        accuracy = float(re.search(r"ccuracy\D*([\d.]+)", predicted.stdout + predicted.stderr).group(1)) / 100
-        self.assertAlmostEqual(accuracy, facts["test_accuracy"], places=4)
-
-    @needs_tool("liblinear-predict")
-    def test_liblinear_reads_the_model_and_agrees(self):
-        model, rows, ours, theirs = (self.directory / name for name in ["m", "t.svm", "ours", "theirs"])
-        self.assertEqual(run("train", "--train", TRAIN, "--bias", "--model", model).returncode, 0)
-        self.assertEqual(run("data", "convert", TEST, rows).returncode, 0)
-        self.assertEqual(run("predict", "--model", model, "--data", rows, "--output", ours).returncode, 0)
-        subprocess.run(["liblinear-predict", rows, model, theirs], check=True, capture_output=True, timeout=60)
-        self.assertEqual([float(line) for line in ours.read_text().split()],
-                         [float(line) for line in theirs.read_text().split()])
-
-    def test_the_synthetic_sets_are_those_of_the_specification(self):
-        for part, digest in [("train", "d95985f75c478e9d161629b81d0a25ffc87d1d5ca3601ea54be1c177888d930f"),
-                             ("test", "e0ec334fef15f92232efd668a3c3905702cd38f644e26468f16c391391821c6c")]:
-            ended = run("data", "synth", f"synth:rcv1?n=1000&part={part}")
-            self.assertEqual(ended.returncode, 0, ended.stderr)
-            self.assertEqual(hashlib.sha256(ended.stdout.encode()).hexdigest(), digest)
-
-    def test_info_tells_what_a_set_holds_in_both_forms(self):
-        text = dict(line.split(maxsplit=1) for line in run("data", "info", TEST).stdout.splitlines())
-        facts = json.loads(run("data", "info", "--json", TEST).stdout)
-        for key in ["rows", "nonzeros", "features", "labels", "positive", "fingerprint"]:
-            self.assertIn(key, text)
-            self.assertIn(key, facts)
-        self.assertEqual(facts["rows"], 2000)
-        self.assertEqual(text["fingerprint"], facts["fingerprint"])
-
-    def test_a_converted_set_is_the_same_set(self):
-        packed = self.directory / "c.svm.gz"
-        self.assertEqual(run("data", "convert", TEST, packed).returncode, 0)
-        self.assertEqual(packed.read_bytes()[:2], b"\x1f\x8b")
-        self.assertEqual(json.loads(run("data", "info", "--json", packed).stdout)["fingerprint"],
-                         json.loads(run("data", "info", "--json", TEST).stdout)["fingerprint"])
-
-
-if __name__ == "__main__":
-    unittest.main()
+    def test_compressed_sparse_rows_are_the_same_set_as_their_text(self):
+        lines = synthetic_rows(3000)
+        starts, features, values, labels = array("Q", [0]), array("I"), array("f"), array("f")
+        for label, *entries in map(str.split, lines):
+            labels.append(float(label))
+            features.extend(int(entry.split(":")[0]) - 1 for entry in entries)
+            values.extend(float(entry.split(":")[1]) for entry in entries)
+            starts.append(len(features))
+        content = b"".join([b"\x89HWR\r\n\x1a\n", struct.pack("<3Q", len(labels), len(values), 0), starts, features, values, labels])
+        text, binary, model = self.write("t.svm", lines), self.write("t.csr", content), self.directory / "m"
+        training = ["--seed", 1, "--threads", 1, "--epochs", 2, "--model"]
+        hogwild("train", text, "--test", text, *training, model)
+        with open(os.memfd_create("rows"), "w+b", 0) as rows:
+            rows.write(content)
+            source = f"/dev/fd/{rows.fileno()}"
+            self.assertEqual(hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()]).stdout, model.read_text())
+        self.assertEqual(*(hogwild("predict", "--model", model, "--data", data).stdout for data in (text, binary)))
+        self.assertEqual(*(hogwild("data", "info", data).stdout.split("\n")[1:] for data in (text, binary)))
+        self.assertIn(b"expected svmlight text, or the name of a regular file", hogwild("train", "-", input=content, text=False, code=3).stderr)

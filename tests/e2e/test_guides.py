@@ -3,11 +3,9 @@
 import gzip
 import os
 import re
-import signal
-import subprocess
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, enter_own_network, needs_tool, run, wait_until
+from swarm import HOGWILD, REPOSITORY, SIGINT, SIGTERM, SwarmTest, enter_own_network, run, shell, synthetic_rows, wait_until
 from terminal import Terminal, without_controls
 from test_estimator import HAS_SKLEARN
 
@@ -32,7 +30,7 @@ ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # of the table of evaluations
 # Programs that run on, and what they show when the next command can be typed.
 RUNS_ON = {"hogwild node --train train.svm --http": ROW, "hogwild node": "https?://", "hogwild demo": "http://", "hogwild watch": ROW,
            "curl -N": "data"}
-ROWS = run("data", "synth", "synth:rcv1?n=10000").stdout.splitlines(True)
+ROWS = synthetic_rows(10000)
 
 
 def sections(document):
@@ -41,7 +39,7 @@ def sections(document):
     for part in re.split(r"(?m)^#+ (?=.*\n\n)", (REPOSITORY / document).read_text())[1:]:
         heading, text = part.split("\n", 1)
         blocks = re.findall(r"(?m)^```python\n((?:.*\n)*?)```|((?:^ {4}.*\n|^\n(?= {4}))+)", text)
-        blocks = [("python", python) if python else ("sh", re.sub("(?m)^    ", "", shell).strip("\n")) for python, shell in blocks]
+        blocks = [("python", python) if python else ("sh", re.sub("(?m)^    ", "", lines).strip("\n")) for python, lines in blocks]
         if blocks:
             found[heading] = blocks
     return found
@@ -56,20 +54,16 @@ def pattern(shown):
     return re.sub("|".join(f"({kind})" for kind in kinds) + r"|[^\W\d]+|.", part, shown)
 
 
-@needs_tool("ip")
-@unittest.skipIf(os.geteuid() != 0, "a network of its own, where the usual ports are free, needs root")
 class Guides(SwarmTest):
 
     def setUp(self):
         super().setUp()
         enter_own_network(self)
-        hosts = self.directory / "hosts"
-        hosts.write_text("127.0.0.1 localhost alpha node\n")
-        subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
+        shell(f"mount --bind {self.write('hosts', '127.0.0.1 localhost alpha node')} /etc/hosts")
         os.chdir(self.directory)
         self.write_data()
-        self.environment = {"PATH": f"{HOGWILD.parent}:{os.environ['PATH']}", "HOME": str(self.directory), "BINARY": str(HOGWILD),
-                            "HOGWILD_CLUSTER": "", "UPLOAD": "none", "TRAIN": "train.svm", "TEST": "test.svm"}
+        self.environment = {"HOME": str(self.directory), "BINARY": str(HOGWILD), "HOGWILD_CLUSTER": "", "UPLOAD": "none",
+                            "TRAIN": "train.svm", "TEST": "test.svm"}
         self.screens = {}
         self.running = []
         self.names = {}  # of Python blocks
@@ -113,7 +107,7 @@ class Guides(SwarmTest):
         for command, terminal in self.running:
             if terminal.process.poll() is None:
                 terminal.process.terminate()
-            self.assertIn(terminal.end(), [0, 130, 143, -signal.SIGTERM], f"{command}\n{terminal.read()}")
+            self.assertIn(terminal.end(), [0, 130, 143, -SIGTERM], f"{command}\n{terminal.read()}")
         self.running = []
 
     def follow(self, document, before=None, after=None):
@@ -158,7 +152,7 @@ class Guides(SwarmTest):
             self.await_shown(terminal, pattern(shown.split("\n")[0]))
             self.type("hogwild stop")
             self.await_shown(terminal, pattern(shown))
-            terminal.process.send_signal(signal.SIGINT)
+            terminal.process.send_signal(SIGINT)
 
         def look_at_predictions():
             self.assertEqual((self.directory / "result.csv").read_text(),
@@ -254,7 +248,3 @@ class Names(unittest.TestCase):
         option = r"(?<![\w-])--[a-z][a-z0-9-]+"
         named = {name for document in documents for name in re.findall(option, document.read_text())}
         self.assertEqual(named - set(re.findall(option, known)) - OPTIONS_OF_OTHERS, set())
-
-
-if __name__ == "__main__":
-    unittest.main()

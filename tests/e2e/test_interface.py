@@ -1,21 +1,21 @@
-"""The HTTP interface as programs use it: its own description, Prometheus, predictions, events, hostile clients."""
+"""The HTTP interface as programs use it: its own description, Prometheus, events, hostile clients."""
 
 import contextlib
 import fnmatch
 import http.client
 import json
-import socket
+import re
 import subprocess
 import time
 import unittest
 import urllib.parse
 
+from swarm import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, needs_tool, run, wait_until
+
 try:
     import jsonschema
 except ImportError:
     jsonschema = None
-
-from swarm import FILES, TEST, TRAIN, SwarmTest, free_port, needs_tool, run, wait_until
 
 CLOSED_TYPES = ["application/json", "application/problem+json"]
 
@@ -33,10 +33,10 @@ def closed(schema):
 @unittest.skipIf(jsonschema is None, "python3-jsonschema is not installed")
 class Description(SwarmTest):
 
-    def check(self, node, doc, path, operation, url=None, method="GET", body=None):
+    def check(self, node, doc, operation, url, method="GET", body=None):
         """One real answer against what the document says of it."""
-        status, headers, text = node.request(url or path, method=method, body=body)
-        where = f"{method} {url or path}: {status} {text[:300]}"
+        status, headers, text = node.request(url, method=method, body=body)
+        where = f"{method} {url}: {status} {text[:300]}"
         response = operation["responses"]["2XX" if status < 300 else "default"]
         kind = headers["Content-Type"].split(";")[0]
         content = [content for known, content in response["content"].items() if fnmatch.fnmatch(kind, known)]
@@ -59,21 +59,18 @@ class Description(SwarmTest):
                     url = path.replace("{file}", "page.css" if "assets" in path else "report.json").replace("{id}", "0" * 32)
                     if path == "/v1/events" or method != "get":
                         continue
-                    seen.add(self.check(node, doc, path, operation, url))
-                    self.check(node, doc, path, operation, f"{url}?surely=wrong")
+                    seen.add(self.check(node, doc, operation, url))
+                    self.check(node, doc, operation, f"{url}?surely=wrong")
                     for parameter in operation.get("parameters", []):
                         for value in parameter["schema"].get("enum", []) if parameter["in"] == "query" else []:
-                            self.check(node, doc, path, operation, f"{url}?{parameter['name']}={value}")
-        actions = doc["paths"]
-        self.check(node, doc, "/v1/predict", actions["/v1/predict"]["post"], method="POST", body="1 5:1\n")
-        self.check(node, doc, "/v1/predict", actions["/v1/predict"]["post"], method="POST", body="1 0:1\n")
-        self.check(node, doc, "/v1/stop", actions["/v1/stop"]["post"], method="POST")
-        self.check(node, doc, "/v1/join", actions["/v1/join"]["post"], method="POST", body="{}")
-        self.check(node, doc, "/v1/join", actions["/v1/join"]["post"], method="POST", body='{"address":"127.0.0.1:1"}')
-        self.check(node, doc, "/v1/log-level", actions["/v1/log-level"]["put"], url="/v1/log-level?level=1", method="PUT")
-        for member in node.json("/v1/members")["members"]:
-            self.check(node, doc, "/v1/members/{id}", actions["/v1/members/{id}"]["delete"], url=f"/v1/members/{member['id']}", method="DELETE")
-        self.check(node, doc, "/v1/members/{id}", actions["/v1/members/{id}"]["delete"], url="/v1/members/nobody", method="DELETE")
+                            self.check(node, doc, operation, f"{url}?{parameter['name']}={value}")
+        members = [member["id"] for member in node.json("/v1/members")["members"]]
+        for method, url, body in [("POST", "/v1/predict", "1 5:1\n"), ("POST", "/v1/predict", "1 0:1\n"), ("POST", "/v1/stop", None),
+                                  ("POST", "/v1/join", "{}"), ("POST", "/v1/join", '{"address":"127.0.0.1:1"}'),
+                                  ("PUT", "/v1/log-level?level=1", None),
+                                  *(("DELETE", f"/v1/members/{member}", None) for member in [*members, "nobody"])]:
+            path = "/v1/members/{id}" if method == "DELETE" else url.split("?")[0]
+            self.check(node, doc, doc["paths"][path][method.lower()], url, method, body)
         self.check_events(node, doc)
         return seen
 
@@ -84,24 +81,17 @@ class Description(SwarmTest):
             jsonschema.Draft202012Validator(schema, resolver=jsonschema.RefResolver.from_schema(doc)).validate(data)
 
     def test_every_answer_is_as_the_document_says(self):
-        finished = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--on-finish", "serve")
-        rounds = self.start("node-4", "--mode", "sync", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--on-finish", "serve")
-        idle = self.start("node-2", "--mode", "idle")
-        peer = self.start("node-3", "--mode", "idle", "--join", idle.gossip)
-        idle.await_alive(2)
-        finished.await_status(lambda status: status["node"]["state"] == "finished", "finished")
-        self.assertIn(200, self.check_all(finished))
-        rounds.await_status(lambda status: status["node"]["state"] == "finished", "finished")
-        self.check_all(rounds)
+        for mode in ["async", "sync"]:
+            self.assertIn(200, self.check_all(self.start_finished("--mode", mode)))
+        idle, peer = self.start_idle(2)
         peer.process.kill()
         self.check_all(idle)
 
 
-def events(node, last_event_id, is_enough, limit=30):
+def events(node, last_event_id, is_enough):
     """What /v1/events says, [(type, data)], until is_enough(that)."""
-    host, port = node.http.rsplit(":", 1)
     seen = []
-    with socket.create_connection((host, int(port)), timeout=limit) as connection:
+    with connect(node.http) as connection:
         connection.sendall(f"GET /v1/events HTTP/1.1\r\nHost: {node.http}\r\nLast-Event-ID: {last_event_id}\r\n\r\n".encode())
         stream = connection.makefile("r", encoding="utf-8", newline="\n")
         kind = None
@@ -139,7 +129,7 @@ class Events(SwarmTest):
 class Logs(SwarmTest):
 
     def test_levels_are_what_they_say_and_change_while_it_runs(self):
-        nodes = self.start_swarm(2, "--max-time", "60s", "--rate", "4000", "--early-stopping", "0")
+        nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
 
         def shown(event):
@@ -172,44 +162,19 @@ class Waiting(SwarmTest):
                 self.assertEqual((config["settings"]["lambda"], config["sources"]["lambda"]), (0.001, "flag"))
 
 
-class Predictions(SwarmTest):
-
-    def test_they_are_those_of_the_command(self):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--on-finish", "serve")
-        node.await_status(lambda status: status["node"]["state"] == "finished", "finished")
-        rows, model = self.directory / "rows.svm", self.directory / "model.bin"
-        self.assertEqual(run("data", "synth", "synth:rcv1?n=300&part=test", rows).returncode, 0)
-        host, port = node.http.rsplit(":", 1)
-        with contextlib.closing(http.client.HTTPConnection(host, int(port), timeout=10)) as connection:
-            connection.request("GET", "/v1/model.bin")
-            model.write_bytes(connection.getresponse().read())
-        status, headers, text = node.request("/v1/predict", method="POST", body=rows.read_bytes())
-        self.assertEqual((status, headers["Content-Type"]), (200, "text/plain; charset=utf-8"))
-        self.assertEqual(text, run("predict", "--model", model, "--data", rows, "--scores").stdout)
-        self.assertEqual(len(text.splitlines()), 300)
-        tag = node.request("/v1/model.liblinear")[1]["ETag"]
-        self.assertEqual(node.request("/v1/model.liblinear", headers={"If-None-Match": tag})[0], 304)
-
-
 class RealPrometheus(SwarmTest):
 
     @needs_tool("prometheus")
     def test_it_scrapes_a_swarm_without_an_error(self):
-        nodes = self.start_swarm(2, "--max-time", "60s", "--rate", "2000", "--early-stopping", "0")
+        nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
-        config = self.directory / "prometheus.yml"
-        targets = ", ".join(f'"{node.http}"' for node in nodes)
-        config.write_text("global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
-                          f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: [{targets}]}}]}}]\n")
+        targets = json.dumps([node.http for node in nodes])
+        config = self.write("prometheus.yml", "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
+                                              f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n")
         port = free_port()
-        with (self.directory / "prometheus.log").open("wb") as log:
-            process = subprocess.Popen(["prometheus", f"--config.file={config}", f"--storage.tsdb.path={self.directory / 'tsdb'}",
-                                        f"--web.listen-address=127.0.0.1:{port}"], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
-
-        def stop():
-            process.kill()
-            process.wait()
-        self.addCleanup(stop)
+        process = self.enterContext(subprocess.Popen(["prometheus", f"--config.file={config}", f"--web.listen-address=127.0.0.1:{port}",
+                                                      "--log.level=error", f"--storage.tsdb.path={self.directory}/tsdb"]))
+        self.addCleanup(process.kill)
 
         def query(expression):
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
@@ -217,7 +182,7 @@ class RealPrometheus(SwarmTest):
                 return [float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]]
 
         def is_scraped():
-            self.assertIsNone(process.poll(), (self.directory / "prometheus.log").read_text())
+            self.assertIsNone(process.poll())
             with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
                 return query('sum(rate(hogwild_updates_total{source="local"}[5s]))')
             return None
@@ -234,54 +199,32 @@ class Hostile(SwarmTest):
 
     def test_short_rows_have_no_endless_answer(self):
         # Each row of two bytes would get a line of 60 scores.
-        data = self.directory / "classes.svm"
-        data.write_text("".join(f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)))
-        node = self.start("node-1", "--train", data, "--test", data, "--epochs", "2", "--on-finish", "serve")
-        node.await_status(lambda status: status["node"]["state"] == "finished", "finished")
-        status, _, answer = node.request("/v1/predict", "POST", body="1\n" * 8738)
-        self.assertEqual((status, answer.count("\n")), (200, 8738))
-        status, _, answer = node.request("/v1/predict", "POST", body="1\n" * (1 << 19))
-        self.assertEqual(status, 400, answer[:200])
-        self.assertIn("expected 8738 rows at most", answer)
+        node = self.start_finished(data=["--train", self.write("classes.svm", [f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)])])
+        self.assertEqual(node.text("/v1/predict", "POST", "1\n" * 8738).count("\n"), 8738)
+        self.assertIn("expected 8738 rows at most", node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400))
 
     def test_slow_clients_and_floods_keep_nobody_out_and_training_goes_on(self):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--max-time", "60s", "--rate", "4000", "--early-stopping", "0")
-        node.await_training()
-        host, port = node.http.rsplit(":", 1)
-        held = []
-        self.addCleanup(lambda: [connection.close() for connection in held])
-
-        def attack(bytes_sent, count):
-            for _ in range(count):
-                connection = socket.create_connection((host, int(port)), timeout=10)
-                connection.sendall(bytes_sent)
-                held.append(connection)
+        node = self.start("node-1", *DATA, *ENDLESS)
+        before = node.await_training()["training"]["updates_total"]
 
         def latency():
             begin = time.monotonic()
-            self.assertEqual(node.request("/livez")[0], 200)
+            node.text("/livez")
             return time.monotonic() - begin
-        usual = max(latency() for _ in range(5))  # of this machine, with whatever else it does now
 
-        def check(what):
-            self.assertLess(latency(), 1 + 20 * usual, what)
-        before = node.status()
-        memory = lambda: float([line for line in node.request("/metrics")[2].splitlines()  # noqa: E731
-                                if line.startswith("process_resident_memory_bytes ")][0].split()[1])
-        resident = memory()
-        for what, count, sent in [
-                ("nothing sent", 150, b""), ("half a header", 150, b"GET / HTTP/1.1\r\nHost: 1"),
-                ("half a body", 150, b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000000\r\n\r\n1 1:1"),
-                ("answers not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
-                ("many at once", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50)]:
-            attack(sent, count)
-            check(what)
-        while held:
-            held.pop().close()
-        check("after all")
+        def memory():
+            return float(re.search(r"(?m)^process_resident_memory_bytes (\S+)", node.text("/metrics"))[1])
+
+        resident, longest = memory(), 1 + 20 * max(latency() for _ in range(5))  # on this machine, with whatever else it does now
+        with contextlib.ExitStack() as held:
+            for what, count, sent in [
+                    ("nothing sent", 150, b""), ("half a header", 150, b"GET / HTTP/1.1\r\nHost: 1"),
+                    ("half a body", 150, b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000000\r\n\r\n1 1:1"),
+                    ("answers not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
+                    ("many at once", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50)]:
+                for _ in range(count):
+                    held.enter_context(connect(node.http)).sendall(sent)
+                self.assertLess(latency(), longest, what)
+        self.assertLess(latency(), longest, "after all")
         self.assertLess(memory() - resident, 100e6)
-        node.await_status(lambda now: now["training"]["updates_total"] > before["training"]["updates_total"] + 4000, "training goes on")
-
-
-if __name__ == "__main__":
-    unittest.main()
+        node.await_status(lambda now: now["training"]["updates_total"] > before + 4000, "training goes on")

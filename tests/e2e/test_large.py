@@ -1,14 +1,11 @@
 """Text that is larger than the memory: converted, trained on, and described."""
 
 import contextlib
-import gzip
 import json
 import os
-import subprocess
 import tempfile
-import unittest
 
-from swarm import HOGWILD, SwarmTest, clean_environment, control_group, run
+from swarm import SwarmTest, clean_environment, control_group, hogwild, run, shell
 
 MEBIBYTE = 1 << 20
 
@@ -19,27 +16,21 @@ class LargerThanTheMemory(SwarmTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.data = cls.enterClassContext(tempfile.TemporaryDirectory()) + "/"
-        text = cls.data + "all.svm"
-        assert run("data", "synth", "synth:rcv1?n=60000&part=train", text).returncode == 0
-        with open(text, "rb") as rows:
-            lines = rows.readlines()
-        for part in range(3):
-            with gzip.open(f"{cls.data}part-{part}.svm.gz", "wb", compresslevel=1) as packed:
-                packed.writelines(lines[part * 20000:(part + 1) * 20000])
+        shell(f"cd {cls.data} && hogwild data synth 'synth:rcv1?n=60000&part=train' all.svm && "
+              "split -d -a 1 -l 20000 --filter 'gzip -1 >$FILE.svm.gz' all.svm part-")
 
-    def run_small(self, *arguments, **environment):
+    def run_small(self, *arguments, code=0, **environment):
         """With less memory than the rows take, which is 37 MiB."""
         with control_group("memory", memory__limit_in_bytes=60 * MEBIBYTE) as enter:
-            return run(*arguments, preexec_fn=enter, env={**clean_environment(), "TMPDIR": str(self.directory), **environment})
+            return hogwild(*arguments, code=code, preexec_fn=enter, env={**clean_environment(), "TMPDIR": str(self.directory), **environment})
 
     def test_one_file_and_many_become_the_same_cache_as_with_enough_memory(self):
         expected = self.directory / "expected.hwd"
-        self.assertEqual(run("data", "convert", self.data + "all.svm", expected).returncode, 0)
+        hogwild("data", "convert", self.data + "all.svm", expected)
         for source in [self.data + "all.svm", self.data + "part-*.svm.gz"]:
             with self.subTest(source):
                 cache = self.directory / "small.hwd"
-                ended = self.run_small("data", "convert", source, cache)
-                self.assertEqual(ended.returncode, 0, ended.stderr)
+                self.run_small("data", "convert", source, cache)
                 self.assertEqual(cache.read_bytes(), expected.read_bytes())
                 self.assertEqual(sorted(os.listdir(self.directory)), ["expected.hwd", "small.hwd"])
 
@@ -47,9 +38,12 @@ class LargerThanTheMemory(SwarmTest):
         wide = self.directory / "wide.svm"
         wide.write_text("".join(f"{row % 2} {' '.join(f'{id}:1' for id in range(row + 1, 2_500_000, 25_000))}\n" for row in range(25_000)))
         for command in [["train", wide], ["data", "convert", wide, self.directory / "wide.hwd"]]:
-            ended = self.run_small(*command)
-            self.assertEqual(ended.returncode, 1, ended.stderr)
+            ended = self.run_small(*command, code=1)
             self.assertRegex(ended.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
+
+    def test_too_many_weights_are_refused_early_with_both_figures(self):
+        rows = self.write("wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])  # 1,500 classes
+        self.assertRegex(self.run_small("train", rows, "--threads", 1, code=1).stderr, r"needs \d+ MiB of memory, and \d\d MiB are available")
 
     def test_training_gives_the_same_model_as_with_enough_memory(self):
         for test in ["10%", "synth:rcv1?n=1000", self.data + "part-1.svm.gz"]:
@@ -58,36 +52,28 @@ class LargerThanTheMemory(SwarmTest):
                              "--epochs", 1, "--model", "-"]
                 expected = run(*arguments)
                 ended = self.run_small(*arguments)
-                self.assertEqual(ended.returncode, 0, ended.stderr)
                 self.assertEqual(ended.stdout, expected.stdout)
                 self.assertEqual(os.listdir(self.directory), [])
 
     def test_info_needs_no_memory_for_the_rows_of_text_or_cache(self):
         cache = self.directory / "t.hwd"
-        self.assertEqual(run("data", "convert", self.data + "all.svm", cache).returncode, 0)
+        hogwild("data", "convert", self.data + "all.svm", cache)
         expected = json.loads(run("data", "info", "--json", self.data + "all.svm").stdout)
         for source in [self.data + "all.svm", cache]:
             ended = self.run_small("data", "info", "--json", source)
-            self.assertEqual(ended.returncode, 0, ended.stderr)
             self.assertEqual({**json.loads(ended.stdout), "name": ""}, {**expected, "name": ""})
 
     def test_too_little_memory_and_disk_is_said_with_both_figures_before_the_data_are_read(self):
         for arguments in [["train", "--train", self.data + "all.svm"], ["train", "--train", self.data + "part-*.svm.gz"]]:
-            ended = self.run_small(*arguments, TMPDIR="/proc")  # which has no room
-            self.assertEqual(ended.returncode, 1, ended.stderr)
+            ended = self.run_small(*arguments, TMPDIR="/proc", code=1)  # which has no room
             self.assertRegex(ended.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
             self.assertRegex(ended.stderr, r"on disk they take [678]\d MiB for a while, and /proc has 0 MiB")
 
     def test_a_killed_conversion_leaves_nothing_behind(self):
         with control_group("memory", memory__limit_in_bytes=60 * MEBIBYTE) as enter:
-            process = subprocess.Popen([HOGWILD, "data", "convert", "-", self.directory / "t.hwd"], stdin=subprocess.PIPE,
-                                       stderr=subprocess.DEVNULL, env=clean_environment(), preexec_fn=enter)
+            process = self.spawn("data", "convert", "-", self.directory / "t.hwd", text=False, preexec_fn=enter)
             with open(self.data + "all.svm", "rb") as text, contextlib.suppress(BrokenPipeError), process.stdin as pipe:
                 pipe.write(text.read(60 * MEBIBYTE))  # returns when nearly all of it was taken
                 process.kill()
             self.assertEqual(process.wait(60), -9)
         self.assertEqual(os.listdir(self.directory), [])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,31 +1,24 @@
 """`hogwild local` and `demo`: swarms on this machine. `hogwild watch`, which follows them and any other run."""
 
+import contextlib
 import os
 import pathlib
 import re
-import signal
 import subprocess
-import unittest
 
-from swarm import HOGWILD, TEST, TRAIN, SwarmTest, clean_environment, free_port, run, wait_until
+from swarm import (ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
+                   synthetic_rows, wait_until)
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
-SLOW = ["--rate", "5000", "--max-time", "60s"]
 
 
 def processes_below(directory):
-    """Ids of processes with that directory on their command line: each test has one of its own."""
+    """Command lines with that directory: each test has one of its own."""
     found = []
-    for entry in pathlib.Path("/proc").iterdir():
-        if not entry.name.isdigit():
-            continue
-        try:
-            command = (entry / "cmdline").read_bytes()
-        except OSError:
-            continue
-        if str(directory).encode() in command:
-            found.append(int(entry.name))
-    return found
+    for file in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            found.append(file.read_bytes())
+    return [command for command in found if bytes(directory) in command]
 
 
 class Started:
@@ -63,8 +56,8 @@ class Local(SwarmTest):
     def begin(self, *arguments, **more):
         return Started(self, self.words(*arguments, **more), self.environment())
 
-    def run_to_end(self, *arguments, **more):
-        return run(*self.words("local", *arguments, **more), env=self.environment())
+    def run_to_end(self, *arguments, code=0, input=None, **more):
+        return hogwild(*self.words("local", *arguments, **more), code=code, input=input, env=self.environment())
 
     def assert_nothing_is_left(self):
         wait_until(lambda: processes_below(self.directory) == [], "the end of what was started", 15)
@@ -73,7 +66,6 @@ class Local(SwarmTest):
         for mode, name in [("async", "model.liblinear"), ("sync", "model.bin")]:
             model, weights = self.directory / name, self.directory / "weights.csv"
             ended = self.run_to_end(mode, "3", "--model", model, "--weights-csv", weights, out=mode)
-            self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
             self.assertRegex(ended.stdout, r"accuracy +9\d\.\d\d %")
             self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 3 nodes")
             self.assertRegex(ended.stdout, ROW)
@@ -86,7 +78,6 @@ class Local(SwarmTest):
 
     def test_level_0_shows_the_result_alone_and_a_run_without_test_data_says_so(self):
         ended = self.run_to_end("async", "2", "0", test=None)
-        self.assertEqual(ended.returncode, 0, ended.stderr)
         self.assertNotRegex(ended.stdout, ROW)
         self.assertRegex(ended.stdout, r"accuracy +unknown without test data, see --test")
         out = self.directory / "out" / "node-1"
@@ -94,22 +85,13 @@ class Local(SwarmTest):
                      run("train", TRAIN, "--epochs", "1").stdout]:
             self.assertIn("unknown without test data", text)
 
-    def test_the_help_of_the_main_commands_has_three_examples(self):
-        for command in ["node", "local", "demo", "watch", "train", "predict"]:
-            self.assertEqual(run(command, "--help").stdout.count(f"\n    hogwild {command}"), 3, command)
-
     def test_rows_from_standard_input_reach_all_nodes(self):
-        rows = run("data", "synth", "synth:rcv1?n=1000").stdout
-        ended = subprocess.run([HOGWILD, *map(str, self.words("local", "async", "2", train="-"))], input=rows, timeout=60,
-                               capture_output=True, text=True, env=self.environment(), check=False)
-        self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
-        self.assertIn("identical on all 2 nodes", ended.stdout)
+        self.assertIn("identical on all 2 nodes", self.run_to_end("async", 2, train="-", input="".join(synthetic_rows(1000))).stdout)
 
     def test_two_runs_at_once_do_not_collide(self):
         first = self.begin("local", "async", "2", "--rate", "10000", "--max-time", "4s")
         first.await_text("node-2  http://")
         second = self.run_to_end("async", "2")
-        self.assertEqual(second.returncode, 0, second.stdout + second.stderr)
         self.assertEqual(first.end(), 0, first.screen)
         ports = [set(re.findall(r"node-\d  http://127\.0\.0\.1:(\d+)", text)) for text in [second.stdout, first.screen]]
         self.assertEqual([len(found) for found in ports], [2, 2])
@@ -119,9 +101,9 @@ class Local(SwarmTest):
         self.assertNotEqual(*models)
 
     def test_a_signal_ends_all_and_tells_its_number(self):
-        for number, code in [(signal.SIGINT, 130), (signal.SIGTERM, 143), (signal.SIGHUP, 129)]:
+        for number, code in [(SIGINT, 130), (SIGTERM, 143), (SIGHUP, 129)]:
             with self.subTest(signal=number):
-                swarm = self.begin("local", "async", "2", "2", *SLOW)
+                swarm = self.begin("local", "async", "2", "2", *ENDLESS)
                 swarm.await_text("event=training_started")
                 os.killpg(swarm.process.pid, number)  # as a terminal does
                 self.assertEqual(swarm.end(), code, swarm.screen)
@@ -131,29 +113,19 @@ class Local(SwarmTest):
         # While the data are read, and while nodes train.
         for sign, data in [("Starting 2 nodes", "synth:rcv1?n=2000000"), ("event=training_started", TRAIN)]:
             with self.subTest(moment=sign):
-                swarm = self.begin("local", "async", "2", "2", *SLOW, train=data)
+                swarm = self.begin("local", "async", "2", "2", *ENDLESS, train=data)
                 swarm.await_text(sign)
                 swarm.process.kill()
                 swarm.end()
                 self.assert_nothing_is_left()
 
-    def test_data_that_cannot_be_used_end_it_with_3_and_the_reason_once(self):
-        bad = self.directory / "bad.svm"
-        bad.write_text("+1 1:x\n")
-        ended = self.run_to_end("async", "2", train=bad)
-        self.assertEqual(ended.returncode, 3, ended.stdout + ended.stderr)
-        self.assertEqual(ended.stderr.count("bad.svm:1:6"), 1)
-
     def test_too_little_memory_is_told_before_anything_starts(self):
-        ended = self.run_to_end("async", "1000", train="synth:rcv1?n=1000", test="synth:rcv1?n=400000&part=test")
-        self.assertEqual(ended.returncode, 1, ended.stdout + ended.stderr)
+        ended = self.run_to_end("async", "1000", train="synth:rcv1?n=1000", test="synth:rcv1?n=400000&part=test", code=1)
         self.assertRegex(ended.stderr, r"1000 nodes with \d+ features.* available")
         self.assertNotIn("http://", ended.stdout)
 
     def test_a_key_seals_the_run_and_lets_a_stranger_with_it_join(self):
-        key = self.directory / "a key"
-        key.touch(mode=0o600)
-        key.write_text(run("keygen").stdout)
+        key = self.write("a key", hogwild("keygen").stdout)
         swarm = self.begin("local", "async", "2", "2", "--key-file", key, "--rate", "10000", "--max-time", "6s")
         swarm.await_text("event=training_started")
         command = swarm.await_text(r"More nodes join with: (.*)").group(1)
@@ -176,8 +148,8 @@ class Local(SwarmTest):
         demo.await_text("node-3 died; 2 nodes go on")
         demo.await_text("Serving the result; Ctrl-C ends it")
         self.assertIn("identical on all 2 nodes", demo.screen)
-        self.assertEqual(run("status", address).returncode, 0)
-        demo.process.send_signal(signal.SIGINT)
+        hogwild("status", address)
+        demo.process.send_signal(SIGINT)
         self.assertEqual(demo.end(), 130)
         self.assert_nothing_is_left()
 
@@ -187,13 +159,12 @@ class Watch(SwarmTest):
     def test_it_goes_on_with_another_node_when_the_one_that_it_follows_dies(self):
         nodes = self.start_swarm(3, "--rate", "5000", "--max-time", "6s", "--loss-interval", "500ms")
         nodes[0].await_training()
-        with subprocess.Popen([HOGWILD, "watch", nodes[0].http], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                              env=clean_environment()) as watch:
-            for line in watch.stdout:
-                if re.search(ROW, line):
-                    break
-            nodes[0].signal(signal.SIGKILL)
-            rest, errors = watch.communicate(timeout=60)
+        watch = self.spawn("watch", nodes[0].http)
+        for line in watch.stdout:
+            if re.search(ROW, line):
+                break
+        nodes[0].signal(SIGKILL)
+        rest, errors = watch.communicate(timeout=60)
         self.assertEqual(watch.returncode, 0, errors)
         self.assertIn("node-1 died; 2 nodes go on", rest)
         self.assertIn(f"digest     {nodes[1].digest()}, model identical on all 2 nodes", rest)
@@ -201,17 +172,14 @@ class Watch(SwarmTest):
         self.assertEqual(updates, sorted(set(updates)))
 
     def test_a_run_that_is_over_and_served_is_told_from_its_beginning(self):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--on-finish", "serve")
-        node.await_status(lambda status: status["node"]["state"] == "finished", "the result")
+        node = self.start_finished()
         for command in ["watch", "top"]:  # its old name
-            ended = run(command, f"127.0.0.1:{free_port()}", node.http)
-            self.assertEqual(ended.returncode, 0, ended.stderr)
+            ended = hogwild(command, f"127.0.0.1:{free_port()}", node.http)
             self.assertRegex(ended.stdout, ROW)
             self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs")
 
     def test_a_model_that_only_guesses_is_named_wherever_the_result_is_shown(self):
-        rows = self.directory / "rows.svm"
-        rows.write_text("".join(f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)))  # the column has no information
+        rows = self.write("rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)])  # the column has no information
         advice = "the model is no better than always predicting the largest class"
         self.assertIn(advice, run("train", rows, "--test", rows, "--epochs", 20).stdout)
         node = self.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")
@@ -221,24 +189,13 @@ class Watch(SwarmTest):
         train_accuracy = float((node.out / "train_stats.csv").read_text().splitlines()[-1].split(",")[3])
         self.assertLess(train_accuracy, 0.55)  # of rows, not of four decisions per row
 
-    def test_nobody_there_is_an_error_at_once(self):
-        port = free_port()
-        ended = run("watch", f"127.0.0.1:{port}")
-        self.assertEqual((ended.returncode, ended.stdout), (1, ""))
-        self.assertIn(f"127.0.0.1:{port}: Connection refused", ended.stderr)
-
     def test_nodes_that_all_die_end_it_with_1(self):
-        nodes = self.start_swarm(2, *SLOW)
+        nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
-        with subprocess.Popen([HOGWILD, "watch", nodes[0].http], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                              env=clean_environment()) as watch:
-            watch.stdout.readline()
-            for node in nodes:
-                node.signal(signal.SIGKILL)
-            _, errors = watch.communicate(timeout=60)
+        watch = self.spawn("watch", nodes[0].http)
+        watch.stdout.readline()
+        for node in nodes:
+            node.signal(SIGKILL)
+        _, errors = watch.communicate(timeout=60)
         self.assertEqual(watch.returncode, 1)
         self.assertIn("no node of the run can be reached any more", errors)
-
-
-if __name__ == "__main__":
-    unittest.main()

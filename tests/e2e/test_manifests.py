@@ -2,11 +2,9 @@
 
 import json
 import re
-import subprocess
 import textwrap
-import unittest
 
-from swarm import LIMIT_SECONDS, REPOSITORY, SwarmTest, needs_tool
+from swarm import REPOSITORY, SwarmTest, needs_tool, shell
 
 MONITORING = REPOSITORY / "manifests" / "components" / "monitoring"
 RULES = textwrap.dedent((MONITORING / "rules.yaml").read_text().split("\nspec:\n")[1])
@@ -45,7 +43,7 @@ class Monitoring(SwarmTest):
         second.await_training()
         second.process.kill()
         first.await_status(lambda s: s["cluster"]["members"]["dead"] == 1, "node-2 is dead")
-        self.start("again", *settings, "--join", first.gossip, called="node-2")
+        self.start("node-2", *settings, "--join", first.gossip)
         first.await_status(lambda s: s["cluster"]["members"]["alive"] == 2 and s["training"]["test_loss"], "node-2 is back")
         return dict(re.findall(r"(?m)^(\w.*) (\S+)$", first.request("/metrics")[2]))
 
@@ -62,12 +60,5 @@ class Monitoring(SwarmTest):
         for alert, (name, values) in FAULTS.items():
             tests.append({"input_series": scraped("a", healthy) + scraped("b", {**healthy, name: values}),
                           "promql_expr_test": [finds('group by (alertname) (ALERTS{alertstate="firing"})', f'{{alertname="Hogwild{alert}"}}')]})
-        (self.directory / "rules.yaml").write_text(RULES)
-        (self.directory / "tests.yaml").write_text(json.dumps({"rule_files": ["rules.yaml"], "tests": [{"interval": "1m", **test} for test in tests]}))
-        checked = subprocess.run(["promtool", "test", "rules", self.directory / "tests.yaml"], capture_output=True, text=True,
-                                 check=False, timeout=LIMIT_SECONDS)
-        self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()
+        suite = {"rule_files": [self.write("rules.yaml", RULES).name], "tests": [{"interval": "1m", **test} for test in tests]}
+        shell(f"promtool test rules {self.write('tests.yaml', json.dumps(suite))}")

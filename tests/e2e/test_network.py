@@ -8,7 +8,7 @@ import subprocess
 import time
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, TRAIN, SwarmTest, alone, clean_environment, run, wait_until
+from swarm import HOGWILD, REPOSITORY, TRAIN, SwarmTest, alone, clean_environment, hogwild, wait_until
 
 NETLAB = REPOSITORY.parent / "shared" / "netlab" / "netlab"
 HOSTS = 5
@@ -34,10 +34,7 @@ class SeveralHosts(SwarmTest):
         self.environment = clean_environment(NETLAB_NAME=f"hogwild{os.getpid()}")
         self.netlab("up", HOSTS)
         self.addCleanup(self.netlab, "down")
-        key = self.directory / "key"
-        key.touch(mode=0o600)
-        key.write_text(run("keygen").stdout)
-        self.key = key
+        self.key = self.write("key", hogwild("keygen").stdout)
 
     def netlab(self, *arguments):
         return subprocess.run([NETLAB, *map(str, arguments)], capture_output=True, text=True, check=True, timeout=60,
@@ -65,6 +62,14 @@ class SeveralHosts(SwarmTest):
             wait_until(lambda at=host: wanted.items() <= self.counts(at).items(), f"h{host} sees {wanted}", limit)
         return time.monotonic() - start
 
+    def await_one_result(self, limit):
+        """The results of all hosts, which have one state."""
+        reports = [self.directory / f"out-{host}" / "report.json" for host in range(1, HOSTS + 1)]
+        wait_until(lambda: all(report.exists() for report in reports), "all have ended", limit)
+        results = [json.loads(report.read_text())["result"] for report in reports]
+        self.assertEqual(len({result["state_digest"] for result in results}), 1)
+        return results
+
     def assert_nobody_was_buried(self):
         for host in range(1, HOSTS + 1):
             self.assertNotIn("member_failed", self.log(host), f"h{host}")
@@ -75,8 +80,7 @@ class SeveralHosts(SwarmTest):
     @alone
     def test_loss_with_every_core_busy_buries_nobody(self):
         # 20 threads on the machine's cores; 10 %, then 25 % of what leaves each host is lost.
-        self.start_hosts("--train", TRAIN, "--threads", "4", "--max-time", "60s", "--early-stopping", "0", "--expect", HOSTS,
-                         "--on-finish", "serve")
+        self.start_hosts("--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve")
         for loss, seconds in [("10%", 8), ("25%", 12)]:
             self.netlab("loss", "all", loss)
             time.sleep(seconds)
@@ -95,15 +99,9 @@ class SeveralHosts(SwarmTest):
 
     def test_a_broken_link_keeps_nobody_out_of_a_run_by_rounds_and_delays_no_end(self):
         # The first host coordinates and ends the run. From then on nothing passes between it and the second one.
-        self.start_hosts("--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s",
-                         "--early-stopping", "0")
+        self.start_hosts("--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s")
         self.netlab("cut", 1, 2)
-        start = time.monotonic()
-        reports = [self.directory / f"out-{host}" / "report.json" for host in range(1, HOSTS + 1)]
-        wait_until(lambda: all(report.exists() for report in reports), "all have ended", 40)
-        self.assertLess(time.monotonic() - start, 12 + 8)
-        results = [json.loads(report.read_text())["result"] for report in reports]
-        self.assertEqual(len({result["state_digest"] for result in results}), 1)
+        results = self.await_one_result(limit=12 + 8)
         self.assertEqual([result["unreached"] for result in results], [[]] * HOSTS)
         self.assertGreater(results[0]["updates"], 0.8 * HOSTS * 2000 * 12)
 
@@ -111,26 +109,18 @@ class SeveralHosts(SwarmTest):
         # Nothing says that the packets are gone, as behind a tunnel whose routers are silent.
         for host in range(1, HOSTS + 1):
             self.netlab("exec", host, "iptables", "-A", "INPUT", "-i", "eth0", "-m", "length", "--length", "1281:65535", "-j", "DROP")
-        self.start_hosts("--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--early-stopping", "0",
-                         "--on-finish", "serve")
-        reports = [self.directory / f"out-{host}" / "report.json" for host in range(1, HOSTS + 1)]
-        wait_until(lambda: all(report.exists() for report in reports), "all have ended", 10)
-        results = [json.loads(report.read_text())["result"] for report in reports]
-        self.assertEqual(len({result["state_digest"] for result in results}), 1)
+        self.start_hosts("--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve")
+        results = self.await_one_result(limit=10)
         self.assertGreater(results[0]["updates"], 0.8 * (HOSTS - 1) * 4000 * 3)
 
     def test_slow_links_lose_no_work(self):
         # Full of news at their own speed the nodes would send a hundred times what passes.
         self.netlab("rate", "all", "5mbit")
-        self.start_hosts("--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--early-stopping", "0",
-                         "--on-finish", "serve")
-        reports = [self.directory / f"out-{host}" / "report.json" for host in range(1, HOSTS + 1)]
-        wait_until(lambda: all(report.exists() for report in reports), "all have ended", 90)
+        self.start_hosts("--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve")
+        self.await_one_result(limit=90)
         for host in range(1, HOSTS + 1):
             self.assertNotIn("work_lost", self.log(host), f"h{host}")
             self.assertIn("network_is_full", self.log(host), f"h{host}")
-        results = [json.loads(report.read_text())["result"] for report in reports]
-        self.assertEqual(len({result["state_digest"] for result in results}), 1)
 
     def test_an_interface_gets_another_address(self):
         self.start_hosts("--mode", "idle")
@@ -155,7 +145,3 @@ class SeveralHosts(SwarmTest):
         self.netlab("heal")
         seconds = self.await_counts(range(1, HOSTS + 1), alive=HOSTS, limit=15)
         self.assertLess(seconds, 12)  # the dead are asked each 2 to 10 s
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -11,7 +11,7 @@ import unittest
 import urllib.request
 
 import browser
-from swarm import SIGKILL, TEST, TRAIN, SwarmTest, run
+from swarm import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild
 
 AXE = "axe-core@4.10.3"
 PREFIX = "/clusters/rain/"  # of the proxy
@@ -49,13 +49,11 @@ class ThePage(SwarmTest):
         self.assertEqual(page.complaints, [])
         self.assertEqual([each for each in page.asked if not each.startswith(url)], [], "the page asks elsewhere")
 
-    def start_finished(self):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "3", "--on-finish", "serve")
-        node.await_status(lambda status: status["node"]["state"] == "finished", "finished")
-        return node, f"http://{node.http}/"
+    def finished_url(self):
+        return f"http://{self.start_finished().http}/"
 
     def test_a_waiting_node_says_for_what_and_how_to_go_on(self):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--expect", "3")
+        node = self.start("node-1", *DATA, "--expect", "3")
         page = self.open(f"http://{node.http}/")
         page.wait("document.querySelector('#headline').innerText.startsWith('Waiting for 2 more nodes (1 of 3')")
         self.assertIn(f"--join {node.gossip}", page.text("#command"))
@@ -64,7 +62,7 @@ class ThePage(SwarmTest):
         self.check_clean(page, f"http://{node.http}/")
 
     def test_figures_change_and_a_killed_node_is_a_problem(self):
-        nodes = self.start_swarm(3, "--max-time", "300s", "--rate", "4000", "--early-stopping", "0")
+        nodes = self.start_swarm(3, *ENDLESS)
         url = f"http://{nodes[0].http}/"
         page = self.open(url)
         page.wait("document.querySelector('#headline').innerText.startsWith('Training: epoch')")
@@ -91,7 +89,7 @@ class ThePage(SwarmTest):
 
     def test_a_node_that_serves_a_model_says_how_to_use_it(self):
         model = self.directory / "my.model"
-        self.assertEqual(run("train", TRAIN, "--epochs", "1", "--model", model).returncode, 0)
+        hogwild("train", TRAIN, "--epochs", "1", "--model", model)
         node = self.start("node-1", "--mode", "idle", "--init", model)
         page = self.open(f"http://{node.http}/")
         page.wait("document.querySelector('#headline').innerText.startsWith('Serving ')")
@@ -100,8 +98,7 @@ class ThePage(SwarmTest):
         self.picture(page, "serving")
 
     def test_numbers_have_the_size_of_the_labels(self):
-        data = self.directory / "prices.csv"
-        data.write_text("area,price\n" + "".join(f"{i % 97 + 20},{300000 + 3000 * (i % 97) + i}\n" for i in range(2000)))
+        data = self.write("prices.csv", "area,price\n" + "".join(f"{i % 97 + 20},{300000 + 3000 * (i % 97) + i}\n" for i in range(2000)))
         node = self.start("a-very-long-name-of-a-machine.example.internal", "--train", data, "--label", "price", "--loss", "squared",
                           "--test", "10%", "--on-finish", "serve")
         page = self.open(f"http://{node.http}/")
@@ -114,7 +111,7 @@ class ThePage(SwarmTest):
         self.picture(page, "numbers")
 
     def test_it_works_in_many_tabs_and_below_a_path_of_a_proxy(self):
-        _, url = self.start_finished()
+        url = self.finished_url()
         proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), proxy_to(url))
         self.addCleanup(proxy.server_close)
         self.addCleanup(proxy.shutdown)
@@ -125,7 +122,7 @@ class ThePage(SwarmTest):
             self.check_clean(page, url)
 
     def test_it_reads_well_in_the_dark_on_a_phone_and_after_the_run(self):
-        node, url = self.start_finished()
+        url = self.finished_url()
         page = self.open(url, width=360, height=740, dark=True)
         page.wait("document.querySelector('#loss-note').innerText.startsWith('the saved model, from epoch')")
         page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
@@ -143,7 +140,7 @@ class ThePage(SwarmTest):
         self.picture(report, "report")
 
     def test_without_the_library_of_charts_there_is_a_table(self):
-        _, url = self.start_finished()
+        url = self.finished_url()
         page = self.browser.open("about:blank")
         page.call("Network.setBlockedURLs", {"urls": ["*chart.min.js"]})
         page.call("Page.navigate", {"url": url})
@@ -151,7 +148,7 @@ class ThePage(SwarmTest):
         self.assertEqual(page.evaluate("[...document.querySelectorAll('figure')].filter((each) => each.offsetParent).length"), 0)
 
     def test_axe_finds_nothing(self):
-        _, url = self.start_finished()
+        url = self.finished_url()
         axe = axe_source()
         if axe is None:
             self.skipTest("npm does not give axe-core")
@@ -199,7 +196,3 @@ def axe_source():
             return None
         source = pathlib.Path(directory, "node_modules/axe-core/axe.min.js")
         return source.read_text() if ended.returncode == 0 and source.exists() else None
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,10 +1,8 @@
 """What a node leaves for others has nothing of its user's data. In the data of these tests each name, value and class begins
 with MARK."""
 
-import unittest
-
-from swarm import SwarmTest, run
-from test_upload import Target
+from swarm import SwarmTest, hogwild
+from test_upload import SENT_FILES, Target
 
 MARK = "zq"
 
@@ -20,16 +18,16 @@ class Privacy(SwarmTest):
 
     def setUp(self):
         super().setUp()
-        self.data = self.directory / "data.csv"
-        self.data.write_text(table(400))
+        self.data = self.write("data.csv", table(400))
+
+    def assert_no_data_were_sent(self, target):
+        self.assertEqual({name: MARK.encode() in content for name, content in target.stored.items()}, dict.fromkeys(SENT_FILES, False))
 
     def assert_clean(self, node):
         """Neither its files nor what is sent of them later has a word of the data."""
         with Target() as target:
-            self.assertEqual(run("report", node.out, "--upload", target.url).returncode, 0)
-            self.assertEqual(len(target.stored), 5)
-            for name, content in target.stored.items():
-                self.assertNotIn(MARK.encode(), content, name)
+            hogwild("report", node.out, "--upload", target.url)
+            self.assert_no_data_were_sent(target)
         for path in node.out.glob("*_logs.txt"):
             self.assertNotIn(MARK, path.read_text(), path.name)
 
@@ -37,26 +35,17 @@ class Privacy(SwarmTest):
         with Target() as target:
             node = self.start("node-1", "--train", self.data, "--label", f"{MARK}left", "--test", "10%", "--class-weight",
                               f"{MARK}yes=2", "--epochs", "5", "--log-level", "3", "--upload", target.url, "--on-finish", "serve")
-            node.await_status(lambda status: status["node"]["state"] == "finished", "finished")
+            node.await_finished()
             self.assertNotIn(MARK, node.request("/v1/logs?level=3&limit=10000")[2])
             node.request("/v1/leave", "POST")
-            self.assertEqual(node.end(), 0, node.log)
-            self.assertEqual(len(target.stored), 5)
-            for name, content in target.stored.items():
-                self.assertNotIn(MARK.encode(), content, name)
+            node.assert_ends()
+            self.assert_no_data_were_sent(target)
         self.assertRegex(node.log, f"event=raw_data .*{MARK}mail")
         self.assert_clean(node)
 
     def test_rows_that_cannot_be_read_are_for_the_user_alone(self):
         first = self.start("node-1", "--train", self.data, "--label", f"{MARK}left", "--max-time", "60s", "--rate", "1000")
         first.await_training()
-        bad = self.directory / "bad.csv"
-        bad.write_text(table(20, amount=f"{MARK}{{}}"))
-        second = self.start("node-2", "--join", first.gossip, "--test", bad)
-        self.assertEqual(second.end(), 3, second.log)
-        self.assertRegex(second.log, f"event=data_unusable .*{MARK}amount")
+        second = self.start("node-2", "--join", first.gossip, "--test", self.write("bad.csv", table(20, amount=f"{MARK}{{}}")))
+        second.assert_ends(3, f"event=data_unusable .*{MARK}amount")
         self.assert_clean(second)
-
-
-if __name__ == "__main__":
-    unittest.main()

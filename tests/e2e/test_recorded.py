@@ -1,18 +1,14 @@
 """A stranger without the key records the traffic of a sealed cluster and sends it again, with any source address."""
 
-import os
-import pathlib
 import socket
 import struct
 import threading
 import time
-import unittest
 
-from swarm import SIGKILL, SwarmTest, enter_own_network, needs_tool, run, wait_until
+from swarm import IDLE, SIGKILL, SwarmTest, enter_own_network, run
 
 PORT = 22400
 VICTIM = ("127.0.0.9", 22499)
-IDLE = ["--mode", "idle", "--log-level", "2"]
 
 
 class Recorder(threading.Thread):
@@ -60,32 +56,26 @@ def send_as(source, port, payload, forged):
 def answer_to(request, port):
     with socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
         connection.sendall(request)
-        answer = b""
-        while piece := connection.recv(1 << 16):
-            answer += piece
-    return answer
+        return connection.makefile("rb").read()
 
 
-@unittest.skipIf(os.geteuid() != 0, "a network of one's own needs root")
-@needs_tool("ip")
 class Recorded(SwarmTest):
 
     def setUp(self):
         super().setUp()
         enter_own_network(self)  # nothing else is heard there
-        self.forged = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
-        self.addCleanup(self.forged.close)
+        self.forged = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW))
         self.recorder = Recorder()
         self.addCleanup(self.recorder.stop)
         self.key = self.directory / "key"
         run("keygen", "--add-to", self.key)
 
-    def sealed(self, name, port, *arguments, called=None):
-        return self.start(name, *IDLE, "--gossip", f"127.0.0.1:{port}", "--key-file", self.key, *arguments, called=called)
+    def sealed(self, name, port, *arguments):
+        return self.start(name, *IDLE, "--gossip", f"127.0.0.1:{port}", "--key-file", self.key, *arguments)
 
-    def sealed_swarm(self, count=3, life=1):
-        first = self.sealed(f"n0-{life}", PORT, called="n0")
-        nodes = [first, *(self.sealed(f"n{i}-{life}", PORT + i, "--join", first.gossip, called=f"n{i}") for i in range(1, count))]
+    def sealed_swarm(self, count=3):
+        first = self.sealed("n0", PORT)
+        nodes = [first, *(self.sealed(f"n{i}", PORT + i, "--join", first.gossip) for i in range(1, count))]
         for node in nodes:
             node.await_alive(count)
         return nodes
@@ -141,7 +131,7 @@ class Recorded(SwarmTest):
             stranger = threading.Thread(target=replay)
             stranger.start()
             try:
-                new = self.sealed("n1-2", PORT + 9, "--join", f"127.0.0.1:{PORT}", called="n1")
+                new = self.sealed("n1", PORT + 9, "--join", f"127.0.0.1:{PORT}")
                 new.await_alive(2, limit=5)
                 time.sleep(2)
             finally:
@@ -150,14 +140,12 @@ class Recorded(SwarmTest):
         self.assertEqual(new.status()["cluster"]["members"]["alive"], 2, new.log)
 
     def test_words_of_former_processes_bury_nobody(self):
-        former = self.sealed_swarm()
+        self.sealed_swarm()
         time.sleep(2)
-        for node in former:
-            node.signal(SIGKILL)
-            node.end()
+        self.kill_nodes()
         said = self.gossip()
         self.assertGreater(len(said), 3)
-        nodes = self.sealed_swarm(life=2)
+        nodes = self.sealed_swarm()
         for source, _, payload in said:
             for other in {PORT, PORT + 1, PORT + 2} - {source}:
                 send_as(("127.0.0.1", source), other, payload, self.forged)
@@ -166,7 +154,3 @@ class Recorded(SwarmTest):
         for node in nodes:
             self.assertEqual(node.status()["cluster"]["members"]["alive"], 3)
             self.assertNotRegex(node.log, "event=member_(failed|suspect)")
-
-
-if __name__ == "__main__":
-    unittest.main()

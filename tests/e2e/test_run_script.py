@@ -3,7 +3,6 @@
 import os
 import shutil
 import subprocess
-import unittest
 
 from swarm import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment
 
@@ -71,7 +70,3 @@ class RunScript(SwarmTest):
         with (checkout / "run.sh").open("a") as script:
             script.write("# changed\n")
         self.assertIn("Configuring", run_with(program).stdout)
-
-
-if __name__ == "__main__":
-    unittest.main()

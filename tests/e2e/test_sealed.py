@@ -2,40 +2,28 @@
 
 import os
 import re
-import signal
 import socket
 import struct
-import threading
-import unittest
 
-from swarm import TEST, TRAIN, SwarmTest, run, wait_until
-
-SLOW = ["--rate", "10000", "--max-time", "8s", "--loss-interval", "200ms", "--early-stopping", "0"]
-IDLE = ["--mode", "idle"]
+from swarm import ENDLESS, IDLE, SIGHUP, SwarmTest, connect, hogwild, wait_until
 
 
 def new_key():
     """(the key's line, its id)"""
-    text = run("keygen").stdout
-    return text.splitlines()[1], re.search(r"key ([0-9a-f]{4})", text).group(1)
-
-
-class Keygen(unittest.TestCase):
-
-    def test_each_key_is_another_one(self):
-        first, second = run("keygen"), run("keygen")
-        self.assertEqual(first.returncode, 0)
-        self.assertRegex(first.stdout, r"\A# .*\n[A-Za-z0-9+/]{43}=\n\Z")
-        self.assertNotEqual(first.stdout.splitlines()[1], second.stdout.splitlines()[1])
+    return re.fullmatch(r"# .*key ([0-9a-f]{4}).*\n([A-Za-z0-9+/]{43}=)\n", hogwild("keygen").stdout).group(2, 1)
 
 
 class SealedTest(SwarmTest):
 
     def key_file(self, name, *keys):
-        path = self.directory / f"{name}.key"
-        path.touch(mode=0o600)
-        path.write_text("# a cluster's key\n" + "\n".join(keys) + "\n")
-        return path
+        return self.write(f"{name}.key", "# a cluster's key\n" + "\n".join(keys) + "\n")
+
+    def start_two(self, key):
+        """Two members, each with its own file of this key."""
+        nodes = self.start_together(*([*IDLE, "--key-file", self.key_file(name, key)] for name in ["first", "second"]))
+        for node in nodes:
+            node.await_alive(2)
+        return nodes
 
     def keys_seen(self, node):
         """{name: keys} of the live members as `node` sees them."""
@@ -51,77 +39,54 @@ class Sealed(SealedTest):
         nodes[0].await_log(f"sealed_with={key_id}")
         nodes[3].await_alive(4)
         self.assertEqual(self.keys_seen(nodes[3]), {f"node-{i}": [key_id] for i in range(1, 5)})
-        rejected = nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "doubles are dropped")
-        self.assertTrue(rejected)
+        nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "doubles are dropped")
         self.assertIn('hogwild_messages_refused_total{reason="forged"} 0\n', nodes[0].request("/metrics")[2])
         self.assert_same_result(nodes)
 
     def test_keys_change_while_a_run_goes_on_and_nobody_is_missed(self):
         (old, old_id), (new, new_id) = new_key(), new_key()
-        names = ["node-1", "node-2", "node-3"]
-        files = {name: self.key_file(name, old) for name in names}
-        common = ["--train", TRAIN, "--test", TEST, "--expect", 3, "--log-level", 2, *SLOW]
-        nodes = [self.start("node-1", *common, "--key-file", files["node-1"])]
-        for name in names[1:]:
-            nodes.append(self.start(name, *common, "--key-file", files[name], "--join", nodes[0].gossip))
+        nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", self.key_file("all", old))
         nodes[0].await_training()
-
-        def change(*keys, ids):
+        for keys, ids in [([old, new], [old_id, new_id]), ([new, old], [new_id, old_id]), ([new], [new_id])]:
+            self.key_file("all", *keys)
             for node in nodes:
-                self.key_file(node.name, *keys)
-                node.signal(signal.SIGHUP)
-            for node in nodes:
-                wait_until(lambda at=node: self.keys_seen(at) == dict.fromkeys(names, ids), f"{node.name} sees {ids}", 10)
-        change(old, new, ids=[old_id, new_id])
-        change(new, old, ids=[new_id, old_id])
-        change(new, ids=[new_id])
-        late = self.start("late", "--key-file", self.key_file("late", new), "--join", nodes[1].gossip)
-        late.await_alive(4)
-        self.assert_same_result([*nodes, late])
-        for node in nodes:
-            self.assertNotIn("member_suspect", node.log)
-            self.assertNotIn("event=traffic_refused", node.log)
+                node.signal(SIGHUP)
+            expected = {node.name: ids for node in nodes}
+            wait_until(lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 10)
+        nodes.append(self.start("late", "--key-file", self.key_file("late", new), "--join", nodes[1].gossip))
+        nodes[-1].await_own_updates()
+        nodes[0].stop_run()
+        self.assert_same_result(nodes, accuracy=0.5)
+        self.assertNotRegex("".join(node.log for node in nodes), "event=(member_suspect|traffic_refused)")
 
     def test_a_key_file_with_a_mistake_changes_nothing(self):
         key, key_id = new_key()
-        first = self.start("first", *IDLE, "--key-file", self.key_file("first", key))
-        second = self.start("second", *IDLE, "--key-file", self.key_file("second", key), "--join", first.gossip)
-        second.await_alive(2)
+        first, second = self.start_two(key)
         self.key_file("second", key[1:])
-        second.signal(signal.SIGHUP)
-        wait_until(lambda: "event=keys_kept" in second.log, "the mistake is told")
-        second.await_log("line 2")
+        second.signal(SIGHUP)
+        second.await_log("event=keys_kept .*line 2")
         (self.directory / "second.key").unlink()
         os.mkfifo(self.directory / "second.key", 0o600)
-        second.signal(signal.SIGHUP)
+        second.signal(SIGHUP)
         second.await_log("event=keys_kept .*pipe", limit=2)
-        self.assertEqual(self.keys_seen(first), {"first": [key_id], "second": [key_id]})
+        self.assertEqual(self.keys_seen(first), {"node-1": [key_id], "node-2": [key_id]})
 
 
 class KeptOut(SealedTest):
     """Two members, and one that is none of them."""
 
-    def start_two(self, *arguments):
-        first = self.start("first", *IDLE, *arguments)
-        second = self.start("second", *IDLE, *arguments, "--join", first.gossip)
-        second.await_alive(2)
-        first.await_alive(2)
-        return [first, second]
-
     def assert_kept_out(self, members, stranger, reason, words):
         """It ends with 4 and knows why; the members counted it and did not notice it otherwise."""
-        self.assertEqual(stranger.end(limit=20), 4, stranger.log)
-        stranger.await_log(f"event=refused_by_peer .*reason={reason}")
+        stranger.assert_ends(4, f"event=refused_by_peer .*reason={reason}", limit=20)
         stranger.await_log(f"event=join_fails .*{words}")
         members[0].await_log(f"reason={reason}")
         self.assertNotRegex(members[0].request("/metrics")[2],
                             rf'hogwild_messages_refused_total{{reason="{reason}"}} 0\n')
         for member in members:
-            counts = member.status()["cluster"]["members"]
-            self.assertEqual(counts, {"alive": 2, "suspect": 0, "dead": 0, "left": 0})
+            member.await_members(alive=2, suspect=0, dead=0, left=0, limit=0)
 
     def test_another_key(self):
-        members = self.start_two("--key-file", self.key_file("members", new_key()[0]))
+        members = self.start_two(new_key()[0])
         stranger = self.start("stranger", *IDLE, "--key-file", self.key_file("stranger", new_key()[0]),
                               "--join", members[0].gossip, "--join-timeout", "3s")
         shown = wait_until(lambda: stranger.json("/v1/members")["refused_by"], "the stranger shows who refuses it")
@@ -133,52 +98,30 @@ class KeptOut(SealedTest):
         self.assert_kept_out(members, stranger, "other_key", "does not have the key")
 
     def test_no_key(self):
-        members = self.start_two("--key-file", self.key_file("members", new_key()[0]))
+        members = self.start_two(new_key()[0])
         stranger = self.start("stranger", *IDLE, "--join", members[0].gossip, "--join-timeout", "2s")
         self.assert_kept_out(members, stranger, "not_sealed", "this node has none")
 
     def test_a_key_where_there_is_none(self):
-        members = self.start_two()
+        members = self.start_idle(2)
         stranger = self.start("stranger", *IDLE, "--key-file", self.key_file("stranger", new_key()[0]),
                               "--join", members[0].gossip, "--join-timeout", "2s")
         self.assert_kept_out(members, stranger, "sealed", "has no key")
 
     def test_another_cluster_with_the_same_key(self):
         key = self.key_file("all", new_key()[0])
-        members = self.start_two("--key-file", key)
+        members = self.start_idle(2, "--key-file", key)
         stranger = self.start("stranger", *IDLE, "--key-file", key, "--cluster", "other",
                               "--join", members[0].gossip, "--join-timeout", "2s")
         self.assert_kept_out(members, stranger, "other_cluster", "another cluster, so set --cluster")
 
-    def test_another_version_of_the_protocol(self):
-        # A node of the future: it reads the request's frame, and answers with a hint of its version.
-        server = socket.create_server(("127.0.0.1", 0))
-        self.addCleanup(server.close)
-
-        def serve():
-            while True:
-                try:
-                    connection, _ = server.accept()
-                except OSError:
-                    return
-                with connection:
-                    (size,) = struct.unpack("<I", connection.recv(4, socket.MSG_WAITALL))
-                    request = connection.recv(size, socket.MSG_WAITALL)
-                    hint = b"hw\x63\x03" + struct.pack("<I", 2) + request[8:16]
-                    connection.sendall(struct.pack("<I", len(hint)) + hint)
-        threading.Thread(target=serve, daemon=True).start()
-        stranger = self.start("stranger", *IDLE, "--join", f"127.0.0.1:{server.getsockname()[1]}", "--join-timeout", "2s")
-        self.assertEqual(stranger.end(limit=20), 4, stranger.log)
-        stranger.await_log("event=join_fails .*speaks version 99 of the protocol")
-
-    def test_a_member_told_of_another_version_is_told_back(self):
-        # The other way round: this node answers what it cannot read with a hint, and only so often.
+    def test_a_request_of_another_version_gets_a_hint_but_only_so_often(self):
         node = self.start("node", *IDLE)
         host, port = node.gossip.rsplit(":", 1)
         answers = []
         message = b"hw\x63\x01" + bytes(4) + struct.pack("<Q", 77) + bytes(60)
         for _ in range(60):
-            with socket.create_connection((host, int(port)), timeout=5) as connection:
+            with connect(node.gossip) as connection:
                 connection.sendall(struct.pack("<I", len(message)) + message)
                 answers.append(connection.recv(64))
         hint = answers[0]
@@ -193,27 +136,13 @@ class KeptOut(SealedTest):
                 probe.recv(64)
 
     def test_a_member_that_was_left_behind_by_a_change_of_keys_learns_it(self):
-        old, (new, _) = new_key()[0], new_key()
-        files = {name: self.key_file(name, old) for name in ["first", "second"]}
-        first = self.start("first", *IDLE, "--key-file", files["first"])
-        second = self.start("second", *IDLE, "--key-file", files["second"], "--join", first.gossip)
-        first.await_alive(2)
+        (old, _), (new, _) = new_key(), new_key()
+        first, second = self.start_two(old)
         self.key_file("first", new)
-        first.signal(signal.SIGHUP)
+        first.signal(SIGHUP)
         wait_until(lambda: second.json("/v1/members")["refused_by"], "second learns that it lacks the key", limit=15)
         self.key_file("second", new, old)
-        second.signal(signal.SIGHUP)
+        second.signal(SIGHUP)
         wait_until(lambda: not second.json("/v1/members")["refused_by"], "second is taken again", limit=30)
         second.await_alive(2)
         first.await_alive(2)
-
-    def test_a_file_that_others_can_read_is_wrong_usage(self):
-        path = self.key_file("open", new_key()[0])
-        path.chmod(0o644)
-        ended = run("node", "--key-file", path, "--gossip", "127.0.0.1:0")
-        self.assertEqual(ended.returncode, 2, ended.stderr)
-        self.assertIn("chmod 600", ended.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

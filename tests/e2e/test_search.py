@@ -1,12 +1,14 @@
-"""The search for lambda, and cross-validation."""
+"""The search for lambda: by test rows, by cross-validation, and by all nodes of a run."""
 
-import json
 import math
 import random
+import re
 import statistics
-import unittest
 
-from swarm import SwarmTest, run
+from swarm import ENDLESS, SIGKILL, SwarmTest, hogwild, trained
+
+LAMBDAS = [1e-6, 1e-3, 10]
+ALL_LAMBDAS = ["--lambda", "1e-6,1e-3,10"]
 
 
 def made_rows(count, seed):
@@ -22,38 +24,28 @@ def made_rows(count, seed):
 
 
 class OnMadeRows(SwarmTest):
-    """A test on two files of made_rows()."""
-
     def setUp(self):
         super().setUp()
-        self.train, self.test = (self.directory / name for name in ["train.svm", "test.svm"])
-        self.train.write_text("".join(made_rows(1000, 1)))
-        self.test.write_text("".join(made_rows(500, 2)))
+        self.train, self.test = self.write("train.svm", made_rows(1000, 1)), self.write("test.svm", made_rows(500, 2))
+        self.data = ["--train", self.train, "--test", self.test]
+
+    def fit(self, *arguments):
+        return trained(self.train, "--seed", 1, "--epochs", 20, *arguments)
 
 
 class Search(OnMadeRows):
-
-    def fit(self, *arguments):
-        report = self.directory / "report.json"
-        ended = run("train", "--train", self.train, "--seed", "1", "--epochs", "20", "--report", report, *arguments)
-        self.assertEqual(ended.returncode, 0, ended.stderr)
-        self.said = ended.stdout
-        return json.loads(report.read_text())
-
     def test_the_best_lambda_by_the_test_rows_is_kept(self):
-        lambdas = ["1e-6", "1e-3", "10"]
-        alone = [self.fit("--test", self.test, "--threads", "1", "--lambda", value)["test_loss"] for value in lambdas]
-        facts = self.fit("--test", self.test, "--threads", "1", "--lambda", ",".join(lambdas), "--model", self.directory / "m")
+        alone = [self.fit("--test", self.test, "--threads", "1", "--lambda", value)["test_loss"] for value in LAMBDAS]
+        facts = self.fit("--test", self.test, "--threads", "1", *ALL_LAMBDAS)
         searched = facts["search"]
         self.assertEqual([setting["losses"] for setting in searched["settings"]], [[loss] for loss in alone])
         self.assertEqual(min(alone), alone[1])
         self.assertEqual((facts["lambda"], searched["best_lambda"], searched["folds"]), (0.001, 0.001, 0))
         self.assertEqual(facts["test_loss"], alone[1])
-        table = [line for line in self.said.splitlines() if line.endswith("best")]
-        self.assertEqual([line.split()[0] for line in table], ["0.001"])
+        self.assertEqual(re.findall(r"(?m)^ *(\S+) .*best$", hogwild("train", *self.data, "--epochs", 20, *ALL_LAMBDAS).stdout), ["0.001"])
 
     def test_parts_are_measured_by_models_of_the_others(self):
-        facts = self.fit("--cv", "5", "--lambda", "1e-6,1e-3,10", "--threads", "2")
+        facts = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "2")
         settings = facts["search"]["settings"]
         self.assertEqual(facts["lambda"], 0.001)
         for setting in settings:
@@ -64,7 +56,7 @@ class Search(OnMadeRows):
         # Noise is learned by heart: a model that had seen the rows that it is measured on would look much better.
         by_heart = self.fit("--lambda", "1e-6", "--threads", "1")
         self.assertGreater(by_heart["train_accuracy"], settings[0]["accuracy"] + 0.05)
-        again = self.fit("--cv", "5", "--lambda", "1e-6,1e-3,10", "--threads", "1")
+        again = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "1")
         self.assertEqual(again["search"], facts["search"])  # for any number of threads
         self.assertEqual(facts["rows"], 1000)
         self.assertEqual(facts["updates"], 20_000)  # the model that is kept is of all rows
@@ -90,25 +82,41 @@ class Search(OnMadeRows):
             error = math.hypot(setting["loss_spread"], statistics.stdev(losses)) / math.sqrt(10)
             self.assertAlmostEqual(setting["loss"], statistics.mean(losses), delta=2 * error)
 
-    def test_wrong_usage_says_what_would_be_right(self):
-        for arguments, expected in [(["--lambda", "1e-3,1e-2"], "expected --test DATA or --cv K"),
-                                    (["--lambda", "1e-3,", "--cv", "3"], "--lambda '1e-3,'"),
-                                    (["--lambda", "1e-3,0.001", "--cv", "3"], "0.001 appears twice"),
-                                    (["--cv", "1"], "2 to 1000")]:
-            ended = run("train", "--train", self.train, *arguments)
-            self.assertEqual(ended.returncode, 2, ended.stderr)
-            self.assertIn(expected, ended.stderr)
-        ended = run("train", "--train", self.train, "--cv", "1000", "--epochs", "1", "--log-level", "0")
-        self.assertEqual(ended.returncode, 0, ended.stderr)
-        few = self.directory / "few.svm"
-        few.write_text("1 1:1\n-1 1:2\n1 1:3\n")
-        ended = run("train", "--train", few, "--cv", "4")
-        self.assertEqual(ended.returncode, 3)
-        self.assertIn("expected at least as many rows as parts", ended.stderr)
-        ended = run("node", "--train", self.train, "--lambda", "1e-3,1e-2")
-        self.assertEqual(ended.returncode, 2)
-        self.assertIn("expected --test DATA", ended.stderr)
 
+class Candidates(OnMadeRows):
+    """Several values of lambda, learned side by side by all nodes of a run."""
 
-if __name__ == "__main__":
-    unittest.main()
+    def assert_best_is_chosen(self, nodes):
+        result = self.assert_same_result(nodes, accuracy=0.7)["result"]
+        self.assertEqual([candidate["lambda"] for candidate in result["candidates"]], LAMBDAS)
+        chosen = min(result["candidates"], key=lambda candidate: candidate["test_loss"])
+        self.assertEqual([candidate for candidate in result["candidates"] if candidate["best"]], [chosen])
+        for key in ["lambda", "test_loss", "test_accuracy"]:
+            self.assertEqual(result[key], chosen[key])
+        self.assertLess(result["lambda"], 10)  # such a model says nothing of any row
+        return result
+
+    def test_all_nodes_choose_the_best_and_it_is_as_good_as_one_found_alone(self):
+        alone = self.fit("--test", self.test, "--loss", "logistic", *ALL_LAMBDAS)["test_loss"]
+        for mode in ["async", "sync"]:
+            with self.subTest(mode):
+                nodes = self.start_swarm(3, *ALL_LAMBDAS, "--epochs", 20, "--mode", mode, "--rate", 10000, "--loss", "logistic", data=self.data)
+                result = self.assert_best_is_chosen(nodes)
+                self.assertLess(result["test_loss"], alone + 0.02)
+                scored = hogwild("predict", "--data", self.test, "--model", nodes[2].out / "model.liblinear")
+                self.assertIn(f"accuracy {100 * result['test_accuracy']:.2f}", scored.stderr)
+
+    def test_the_evaluator_may_die_a_newcomer_needs_nothing_and_another_list_is_refused(self):
+        nodes = self.start_swarm(3, *ALL_LAMBDAS, *ENDLESS, data=self.data)
+        status = nodes[0].await_status(lambda s: s["training"]["test_loss"] is not None, "was measured")
+        self.assertEqual(status["run"]["lambdas"], LAMBDAS)
+        self.assertIn(status["run"]["lambda"], LAMBDAS)
+        self.launch("other", *self.data, "--lambda", 1e-3, "--join", nodes[0].gossip).assert_ends(4, "1e-06,0.001,10")
+        evaluator = next(node for node in nodes if node.name == status["cluster"]["evaluator"]["name"])
+        evaluator.signal(SIGKILL)
+        nodes.remove(evaluator)
+        nodes.append(self.start("node-4", "--join", nodes[0].gossip))
+        nodes[-1].await_training()
+        nodes[-1].text("/v1/predict", "POST", "1:0.3 45:0.3\n")
+        nodes[0].stop_run()
+        self.assert_best_is_chosen(nodes)

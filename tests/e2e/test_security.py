@@ -6,29 +6,16 @@ import os
 import pathlib
 import random
 import re
-import shutil
-import signal
 import socket
 import struct
-import subprocess
-import unittest
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, needs_tool, run, wait_until
-
-IDLE = ["--mode", "idle"]
-NOBODY = 65534
+from swarm import (AT_ONCE, DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
+                   shell, wait_until)
 
 
 def sockets_of(pid):
     """{(protocol, local port)} that a process listens at or is bound to."""
-    inodes = set()
-    for entry in pathlib.Path(f"/proc/{pid}/fd").iterdir():
-        try:
-            found = re.fullmatch(r"socket:\[(\d+)\]", os.readlink(entry))
-        except OSError:
-            continue
-        if found:
-            inodes.add(found.group(1))
+    inodes = re.findall(r"socket:\[(\d+)\]", shell(f"ls -l /proc/{pid}/fd || :"))
     bound = set()
     for protocol, listening in [("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")]:
         for line in pathlib.Path(f"/proc/{pid}/net/{protocol}").read_text().splitlines()[1:]:
@@ -70,29 +57,25 @@ class Security(SwarmTest):
     def sealed(self, name, *arguments):
         key = self.directory / "key"
         if not key.exists():
-            self.assertEqual(run("keygen", "--add-to", key).returncode, 0)
+            hogwild("keygen", "--add-to", key)
         return self.start(name, *arguments, "--key-file", key)
 
     def test_no_answer_is_longer_than_its_question(self):
         node = self.sealed("node", *IDLE)
-        host, port = node.gossip.rsplit(":", 1)
         draw = random.Random(7)
         for size in [0, 1, 4, 15, 16, 17, 24, 40, 64, 1400]:
             for head in [b"", b"hw\x01\x01", b"hw\x02\x01", b"hw\x02\x02", b"hw\x02\x03", b"hw\x02\x81"]:
                 question = (head + draw.randbytes(size))[:size]
-                with socket.create_connection((host, int(port)), timeout=10) as connection:
+                with connect(node.gossip) as connection:
                     connection.sendall(struct.pack("<I", size) + question)
                     connection.shutdown(socket.SHUT_WR)
-                    answer = b""
-                    while piece := connection.recv(4096):
-                        answer += piece
-                self.assertLessEqual(len(answer), 4 + size, question)
+                    self.assertLessEqual(len(connection.makefile("rb").read()), 4 + size, question)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.settimeout(0.3)
             for protocol, bound in sockets_of(node.process.pid):
                 if protocol == "udp":
                     for head in [b"", b"hw\x02\x01", b"hw\x02\x82"]:
-                        probe.sendto(head + draw.randbytes(100), (host, bound))
+                        probe.sendto(head + draw.randbytes(100), ("127.0.0.1", bound))
             with self.assertRaises(TimeoutError):
                 probe.recv(2048)
 
@@ -105,13 +88,10 @@ class Security(SwarmTest):
         self.assertEqual(sorted(protocol for protocol, _ in ports), ["tcp", "tcp", "udp", "udp"])
 
     def test_secrets_are_nowhere_to_be_seen(self):
-        token = self.directory / "token"
-        token.touch(mode=0o600)
-        token.write_text("bWFueSBzZWNyZXRz\n")
-        node = self.sealed("node", "--train", "synth:rcv1?n=2000", "--test", "synth:rcv1?n=500&part=test", "--http-token-file", token,
-                           "--log-level", "3", "--on-finish", "serve")
-        node.await_status(lambda s: s["node"]["state"] == "finished", "finished")
-        key = [line for line in (self.directory / "key").read_text().splitlines() if not line.startswith("#")][0]
+        token = self.write("token", "bWFueSBzZWNyZXRz\n")
+        node = self.sealed("node", *DATA, "--epochs", 1, "--http-token-file", token, "--log-level", 3, "--on-finish", "serve")
+        node.await_finished()
+        key = self.key_lines()[0]
         places = {"log": node.log, "stdout": node.stdout}
         for path in ["/", "/v1/status", "/v1/members", "/v1/config", "/v1/logs?level=3", "/metrics", "/v1/report", "/v1/deltas"]:
             places[path] = node.request(path)[2]
@@ -125,29 +105,14 @@ class Security(SwarmTest):
             for secret in [key, "bWFueSBzZWNyZXRz"]:
                 self.assertNotIn(secret, text, place)
 
-    @unittest.skipIf(os.getuid() != 0, "needs root to be another user")
-    @needs_tool("setpriv")
+    @needs_root
     def test_a_process_with_a_key_leaves_no_core_and_shows_its_memory_to_nobody(self):
         # The kernel gives what shows the memory of such a process to root alone.
-        os.chmod(self.directory, 0o755)
-        program = self.directory / "hogwild"
-        shutil.copy(HOGWILD, program)
-        key = self.directory / "nobody.key"
-        run("keygen", "--add-to", key)
+        key = self.write("nobody.key", hogwild("keygen").stdout)
         os.chown(key, NOBODY, NOBODY)
-        owners = {}
-        for name, more in [("sealed", ["--key-file", key]), ("open", [])]:
-            with (self.directory / f"{name}.err").open("wb") as log:
-                process = subprocess.Popen(["setpriv", f"--reuid={NOBODY}", "--clear-groups", program, "node", "--name", name, *IDLE,
-                                            "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0", *map(str, more)],
-                                           env=clean_environment(), stderr=log, stdin=subprocess.DEVNULL)
-            try:
-                wait_until(lambda at=name: "event=started" in (self.directory / f"{at}.err").read_text(), "started")
-                owners[name] = os.stat(f"/proc/{process.pid}/mem").st_uid
-            finally:
-                process.terminate()
-                process.wait(20)
-        self.assertEqual(owners, {"sealed": 0, "open": NOBODY})
+        program = self.as_nobody()
+        nodes = [self.start("node", *IDLE, *more, program=program) for more in [["--key-file", key], []]]
+        self.assertEqual([os.stat(f"/proc/{node.process.pid}/mem").st_uid for node in nodes], [0, NOBODY])
 
     def test_keys_change_by_command_without_a_signal(self):
         first = self.sealed("first", *IDLE)
@@ -159,33 +124,30 @@ class Security(SwarmTest):
 
         old = keys()[0]
         for step, count in [("--add-to", 2), ("--promote-in", 2), ("--retire-in", 1)]:
-            told = run("keygen", step, self.directory / "key")
-            self.assertEqual(told.returncode, 0, told.stderr)
+            told = hogwild("keygen", step, self.directory / "key")
             # In this order: the first one seals.
             expected = re.search(r"decrypts with (.*)", told.stdout).group(1).split(", ")
             self.assertEqual(len(expected), count)
             if step == "--promote-in":
-                second.signal(signal.SIGHUP)  # a signal does it at once
+                second.signal(SIGHUP)  # a signal does it at once
             wait_until(lambda ids=expected: keys() == [ids, ids], f"both have {expected}", 20)
         self.assertNotEqual(keys()[0], old)
-        for node in [first, second]:
-            self.assertNotIn("member_suspect", node.log)
-            self.assertNotIn("event=traffic_refused", node.log)
+        self.assertNotRegex(first.log + second.log, "event=(member_suspect|traffic_refused)")
 
-    @unittest.skipIf(os.getuid() != 0, "needs root to read the memory of a process")
+    @needs_root
     def test_retired_keys_are_gone_from_memory(self):
         first = self.sealed("first", *IDLE)
         gone = self.sealed("gone", *IDLE, "--join", first.gossip)
         second = self.sealed("second", *IDLE, "--join", first.gossip)
         second.await_alive(3)
         members = [int(member["id"][16:], 16) for member in first.json("/v1/members")["members"]]
-        gone.signal(signal.SIGTERM)
+        gone.signal(SIGTERM)
         gone.end()
         old = self.key_lines()[0]
         for count, step in enumerate(["--add-to", "--promote-in", "--retire-in"], 1):
-            self.assertEqual(run("keygen", step, self.directory / "key").returncode, 0)
+            hogwild("keygen", step, self.directory / "key")
             for node in [first, second]:
-                node.signal(signal.SIGHUP)
+                node.signal(SIGHUP)
                 wait_until(lambda at=node, loaded=count: at.log.count("event=keys_loaded") >= loaded, "keys are loaded")
         new = self.key_lines()[0]
         wait_until(lambda: secrets_in(first.process.pid, sealing_keys(new, members)), "the new key opens and seals", 20)
@@ -196,15 +158,6 @@ class Security(SwarmTest):
 
     def test_silent_connections_keep_nobody_out(self):
         first = self.sealed("first", *IDLE)
-        host, port = first.gossip.rsplit(":", 1)
-        held = [socket.create_connection((host, int(port)), timeout=5) for _ in range(100)]
-        try:
-            second = self.sealed("second", *IDLE, "--join", first.gossip)
-            second.await_alive(2, limit=2)
-        finally:
-            for connection in held:
-                connection.close()
-
-
-if __name__ == "__main__":
-    unittest.main()
+        for _ in range(100):
+            self.enterContext(connect(first.gossip))
+        self.sealed("second", *IDLE, "--join", first.gossip).await_alive(2, limit=AT_ONCE)

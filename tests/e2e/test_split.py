@@ -1,15 +1,13 @@
 """--split: all nodes name the same files, and each one reads only its share. tests/sim/split_sim_test.cpp has more faults."""
 
 import gzip
-import json
 import pathlib
 import random
 import re
-import unittest
 
-from swarm import SIGKILL, SYNTHETIC_TRAIN, TEST, TRAIN, SwarmTest, run
+from swarm import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
 
-ROWS = run("data", "synth", SYNTHETIC_TRAIN + "&part=train").stdout.splitlines(True)
+ROWS = synthetic_rows(20000)
 
 
 def table(rows, label_of, seed):
@@ -26,28 +24,20 @@ def table(rows, label_of, seed):
 class Split(SwarmTest):
 
     def write(self, name, lines):
-        text = "".join(lines).encode()
-        (self.directory / name).write_bytes(gzip.compress(text, 1) if name.endswith(".gz") else text)
-        return self.directory / name
+        return super().write(name, gzip.compress("".join(lines).encode(), 1) if name.endswith(".gz") else lines)
 
     def split(self, count, train, *arguments, test=TEST):
         return self.start_swarm(count, "--split", *arguments, data=("--train", train, "--test", test))
-
-    def alone(self, *arguments):
-        """The report of `hogwild train`."""
-        ended = run("train", *arguments, "--threads", 1, "--report", self.directory / "alone.json")
-        self.assertEqual(ended.returncode, 0, ended.stderr)
-        return json.loads((self.directory / "alone.json").read_text())
 
     def test_each_node_reads_its_share_of_sorted_text_and_the_model_is_that_of_all_rows(self):
         text = self.write("sorted.svm", sorted(ROWS, key=lambda row: row[0]))
         nodes = self.split(4, text, "--epochs", 10, "--on-finish", "serve")
         for node in nodes:
-            status = node.await_status(lambda s: s["node"]["state"] == "finished", "the end")
+            status = node.await_finished()
             read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
             self.assertLess(read, 0.75 * text.stat().st_size)  # a quarter twice, and a sample
         self.assertEqual((status["run"]["rows"], status["training"]["updates_total"]), (20_000, 200_000))
-        expected = self.alone("--train", text, "--test", TEST, "--epochs", 10)
+        expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
         self.assertLess(status["training"]["test_loss"], 1.05 * expected["test_loss"])
 
     def test_a_node_dies_and_one_joins(self):
@@ -61,17 +51,17 @@ class Split(SwarmTest):
                 first.signal(SIGKILL)
                 late = self.start("late", "--split", "--train", train, "--join", others[0].gossip, "--on-finish", "serve")
                 self.assert_same_result(others, accuracy=0.9)
-                training = late.await_status(lambda s: s["node"]["state"] == "finished", "the end")["training"]
+                training = late.await_finished()["training"]
                 self.assertGreater(training["node_updates_total"], 0)
                 self.assertEqual((training["sampling"]["epochs"], training["sampling"]["missed_blocks"]), (3, 0))
-                self._end_nodes()
+                self.kill_nodes()
 
     def test_unlike_columns_give_the_model_of_one_machine(self):
         for loss, label_of in [("squared", lambda z: round(500 + 100 * z, 2)), ("logistic", lambda z: 1 + (z > -1) + (z > 1))]:
             text, test = self.write("table.svm", table(60_000, label_of, 1)), self.write("test.svm", table(2000, label_of, 2))
             cache = self.directory / "table.hwd"
-            self.assertEqual(run("data", "convert", text, cache).returncode, 0)
-            expected = self.alone("--train", text, "--test", test, "--loss", loss, "--epochs", 10)
+            hogwild("data", "convert", text, cache)
+            expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
             for train in [text, cache]:
                 with self.subTest(loss=loss, train=train.name):
                     nodes = self.split(2, train, "--loss", loss, "--epochs", 10, test=test)
@@ -81,24 +71,21 @@ class Split(SwarmTest):
     def test_a_bad_row_is_named_by_its_line_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:
             node = self.launch("one", "--split", "--train", self.write("bad.svm", [*ROWS[:15_000], bad, *ROWS[15_000:]]))
-            self.assertEqual(node.end(), 3, node.log)
-            self.assertIn(f"bad.svm:{reason}", node.log)
+            node.assert_ends(3, f"bad.svm:{reason}")
 
     def test_a_node_with_other_files_does_not_train(self):
         first, = self.split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
         first.await_training()
         for rows, code, reason in [(ROWS[:1999], 4, "differ from those of the run"), (ROWS[1999::-1], 3, "are not those of the run")]:
             other = self.launch(f"other-{code}", "--split", "--train", self.write("other.svm", rows), "--join", first.gossip)
-            self.assertEqual(other.end(), code, other.log)
-            self.assertIn(reason, other.log)
+            other.assert_ends(code, reason)
 
     def test_the_later_one_of_unlike_nodes_leaves_before_the_survey_and_test_data_may_be_missing(self):
         text = self.write("right.svm", ROWS[:4000])
         first = self.start("first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2)
         first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "its text is listed")
         other = self.launch("other", "--train", text, "--join", first.gossip)
-        self.assertEqual(other.end(), 4, other.log)
-        self.assertIn("expected the same --split", other.log)
+        other.assert_ends(4, "expected the same --split")
         self.assert_same_result([first, self.start("second", "--split", "--train", text, "--join", first.gossip)])
         self.assertEqual(re.findall("event=surveying_text (.*)", first.log), ["share=1 of=2"])
         self.assertNotIn("seconds=-", first.log)
@@ -121,7 +108,3 @@ class Split(SwarmTest):
         nodes = self.split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--class-weight", "balanced")
         self.assert_same_result(nodes)
         self.assertIn("each node reads all rows, because --class-weight balanced needs all rows", nodes[0].log)
-
-
-if __name__ == "__main__":
-    unittest.main()

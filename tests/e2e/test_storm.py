@@ -9,9 +9,8 @@ import os
 import random
 import signal
 import time
-import unittest
 
-from swarm import SIGKILL, SIGTERM, TEST, SwarmTest, run
+from swarm import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
 
 SECONDS = float(os.environ.get("HOGWILD_STORM_SECONDS", "6"))
 NODES = int(os.environ.get("HOGWILD_STORM_NODES", "5"))
@@ -23,24 +22,19 @@ class Storm(SwarmTest):
     def storm(self, *mode):
         draw = random.Random(SEED)
         print(f"storm: HOGWILD_STORM_SEED={SEED}", flush=True)
-        train = self.directory / "train.hwd"
-        self.assertEqual(run("data", "convert", "synth:rcv1?n=20000", self.directory / "train.svm").returncode, 0)
-        self.assertEqual(run("data", "convert", self.directory / "train.svm", train).returncode, 0)
+        train = self.directory / "train.hwd"  # of text, so that joiners must fetch it
+        hogwild("data", "convert", self.write("train.svm", synthetic_rows(20000)), train)
         options = ["--rate", "5000", *mode]
-        founding = ["--train", train, "--test", TEST, "--expect", "2", "--early-stopping", "0",
-                    "--max-time", "3600s"]
+        founding = ["--train", train, "--test", TEST, "--expect", 2, "--max-time", "3600s"]
         up = [self.start("node-0", *founding, *options)]
-        births = 0
 
-        def join(called=None):
-            nonlocal births
-            births += 1
+        def join(name=None):
             # Two, since one may be killed before it has answered.
             running = [node for node in up if node not in stopped]
             through = [word for node in draw.sample(running, min(2, len(running))) for word in ["--join", node.gossip]]
             # Half of them come with nothing but a peer.
             data = founding if draw.random() < 0.5 else []
-            up.append(self.launch(f"node-{births}", *through, *data, *options, called=called).await_started())
+            up.append(self.start(name or f"node-{len(self.nodes)}", *through, *data, *options))
 
         stopped = {}  # node: when it goes on
         while len(up) < NODES:
@@ -67,7 +61,7 @@ class Storm(SwarmTest):
                 if action == "leave":
                     self.assertEqual(victim.end(), 143, victim.log[-3000:])
                 if action == "restart":
-                    join(called=victim.name)
+                    join(victim.name)
         for node in stopped:
             node.signal(signal.SIGCONT)
         for node in up:
@@ -81,7 +75,3 @@ class Storm(SwarmTest):
 
     def test_a_storm_in_rounds_ends_with_one_model(self):
         self.storm("--mode", "sync")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,32 +1,26 @@
 """Synchronous runs of real processes: one model on all nodes, whoever coordinates and whoever dies."""
 
-import hashlib
 import json
 import signal
-import time
-import unittest
 
-from swarm import SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest
+from swarm import DATA, LIMIT_SECONDS, SIGKILL, SIGTERM, SwarmTest, trained
 
 
 class Sync(SwarmTest):
     def start_sync(self, count, *arguments):
-        return self.start_swarm(count, "--mode", "sync", "--early-stopping", "0", *arguments)
+        return self.start_swarm(count, "--mode", "sync", *arguments)
 
     def await_round(self, node, number, limit=20):
         return node.await_status(lambda s: (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"],
                                  f"round {number}", limit)
 
     def coordinator(self, nodes):
-        """The node that another one names."""
-        name = nodes[0].await_status(lambda s: s["cluster"]["coordinator"], "a coordinator")["cluster"]["coordinator"]
-        return next(node for node in nodes if node.name == name["name"]), name["term"]
+        """The node that the first one names, and its term."""
+        named = nodes[0].await_status(lambda s: s["cluster"]["coordinator"], "a coordinator")["cluster"]["coordinator"]
+        return next(node for node in nodes if node.name == named["name"]), named["term"]
 
-    def await_progress(self, node, than, limit=10):
-        """Seconds until a round after `than` is committed."""
-        begin = time.monotonic()
-        node.await_status(lambda s: (s["training"]["round"] or 0) > than, f"a round after {than}", limit)
-        return time.monotonic() - begin
+    def await_term_after(self, node, term, limit=6):
+        return node.await_status(lambda s: s["cluster"]["coordinator"] and s["cluster"]["coordinator"]["term"] > term, "a new term", limit)
 
     def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
         nodes = self.start_sync(4, "--epochs", "5")
@@ -46,23 +40,12 @@ class Sync(SwarmTest):
         accuracy = self.assert_same_result(nodes)["result"]["test_accuracy"]
         for node in nodes:
             self.assertIn("event=coordinator ", (node.out / "all_logs.txt").read_text())
-        others = [self.start("async-1", "--train", TRAIN, "--test", TEST,
-                             "--epochs", "5", "--early-stopping", "0")]
-        self.assertAlmostEqual(self.assert_same_result(others)["result"]["test_accuracy"], accuracy, delta=0.01)
+        self.assertAlmostEqual(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], accuracy, delta=0.01)
 
     def test_equal_seeds_give_equal_bits(self):
-        digests = []
-        settings = ["--mode", "sync", "--train", TRAIN, "--test", TEST, "--expect", "3",
-                    "--seed", "7", "--broadcast-interval", "700i", "--epochs", "2"]
-        for attempt in range(2):
-            nodes = [self.start(f"r{attempt}-1", *settings, called="node-1")]
-            for number in (2, 3):
-                nodes.append(self.start(f"r{attempt}-{number}", *settings, "--join", nodes[0].gossip,
-                                        called=f"node-{number}"))
-            report = self.assert_same_result(nodes)
-            digests.append((report["result"]["state_digest"],
-                            hashlib.sha256((nodes[0].out / "model.liblinear").read_bytes()).hexdigest()))
-        self.assertEqual(digests[0], digests[1])
+        runs = [self.start_sync(3, "--seed", 7, "--broadcast-interval", "700i", "--epochs", 2) for _ in range(2)]
+        self.assertEqual(*(self.assert_same_result(nodes)["result"]["state_digest"] for nodes in runs))
+        self.assertEqual(*((nodes[0].out / "model.liblinear").read_bytes() for nodes in runs))
 
     def test_the_coordinator_and_its_successor_are_killed_and_a_joiner_comes_with_nothing(self):
         nodes = self.start_sync(4, "--rate", "4000", "--max-time", "12s")
@@ -71,12 +54,8 @@ class Sync(SwarmTest):
             coordinator, term = self.coordinator(nodes)
             coordinator.signal(SIGKILL)
             nodes.remove(coordinator)
-            # Rounds that were under way may still be told; a new coordinator is a newer term.
-            begin = time.monotonic()
-            nodes[0].await_status(lambda s, old=term: s["cluster"]["coordinator"] and
-                                  s["cluster"]["coordinator"]["term"] > old, "another coordinator", 8)
-            self.assertLess(time.monotonic() - begin, 6)
-            self.await_progress(nodes[0], nodes[0].status()["training"]["round"])
+            status = self.await_term_after(nodes[0], term)
+            self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
         nodes.append(self.start("late", "--join", nodes[0].gossip))
         nodes[-1].await_status(lambda s: s["rounds"] and s["rounds"]["member"], "member of the roster")
         self.assert_same_result(nodes)
@@ -85,15 +64,10 @@ class Sync(SwarmTest):
         nodes = self.start_sync(3, "--rate", "4000", "--max-time", "8s")
         self.await_round(nodes[0], 20)
         coordinator, term = self.coordinator(nodes)
-        others = [node for node in nodes if node is not coordinator]
         coordinator.signal(signal.SIGSTOP)
-        begin = time.monotonic()
-        others[0].await_status(lambda s: s["cluster"]["coordinator"] and s["cluster"]["coordinator"]["term"] > term,
-                               "another coordinator", 8)
-        self.assertLess(time.monotonic() - begin, 6)
+        self.await_term_after(next(node for node in nodes if node is not coordinator), term)
         coordinator.signal(signal.SIGCONT)
-        coordinator.await_status(lambda s: s["cluster"]["coordinator"] and s["cluster"]["coordinator"]["term"] > term,
-                                 "the newer term known")
+        self.await_term_after(coordinator, term, LIMIT_SECONDS)
         self.assert_same_result(nodes)
 
     def test_a_minority_says_that_it_waits(self):
@@ -107,7 +81,3 @@ class Sync(SwarmTest):
         self.assertIsNone(status["cluster"]["coordinator"])
         nodes[2].signal(SIGTERM)
         self.assertEqual(nodes[2].end(), 143)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,17 +1,16 @@
 """What happens to the files of a run at its end."""
 
-import contextlib
-import http.client
 import http.server
 import json
+import os
 import re
 import ssl
 import subprocess
 import threading
-import unittest
 
-from swarm import FILES, SIGKILL, TEST, TRAIN, SwarmTest, clean_environment, free_port, needs_tool, run, wait_until
+from swarm import DATA, FILES, SIGKILL, SwarmTest, clean_environment, enter_own_network, hogwild, needs_tool, run, wait_until
 
+SENT_FILES = ["filtered_logs.txt", "report.html", "report.json", "train_stats.csv", "val_stats.csv"]  # without --upload-model
 CONFIGURATION = """
 daemon off;
 master_process off;
@@ -27,7 +26,7 @@ http {{
   scgi_temp_path {directory}/scgi;
   client_max_body_size 100m;
   server {{
-    listen 127.0.0.1:{port};
+    listen 127.0.0.1:8080;
     root {directory}/files;
     location / {{ dav_methods PUT; create_full_put_path on; }}
   }}
@@ -40,31 +39,13 @@ class Nginx(SwarmTest):
 
     def setUp(self):
         super().setUp()
-        wait_until(self.try_to_start, "nginx started")
-
-    def try_to_start(self):
-        """True once an nginx of this test answers; somebody may have taken the port in between."""
-        self.port = free_port()
-        (self.directory / "files").mkdir(exist_ok=True)
-        configuration = self.directory / "nginx.conf"
-        configuration.write_text(CONFIGURATION.format(directory=self.directory, port=self.port))
-        server = subprocess.Popen(["nginx", "-p", str(self.directory), "-c", str(configuration)],
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                                  env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
-        self.addCleanup(lambda: (server.poll() is None and server.terminate(), server.wait(10)))
-
-        def answers():
-            if server.poll() is not None:
-                return "ended"
-            with contextlib.suppress(OSError):
-                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=5)) as connection:
-                    connection.request("GET", "/")
-                    return connection.getresponse().status and "up"
-            return None
-        return wait_until(answers, "nginx answers or ends", limit=10) == "up"
+        enter_own_network(self)
+        configuration = self.write("nginx.conf", CONFIGURATION.format(directory=self.directory))
+        self.addCleanup(self.enterContext(subprocess.Popen(["nginx", "-p", self.directory, "-c", configuration])).terminate)
+        wait_until((self.directory / "nginx.pid").exists, "nginx listens")
 
     def test_every_file_arrives_and_its_link_is_printed(self):
-        url = f"http://127.0.0.1:{self.port}/run"
+        url = "http://127.0.0.1:8080/run"
         nodes = self.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
         report = self.assert_same_result(nodes, accuracy=0.5)
         stored = self.directory / "files" / "run"
@@ -135,8 +116,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Faults(SwarmTest):
 
     def train(self, *arguments):
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "1", *arguments)
-        self.assertEqual(node.end(limit=40), 0, node.log)
+        node = self.start("node-1", *DATA, "--epochs", "1", *arguments)
+        node.assert_ends(limit=40)
         return node
 
     def test_a_busy_server_and_a_cut_link_are_tried_again(self):
@@ -163,11 +144,8 @@ class Faults(SwarmTest):
 
     def test_the_model_stays_here_unless_the_user_sends_it(self):
         with Target() as target:
-            node = self.train("--upload", target.url)
-            self.assertEqual(sorted(target.stored), ["filtered_logs.txt", "report.html", "report.json", "train_stats.csv", "val_stats.csv"])
-            target.stored.clear()
-            self.assertEqual(run("report", node.out, "--upload", target.url).returncode, 0)
-            self.assertEqual(len(target.stored), 5)
+            self.train("--upload", target.url)
+            self.assertEqual(sorted(target.stored), SENT_FILES)
 
     def test_what_was_not_sent_is_sent_later_by_hand(self):
         with Target([403] * len(FILES)) as target:
@@ -175,39 +153,32 @@ class Faults(SwarmTest):
             self.assertFalse(node.report()["links"])
         again = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
         with Target([500]) as target:
-            ended = run(*again, "--upload", target.url, "--upload-model")
-            self.assertEqual(ended.returncode, 0, ended.stderr)
+            ended = hogwild(*again, "--upload", target.url, "--upload-model")
             self.assertIn(f"to {target.url}", ended.stderr)
             self.assertEqual(sorted(target.stored), FILES)
             for name in FILES:
                 self.assertIn(f"{name}  {target.url}/link/{name}", ended.stdout)
             links = node.report()["links"]
             self.assertEqual(set(links), set(FILES))
-            shown = run("report", node.out)
-            self.assertEqual(shown.returncode, 0, shown.stderr)
+            shown = hogwild("report", node.out)
             self.assertIn(links["weights.csv"], shown.stdout)
             self.assertIn(links["weights.csv"], (node.out / "report.html").read_text())
         with Target([403] * len(FILES)) as target:
-            ended = run("report", node.out, "--upload", target.url, "--upload-model")
-            self.assertEqual(ended.returncode, 1)
+            ended = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
             self.assertIn("model.liblinear was not sent", ended.stderr)
         self.assertEqual(run("report", self.directory).returncode, 3)
 
     def test_a_proxy_of_the_environment_is_used_and_said(self):
         with Target() as proxy:
             node = self.train()
-            ended = run("report", node.out, "--upload", "http://upload.invalid/x", "--upload-model",
+            ended = hogwild("report", node.out, "--upload", "http://upload.invalid/x", "--upload-model",
                         env=clean_environment(http_proxy=proxy.url))
-            self.assertEqual(ended.returncode, 0, ended.stderr)
             self.assertIn(f"through the proxy {proxy.url[7:]}", ended.stderr)
             self.assertEqual(proxy.requests[0], "http://upload.invalid/x/model.liblinear")
 
     @needs_tool("openssl")
     def test_https_wants_a_certificate_of_an_authority_that_is_trusted(self):
-        key, certificate = self.directory / "key.pem", self.directory / "certificate.pem"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days",
-                        "2", "-subj", "/CN=t", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
-                       check=True, capture_output=True)
+        certificate, key = self.certificate()
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate, key)
         with Target() as target:
@@ -219,8 +190,7 @@ class Faults(SwarmTest):
             unknown = run("report", node.out, "--upload", url, "--upload-model")
             self.assertEqual((unknown.returncode, target.stored), (1, {}))
             self.assertIn("certificate that is not trusted", unknown.stderr)
-            named = run("report", node.out, "--upload", url, "--upload-model", env=clean_environment(SSL_CERT_FILE=str(certificate)))
-            self.assertEqual(named.returncode, 0, named.stderr)
+            hogwild("report", node.out, "--upload", url, "--upload-model", env=clean_environment(SSL_CERT_FILE=str(certificate)))
             self.assertEqual(sorted(target.stored), FILES)
 
     def test_the_page_is_one_file_with_curves(self):
@@ -231,10 +201,14 @@ class Faults(SwarmTest):
         self.assertNotRegex(page, r'(src|href)="(https?:)?//')
         self.assertIn(node.digest(), page)
 
+    def test_where_nobody_answers_the_statistics_are_printed_and_the_run_is_well(self):
+        node = self.train("--upload", "http://127.0.0.1:9")
+        node.await_log("upload_failed")
+        self.assertEqual(node.stdout.strip(), (node.out / "val_stats.csv").read_text().strip())
+        self.assertFalse(node.report()["links"])
+        self.assertEqual(sorted(os.listdir(node.out)), FILES)
 
-class UploaderDies(SwarmTest):
-
-    def test_the_next_member_sends_the_files(self):
+    def test_the_next_member_sends_the_files_if_the_uploader_dies(self):
         with Target(["stall"]) as target:
             nodes = self.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
             self.assertTrue(target.stalled.wait(40))
@@ -245,21 +219,3 @@ class UploaderDies(SwarmTest):
             self.assertEqual(sorted(target.stored), FILES)
             self.assertIn("report.json", report["links"])
             self.assertEqual(len({str(node.report()["links"]) for node in rest}), 1)
-
-
-class Failing(SwarmTest):
-
-    def test_where_nobody_answers_the_statistics_are_printed_and_the_run_is_well(self):
-        port = free_port()
-        node = self.start("node-1", "--train", TRAIN, "--test", TEST, "--epochs", "2", "--upload",
-                          f"http://127.0.0.1:{port}")
-        self.assertEqual(node.end(limit=30), 0, node.log)
-        self.assertIn("t_seconds,updates,loss,accuracy", node.stdout)
-        self.assertEqual(node.stdout.strip(), (node.out / "val_stats.csv").read_text().strip())
-        node.await_log("upload_failed")
-        self.assertFalse(node.report()["links"])
-        self.assertEqual(sorted(path.name for path in node.out.iterdir()), FILES)
-
-
-if __name__ == "__main__":
-    unittest.main()

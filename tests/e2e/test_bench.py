@@ -1,4 +1,4 @@
-"""bench/sweep.py: several runs and one page about them."""
+"""The tools of bench/ that read the files of the program, on few rows."""
 
 import csv
 import subprocess
@@ -6,18 +6,23 @@ import sys
 import unittest
 import xml.etree.ElementTree
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment
+from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, synthetic_rows
+from test_estimator import HAS_SKLEARN
 
 
-class Sweep(SwarmTest):
+class Bench(SwarmTest):
 
-    def sweep(self, *arguments):
-        return subprocess.run([sys.executable, REPOSITORY / "bench" / "sweep.py", "--hogwild", HOGWILD, "--out",
-                               self.directory / "sweep", *arguments], capture_output=True, text=True, timeout=120,
-                              env=clean_environment(), check=False)
+    def bench(self, tool, *arguments):
+        return subprocess.run([sys.executable, REPOSITORY / "bench" / f"{tool}.py", "--hogwild", HOGWILD, *arguments], cwd=self.directory,
+                              capture_output=True, text=True, timeout=120, env=clean_environment(), check=False)
+
+    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
+    def test_objectives_are_compared_with_those_of_peers(self):
+        ended = self.bench("against_peers", "--only", "logistic, L2", "--updates", "100000", self.write("rows.svm", synthetic_rows(1000)))
+        self.assertEqual([ended.returncode, ended.stdout.count("| ok |")], [0, 2], ended.stdout + ended.stderr)
 
     def test_runs_are_measured_and_drawn(self):
-        ended = self.sweep("--replicas", "2,1", "--train", "synth:rcv1?n=20000", "--epochs", "1.5", "--rate", "30000",
+        ended = self.bench("sweep", "--replicas", "2,1", "--train", "synth:rcv1?n=20000", "--epochs", "1.5", "--rate", "30000",
                            "--target", "0.4", "--", "--lambda", "1e-3")
         self.assertEqual(ended.returncode, 0, ended.stderr)
         with (self.directory / "sweep" / "sweep.csv").open() as file:
@@ -36,11 +41,7 @@ class Sweep(SwarmTest):
         self.assertNotIn("nan", page)
 
     def test_a_run_that_fails_is_said_and_fails_the_sweep(self):
-        ended = self.sweep("--replicas", "1", "--train", "synth:rcv1?n=2000", "--", "--no-such-flag")
+        ended = self.bench("sweep", "--replicas", "1", "--train", "synth:rcv1?n=2000", "--", "--no-such-flag")
         self.assertEqual(ended.returncode, 1)
         self.assertIn("async, 1 node, run 1: node-1 did not start: hogwild: ", ended.stderr)
-        self.assertEqual(self.sweep("--replicas", "none").returncode, 2)
-
-
-if __name__ == "__main__":
-    unittest.main()
+        self.assertEqual(self.bench("sweep", "--replicas", "none").returncode, 2)
