@@ -1,16 +1,11 @@
-membership_sim_lib = static_library('hogwild_membership_sim', ['sim_cluster.cpp'], dependencies: membership_dep)
-membership_sim_dep = declare_dependency(link_with: membership_sim_lib, dependencies: membership_dep)
-
 membership_test = executable('membership_test',
   ['main.cpp', 'chaos_sim_test.cpp', 'endpoint_test.cpp', 'identity_test.cpp', 'member_table_test.cpp', 'parts_test.cpp',
    'prober_test.cpp', 'swim_sim_test.cpp', 'swim_test.cpp', 'view_test.cpp', 'wire_test.cpp'],
-  dependencies: [membership_sim_dep, boost_test], cpp_args: unoptimized)
+  dependencies: [membership_dep, boost_test], cpp_args: unoptimized,
+  link_with: static_library('membership_sim', 'sim_cluster.cpp', dependencies: membership_dep))
 test('membership', membership_test, timeout: 120)
 
 # Changed and forged messages, from seeds: HOGWILD_FUZZ_CASES many of each kind, or HOGWILD_FUZZ_SECONDS.
 membership_fuzz_test = executable('membership_fuzz_test', ['main.cpp', 'wire_fuzz_test.cpp'],
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized, include_directories: root_include)
 test('membership_fuzz', membership_fuzz_test, timeout: 300)
-
-# Prints times of detection and convergence in the simulated network.
-membership_figures = executable('membership_figures', ['figures.cpp'], dependencies: membership_sim_dep)

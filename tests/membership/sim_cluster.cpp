@@ -154,7 +154,7 @@ bool SimCluster::run_until(const std::function<bool()>& holds, Duration at_most)
     queue_.pop();
     now_ = next.at;
     next.what();
-    if (options_.checks_invariants && next_burial_check_ <= now_) check_burials();
+    if (next_burial_check_ <= now_) check_burials();
   }
   if (violation_.empty()) now_ = end;
   return false;
@@ -174,7 +174,7 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>&
   Outbox out;
   step(*stepped.swim, out);
   carry_out(node, out);
-  if (options_.checks_invariants) check(node);
+  check(node);
   arm(node);
 }
 
@@ -308,7 +308,7 @@ void SimCluster::note_claims(NodeIndex node, std::uint64_t sender,
                              const std::vector<Claim>& claims) {
   // Who has left believes nothing any more, and nobody believes doubt of a suspect's.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
-  if (!options_.checks_invariants || has_left || sender == nodes_[node].id) return;
+  if (has_left || sender == nodes_[node].id) return;
   const Member* source = nodes_[node].swim->members().find(sender);
   const Instant trusted = local(node) - View::kTrustAfter;
   const bool may_accuse =

@@ -33,7 +33,6 @@ struct SimOptions {
   SwimConfig config{};
   bool hosts_survive = true;  // the host of a killed process answers TCP with a reset; else silence
   bool has_icmp = false;      // ... and UDP with port unreachable
-  bool checks_invariants = true;
 };
 
 /// N production Swims in one thread on a seeded network: a priority queue of (time, what happens).
