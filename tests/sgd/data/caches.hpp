@@ -14,16 +14,18 @@
 
 namespace hogwild::sgd {
 
-/// The bytes of the cache of a data set.
-inline std::string cache_of(const Dataset& dataset, LabelKind kind = LabelKind::kClasses) {
-  const auto set = prepare_training(dataset, 1, kind);
-  if (!set) throw std::runtime_error(set.error().message());
+/// The bytes of a cache.
+inline std::string cache_of(const TrainingSet& set) {
   std::string bytes;
-  (void)write_cache(*set, 1, [&bytes](std::string_view piece) {
+  (void)write_cache(set, 1, [&bytes](std::string_view piece) {
     bytes += piece;
     return std::expected<void, std::string>();
   });
   return bytes;
+}
+
+inline std::string cache_of(const Dataset& dataset, LabelKind kind = LabelKind::kClasses) {
+  return cache_of(valid(prepare_training(dataset, 1, kind)));
 }
 
 inline CacheHeader header_of(const std::string& cache) {

@@ -13,16 +13,11 @@
 namespace hogwild::sgd {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(csr_file)
+BOOST_FIXTURE_TEST_SUITE(csr_file, Files)
 
 constexpr std::size_t kHeaderBytes = 32;
 
-std::expected<Dataset, DataError> load(const std::string& path, unsigned threads = 1) {
-  return load_data(parse_data_source(path).value(), DataPart::kTrain, threads);
-}
-
 BOOST_AUTO_TEST_CASE(rows_and_fingerprint_are_those_of_the_text) {
-  const TemporaryDirectory directory;
   std::string text =
       "+1 1:0.5 3:2\n-1\n3:1 70000:0.25\n";  // a row without features, one without label
   for (int row = 0; row < 10'000; ++row) {
@@ -30,7 +25,7 @@ BOOST_AUTO_TEST_CASE(rows_and_fingerprint_are_those_of_the_text) {
   }
   const Dataset from_text = parse_valid(text);
   for (const char* name : {"rows.csr", "unnamed"}) {
-    const std::string path = directory.write(name, csr_of(from_text));
+    const std::string path = write_file(name, csr_of(from_text));
     for (const unsigned threads : {1U, 3U}) {
       const auto dataset = load(path, threads);
       BOOST_TEST_REQUIRE(dataset.has_value());
@@ -40,10 +35,9 @@ BOOST_AUTO_TEST_CASE(rows_and_fingerprint_are_those_of_the_text) {
 }
 
 BOOST_AUTO_TEST_CASE(a_damaged_file_is_refused_with_the_reason) {
-  const TemporaryDirectory directory;
   const std::string whole = csr_of(parse_valid("1 1:1 2:2\n-1 2:3 4:5\n"));
   const auto refusal = [&](const std::string& file) {
-    const std::string path = directory.write("rows.csr", file);
+    const std::string path = write_file("rows.csr", file);
     const auto dataset = load(path);
     return dataset ? "accepted" : dataset.error().message().substr(path.size() + 2);
   };
@@ -78,31 +72,29 @@ BOOST_AUTO_TEST_CASE(a_damaged_file_is_refused_with_the_reason) {
 }
 
 BOOST_AUTO_TEST_CASE(all_forms_have_the_same_weights) {
-  const TemporaryDirectory directory;
   const std::string text = "1 1:1\n-1 2:1\n1 2:0.5 3:1\n";
-  const std::string path = directory.write("rows.svm", text);
+  const std::string path = write_file("rows.svm", text);
   const auto plain = load(path);
-  directory.write("rows.svm.weight", "0.5\n 2e0\r\n0");
+  write_file("rows.svm.weight", "0.5\n 2e0\r\n0");
   const auto weighted = load(path, 3);
   BOOST_TEST_REQUIRE(weighted.has_value());
   BOOST_TEST((weighted->weight == std::vector{0.5F, 2.0F, 0.0F}));
   BOOST_TEST(weighted->fingerprint != plain->fingerprint);
-  BOOST_TEST(equal_contents(*load(directory.write("rows.csr", csr_of(*weighted))), *weighted));
-  BOOST_TEST(equal_contents(*load(directory.write("rows.hwd", cache_of(*weighted))), *weighted));
+  BOOST_TEST(equal_contents(*load(write_file("rows.csr", csr_of(*weighted))), *weighted));
+  BOOST_TEST(equal_contents(*load(write_file("rows.hwd", cache_of(*weighted))), *weighted));
   const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
   RawReading raw{.options = RecipeOptions{.columns = {{"n", ColumnKind::kWeight}}}};
-  const auto table = load_data(parse_data_source(directory.write("rows.csv", csv)).value(),
+  const auto table = load_data(parse_data_source(write_file("rows.csv", csv)).value(),
                                DataPart::kTrain, 1, nullptr, &raw);
   BOOST_TEST((table.value().weight == weighted->weight));
-  directory.write("rows.svm.weight", "1\n1\n1\n");
+  write_file("rows.svm.weight", "1\n1\n1\n");
   BOOST_TEST(equal_contents(*load(path), *plain));
 }
 
 BOOST_AUTO_TEST_CASE(weights_that_cannot_be_are_refused) {
-  const TemporaryDirectory directory;
-  const std::string path = directory.write("rows.svm", "1 1:1\n-1 2:1\n");
+  const std::string path = write_file("rows.svm", "1 1:1\n-1 2:1\n");
   const auto refusal = [&](const char* weights) {
-    directory.write("rows.svm.weight", weights);
+    write_file("rows.svm.weight", weights);
     const auto set = load_training(parse_data_source(path).value(), 1);
     return set ? "accepted" : set.error().message().substr(path.size());
   };
@@ -115,9 +107,8 @@ BOOST_AUTO_TEST_CASE(weights_that_cannot_be_are_refused) {
 }
 
 BOOST_AUTO_TEST_CASE(a_file_without_rows_is_refused) {
-  const TemporaryDirectory directory;
   const std::string empty = csr_of(Dataset{.rows = SparseRows(0, 0)});
-  BOOST_TEST(load(directory.write("rows.csr", empty)).error().reason ==
+  BOOST_TEST(load(write_file("rows.csr", empty)).error().reason ==
              "no rows; expected at least one");
 }
 

@@ -12,11 +12,10 @@
 namespace hogwild::sgd {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(csr_fuzz)
+BOOST_FIXTURE_TEST_SUITE(csr_fuzz, Files)
 
 BOOST_AUTO_TEST_CASE(changed_files_are_refused_or_have_sound_rows) {
-  const TemporaryDirectory directory;
-  fuzz(3000, [&directory](FuzzRandom& random) -> std::string {
+  fuzz(3000, [this](FuzzRandom& random) -> std::string {
     std::string text;
     for (auto rows = random.below(12) + 1; rows > 0; --rows) {
       text += random.one_of<const char*>({"1", "-1"});
@@ -38,7 +37,7 @@ BOOST_AUTO_TEST_CASE(changed_files_are_refused_or_have_sound_rows) {
       std::memcpy(file.data() + 8 + 4 * random.below((file.size() - 12) / 4), &number, size);
     }
     DatasetBuilder builder;
-    const auto fed = feed_csr_file(directory.write("f.csr", file), 2, nullptr, builder);
+    const auto fed = feed_csr_file(write_file("f.csr", file), 2, nullptr, builder);
     if (!fed) return fed.error().reason.empty() ? "no reason" : "";
     const Dataset dataset = std::move(builder).finish("f.csr", 1);
     for (std::size_t row = 0; row < dataset.row_count(); ++row) {

@@ -1,11 +1,12 @@
 #pragma once
 
 #include <algorithm>
-#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <map>
 #include <span>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/labels.hpp"
+#include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/data/synthetic.hpp"
 #include "sgd/data/text_files.hpp"
@@ -28,19 +30,42 @@ inline std::expected<Dataset, DataError> parse(std::string_view text) {
   return parse_svmlight(Text::copy_of(text), "train.svm");
 }
 
-/// The data set of a text that must be valid.
-inline Dataset parse_valid(std::string_view text) {
-  auto dataset = parse(text);
-  if (!dataset) throw std::runtime_error(dataset.error().message());
-  return std::move(*dataset);
+/// The value of a result that must not be an error.
+template <class T>
+T valid(std::expected<T, DataError> result) {
+  if (!result) throw std::runtime_error(result.error().message());
+  return std::move(*result);
+}
+
+/// The message of an error, or "accepted".
+template <class T>
+std::string message_of(const std::expected<T, DataError>& result) {
+  return result ? "accepted" : result.error().message();
+}
+
+inline Dataset parse_valid(std::string_view text) { return valid(parse(text)); }
+
+inline TrainingSet training_set_of(std::string_view text, unsigned threads = 1) {
+  return valid(prepare_training(parse_valid(text), threads));
+}
+
+inline std::expected<Dataset, DataError> load(const std::string& source, unsigned threads = 2) {
+  return load_data(parse_data_source(source).value(), DataPart::kTrain, threads);
+}
+
+/// The words of `text` between `separator`s.
+inline std::vector<std::string> words_of(const std::string& text, char separator = ' ') {
+  std::vector<std::string> words;
+  std::istringstream stream(text);
+  for (std::string word; std::getline(stream, word, separator);) words.push_back(word);
+  return words;
 }
 
 /// Reads a file of these bytes in blocks. Errors name it as parse() does.
-inline std::expected<Dataset, DataError> parse_in_blocks(const TemporaryDirectory& directory,
-                                                         std::string_view bytes,
+inline std::expected<Dataset, DataError> parse_in_blocks(const Files& files, std::string_view bytes,
                                                          std::size_t block_bytes,
                                                          unsigned threads) {
-  TextBlocks blocks({directory.write("train.svm", bytes), 0, bytes.size()}, block_bytes);
+  TextBlocks blocks({files.write_file("train.svm", bytes), 0, bytes.size()}, block_bytes);
   DatasetBuilder builder;
   auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, nullptr, builder);
   if (fed && fed->rows > 0) return std::move(builder).finish("train.svm", threads);
@@ -57,15 +82,8 @@ inline std::string write_all(const Dataset& dataset) {
 
 template <class T>
 bool equal_bits(std::span<const T> a, std::span<const T> b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](T x, T y) {
-    if constexpr (std::is_same_v<T, float>) {
-      return std::bit_cast<std::uint32_t>(x) == std::bit_cast<std::uint32_t>(y);
-    } else if constexpr (std::is_same_v<T, double>) {
-      return std::bit_cast<std::uint64_t>(x) == std::bit_cast<std::uint64_t>(y);
-    } else {
-      return x == y;
-    }
-  });
+  return a.size() == b.size() &&
+         (a.empty() || std::memcmp(a.data(), b.data(), a.size_bytes()) == 0);
 }
 
 inline bool equal_rows(const SparseRows& a, const SparseRows& b) {

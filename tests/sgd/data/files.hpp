@@ -5,40 +5,23 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include <cstdlib>
-#include <filesystem>
-#include <fstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 
+#include "tests/temporary_directory.hpp"
+
 namespace hogwild::sgd {
 
-/// A directory of a test's own, removed with all that is in it.
-class TemporaryDirectory {
- public:
-  TemporaryDirectory() {
-    std::string name = (std::filesystem::temp_directory_path() / "hogwild-test-XXXXXX").string();
-    if (mkdtemp(name.data()) == nullptr) throw std::runtime_error("no temporary directory");
-    path_ = name;
+/// A fixture for tests that read files.
+struct Files {
+  /// Writes a file and returns its path.
+  std::string write_file(std::string_view name, std::string_view bytes) const {
+    return directory.write(name, bytes);
   }
-  TemporaryDirectory(const TemporaryDirectory&) = delete;
-  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
-  ~TemporaryDirectory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
+  [[nodiscard]] std::string path_of(std::string_view name) const { return directory.path() / name; }
 
-  /// Writes a file and gives its path.
-  std::string write(const std::string& name, std::string_view contents) const {
-    const std::string path = (path_ / name).string();
-    std::ofstream(path, std::ios::binary) << contents;
-    return path;
-  }
-  [[nodiscard]] std::string path(const std::string& name) const { return (path_ / name).string(); }
-
- private:
-  std::filesystem::path path_;
+  TemporaryDirectory directory;
 };
 
 /// A file without a name, for rows that are to wait on disk.

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "tests/sgd/data/datasets.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -52,32 +54,11 @@ BOOST_AUTO_TEST_CASE(times_are_parts_of_a_day) {
 }
 
 BOOST_AUTO_TEST_CASE(what_may_mean_something_else_is_no_date) {
-  for (const std::string_view text : {"",
-                                      "2024",
-                                      "20240821",
-                                      "30.2.2024",
-                                      "31.12",
-                                      "12/24",
-                                      "2024-13-01",
-                                      "2024-00-10",
-                                      "10.0.0.1",
-                                      "1.2.24",
-                                      "078-05-1120",
-                                      "21 08 2024",
-                                      "1,2,2024",
-                                      "Monday",
-                                      "May",
-                                      "Ma 2024",
-                                      "2024-08-21 25:00",
-                                      "2024-08-21x",
-                                      "24:00",
-                                      "1:5",
-                                      "5:60",
-                                      "13:00 PM",
-                                      "12:30 +",
-                                      "Aug Aug 2024",
-                                      "21 8 Aug",
-                                      "+1-2-2024"}) {
+  for (const std::string& text : words_of(
+           "|2024|20240821|30.2.2024|31.12|12/24|2024-13-01|2024-00-10|10.0.0.1|1.2.24|078-05-1120|"
+           "21 08 2024|1,2,2024|Monday|May|Ma 2024|2024-08-21 25:00|2024-08-21x|24:00|1:5|5:60|"
+           "13:00 PM|12:30 +|Aug Aug 2024|21 8 Aug|+1-2-2024",
+           '|')) {
     BOOST_TEST(!raw_date(text, DateOrder::kMonthFirst).has_value(), text);
     BOOST_TEST(!raw_date(text, DateOrder::kDayFirst).has_value(), text);
   }

@@ -3,11 +3,50 @@
 #include <cmath>
 #include <cstdint>
 #include <random>
+#include <utility>
 #include <vector>
 
 #include "sgd/data/training_rows.hpp"
 
 namespace hogwild::sgd {
+
+/// Pairs of feature and value.
+using Entries = std::vector<std::pair<std::uint32_t, float>>;
+
+inline TrainingRows rows_of(const std::vector<Entries>& rows, RowLabels labels,
+                            std::uint32_t feature_count) {
+  std::size_t size = 0;
+  for (const Entries& row : rows) size += row.size();
+  SparseRows sparse(rows.size(), size);
+  for (std::size_t row = 0, at = 0; row < rows.size(); sparse.starts()[++row] = at) {
+    for (const auto& [feature, value] : rows[row]) {
+      sparse.feature()[at] = feature;
+      sparse.value()[at++] = value;
+    }
+  }
+  return {std::move(sparse), std::move(labels), feature_count};
+}
+
+/// One row that has `value` in its only feature, and these positive columns of three.
+inline TrainingRows one_row(float value, std::vector<std::uint32_t> positive,
+                            bool is_multilabel = false) {
+  const std::uint64_t size = positive.size();
+  return rows_of({{{0, value}}}, RowLabels(3, is_multilabel, {0, size}, std::move(positive)), 1);
+}
+
+/// Rows of two classes, with the mean squares of their features.
+inline TrainingSet set_of(const std::vector<Entries>& rows, std::vector<float> signs,
+                          std::uint32_t feature_count) {
+  TrainingSet set{.mean_square = std::vector<double>(feature_count)};
+  for (const Entries& row : rows) {
+    for (const auto& [feature, value] : row) {
+      set.mean_square[feature] +=
+          static_cast<double>(value * value) / static_cast<double>(rows.size());
+    }
+  }
+  set.rows = rows_of(rows, RowLabels(std::move(signs)), feature_count);
+  return set;
+}
 
 /// `rows` sparse rows of norm 1 in `features` features whose signs a hidden vector gives, a share
 /// `noise` of them flipped. The same for the same arguments.
@@ -17,23 +56,21 @@ inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double no
   const auto random = [&engine] { return static_cast<std::uint32_t>(engine()); };
   std::vector<float> hidden(features);
   for (float& h : hidden) h = random() % 2 == 0 ? 1.0F : -1.0F;
-  SparseRows sparse(rows, rows * kPerRow);
+  std::vector<Entries> entries(rows);
   std::vector<float> signs;
   for (std::size_t row = 0; row < rows; ++row) {
     float score = 0;
     std::uint32_t feature = random() % (features / kPerRow);
     for (std::size_t i = 0; i < kPerRow; ++i) {
       const float value = 1.0F / std::sqrt(static_cast<float>(kPerRow));
-      sparse.feature()[row * kPerRow + i] = feature;
-      sparse.value()[row * kPerRow + i] = value;
+      entries[row].emplace_back(feature, value);
       score += hidden[feature] * value;
       feature += 1 + random() % (features / kPerRow - 1);
     }
-    sparse.starts()[row + 1] = (row + 1) * kPerRow;
     const bool is_flipped = static_cast<double>(random() % 1000) < noise * 1000;
     signs.push_back((score >= 0) == !is_flipped ? 1.0F : -1.0F);
   }
-  return {std::move(sparse), std::move(signs), features};
+  return rows_of(entries, RowLabels(std::move(signs)), features);
 }
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sgd/data/source.hpp"
+#include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -22,25 +23,20 @@ inline TrainingSet made_like_w8a() {
   const auto uniform = [&random] { return static_cast<double>(random()) / 0x1p32; };
   std::vector<double> hidden(kFeatures);
   for (double& h : hidden) h = 4 * uniform() - 2;
-  SparseRows sparse(kRows, std::size_t{kRows} * kPerRow);
+  std::vector<Entries> rows(kRows);
   std::vector<float> signs;
-  TrainingSet set{.mean_square = std::vector<double>(kFeatures)};
   const float value = 1.0F / std::sqrt(static_cast<float>(kPerRow));
   for (std::uint32_t row = 0; row < kRows; ++row) {
     double score = uniform() + uniform() - 12.0;
     // One feature of each group of 25, its first ones far more often.
     for (std::uint32_t i = 0; i < kPerRow; ++i) {
       const auto feature = static_cast<std::uint32_t>(25 * (i + std::pow(uniform(), 4)));
-      sparse.feature()[std::size_t{row} * kPerRow + i] = feature;
-      sparse.value()[std::size_t{row} * kPerRow + i] = value;
-      set.mean_square[feature] += static_cast<double>(value * value) / kRows;
+      rows[row].emplace_back(feature, value);
       score += hidden[feature] + 0.5;
     }
-    sparse.starts()[row + 1] = (row + std::size_t{1}) * kPerRow;
     signs.push_back(score > 0 ? 1.0F : -1.0F);
   }
-  set.rows = TrainingRows(std::move(sparse), std::move(signs), kFeatures);
-  return set;
+  return set_of(rows, std::move(signs), kFeatures);
 }
 
 /// w8a itself where the project's data lies beside the source tree, else made_like_w8a().
