@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the end-to-end tests, several at once, since most of them wait for daemons most of the time.
 
-usage: run.py [-j PROCESSES] [TEST...]     a test is a module, a class or a method: test_sync, test_sync.Rounds.test_...
+usage: run.py [-j PROCESSES] [TEST...]     a test is a module, a class or a method: test_sync, test_sync.Sync.test_...
 
 Tests that are marked with @alone run after all others, one by one. Prints each test that did not pass, and the slowest
 ones with the CPU seconds of their processes. The last line is `N passed, N failed, N skipped, N excused`:
