@@ -26,8 +26,7 @@ namespace hogwild::sgd {
 ///     fill     zero bytes until the end: a datagram that is full has kLargestPayload bytes, so
 ///              that the kernel can send many in one call
 ///
-/// A value is never 0. The sender picks the shorter form of a group (bench/README.md has what that
-/// saves).
+/// A value is never 0. The sender picks the shorter form of a group.
 ///
 /// Cells are those of SumsLayout. An entry past them is no part of the state: "trained value times
 /// on the block" cell − cell count of the run's walk (sgd/replica/block_tally.hpp). Features are

@@ -323,8 +323,8 @@ class SwarmTest(unittest.TestCase):
             node.await_alive(count)
         return nodes
 
-    def assert_same_result(self, nodes, accuracy=0.85):
-        """All nodes ended well with one state and one model."""
+    def assert_same_result(self, nodes, accuracy=0.85, silent=()):
+        """All nodes ended well with one state and one model. Only the `silent` nodes may be reported as not reached."""
         for node in nodes:
             node.assert_ends()
         reports = [node.report() for node in nodes]
@@ -335,7 +335,9 @@ class SwarmTest(unittest.TestCase):
             self.assertEqual(len({(node.out / name).read_bytes() for node in nodes}), 1, f"{name} differs")
         if accuracy is not None:
             self.assertGreaterEqual(reports[0]["result"]["test_accuracy"], accuracy)
-        self.assertFalse(reports[0]["result"]["partial"], reports[0]["result"])
+        result = reports[0]["result"]
+        self.assertLessEqual(set(result["unreached"]), {node.name for node in silent})
+        self.assertEqual(result["partial"], bool(result["unreached"]))
         return reports[0]
 
 

@@ -37,6 +37,7 @@ class Storm(SwarmTest):
             up.append(self.start(name or f"node-{len(self.nodes)}", *through, *data, *options))
 
         stopped = {}  # node: when it goes on
+        frozen_once = set()
         while len(up) < NODES:
             join()
         up[0].await_training()
@@ -54,6 +55,7 @@ class Storm(SwarmTest):
                 join()
             elif action == "stop" and len(running) > 2:
                 victim.signal(signal.SIGSTOP)
+                frozen_once.add(victim)
                 stopped[victim] = time.monotonic() + draw.uniform(0.2, 6)
             elif action in ["kill", "restart", "leave"] and len(running) > 3:
                 up.remove(victim)
@@ -67,7 +69,8 @@ class Storm(SwarmTest):
         for node in up:
             node.await_status(lambda status: status["run"]["id"] is not None, "in the run")
         self.assertEqual(up[0].request("/v1/stop?reason=calm", method="POST")[0], 202)
-        report = self.assert_same_result(up, accuracy=0.8)
+        # A node that is killed before it has answered again cannot be told from one that is cut off.
+        report = self.assert_same_result(up, accuracy=0.8, silent=frozen_once - set(up))
         self.assertEqual(report["result"]["stop_reason"], "calm")
 
     def test_a_storm_ends_with_one_model(self):
