@@ -13,6 +13,7 @@
 #include "sgd/data/recipe.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/loss.hpp"
+#include "sgd/learn/worker.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -97,8 +98,9 @@ std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::
     }
   }
   const double scale = rule.loss_scale;
+  const double unevenness = sgd::unevenness_of(rows.labels());
   for (double& sum : sums) {
-    sum /= static_cast<double>(std::max<std::uint64_t>(1, count)) * scale * scale;
+    sum /= static_cast<double>(std::max<std::uint64_t>(1, count)) * scale * scale * unevenness;
   }
   return sums;
 }
