@@ -76,7 +76,12 @@ class Uploader::Transfer {
     for (Upload& file : files) {
       if (is_cancelled()) break;
       if (file.make && outcome_.links.empty()) continue;
-      if (file.make) file.content = file.make(outcome_);
+      if (file.make) {
+        file.content = file.make(outcome_);
+        // A server that failed on a large file may still take a report.
+        given_up_.clear();
+        unreachable_at_ = Clock::now() + options_.unreachable_limit;
+      }
       const Attempt last = co_await send_with_retries(file);
       if (last.kind == Attempt::kStored) {
         outcome_.links.emplace_back(file.name, last.text);
@@ -168,6 +173,7 @@ class Uploader::Transfer {
       co_return Attempt{Attempt::kUnreachable, (proxy ? "proxy: " : "") + addresses.error()};
     }
     const auto error = co_await connection_.connect(*addresses, options_.connect_limit);
+    if (is_cancelled()) co_return Attempt{};
     if (!error) {
       unreachable_at_ = Clock::time_point::max();
       co_return std::nullopt;

@@ -133,6 +133,8 @@ struct StreamPort::Shared {
   }
 
   asio::awaitable<void> answer([[maybe_unused]] Self self, std::list<Served>::iterator client) {
+    const auto close = [client](std::list<Served>* all) { all->erase(client); };
+    const std::unique_ptr<std::list<Served>, decltype(close)> at_the_end(&served, close);
     const auto end = Clock::now() + kRequestLimit;
     client->stream.expires_at(end);
     Bytes request;
@@ -141,7 +143,6 @@ struct StreamPort::Shared {
     const Bytes reply = error || is_gone ? Bytes() : serve(to_endpoint(client->from), request);
     client->stream.expires_after(kReplyLimit);
     if (!reply.empty()) co_await write_framed(client->stream, reply);
-    served.erase(client);
   }
 
   asio::awaitable<void> ask([[maybe_unused]] Self self, tcp::endpoint to, Bytes message,
