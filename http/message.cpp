@@ -34,10 +34,10 @@ double weight_of(std::initializer_list<std::string_view> names, std::string_view
 
 }  // namespace
 
-Response::Response(unsigned status, std::string_view type, Body content)
+Response::Response(unsigned status, std::string_view content_type, Body content)
     : body(std::move(content)) {
   result(status);
-  insert("Content-Type", type);
+  insert("Content-Type", content_type);
   insert("Accept-Ranges", "none");
   insert("Cache-Control", "no-store");
   insert("X-Content-Type-Options", "nosniff");

@@ -9,6 +9,7 @@
 #include "daemon/host/version.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
+#include "http/text.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
 #include "sgd/data/source.hpp"

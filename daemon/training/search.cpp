@@ -8,6 +8,7 @@
 #include <limits>
 #include <numeric>
 
+#include "http/text.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/rule.hpp"
