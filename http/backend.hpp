@@ -30,7 +30,7 @@ struct Problem {
 };
 
 enum class ModelFormat { kLiblinear, kCsv, kBinary };
-/// Rows to predict are svmlight lines, or raw data like those that the model was trained on.
+/// The form of the rows to predict. CSV and text need a model that was trained on that form.
 enum class RowForm { kSvmlight, kCsv, kText };
 struct PredictionQuery {
   std::string rows;

@@ -42,7 +42,7 @@ inline constexpr std::size_t kMostKeys = 6;
 /// Four hex digits.
 [[nodiscard]] std::string key_id_text(std::uint16_t id);
 
-/// Reads one key per line (base64 of 32 bytes). Skips empty lines and those that begin with #.
+/// Reads one key per line (base64 of 32 bytes). Skips empty lines and comment lines (#).
 /// Error: a sentence with the line, never with the key.
 [[nodiscard]] std::expected<KeyRing, std::string> parse_keys(std::string_view text);
 

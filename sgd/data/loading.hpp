@@ -47,8 +47,8 @@ struct SourceFile {
 /// `error`, whose line counts from the first of `files`, with the file and the line in it.
 [[nodiscard]] DataError located_in(const std::vector<SourceFile>& files, DataError error);
 
-/// How far the loading of a data set has come, for somebody who watches it. Threads: any; relaxed,
-/// since each number stands for itself.
+/// The progress of loading a data set, for display.
+/// Threads: any. The counters are independent of each other.
 struct LoadProgress {
   std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed where it is
   std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 where nobody knows
