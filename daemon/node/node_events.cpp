@@ -118,6 +118,9 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kDone:
       results_.export_model();
       break;
+    case Type::kUpload:
+      results_.begin_upload();
+      break;
     case Type::kLinks:
       base_.log.event(LogLevel::kMembership, "links_known");
       break;
@@ -142,9 +145,10 @@ void Node::on_run_event(sgd::RunEvent& event) {
                          {"hint", "this node follows without training"}});
       break;
     case Type::kPassedOver:
-      base_.log.warning("nominee_passed_over",
-                        {{"node", base_.core->name_of(event.peer)},
-                         {"reason", "it did not measure, stop or end the run in time"}});
+      base_.log.warning(
+          "nominee_passed_over",
+          {{"node", base_.core->name_of(event.peer)},
+           {"reason", "it did not measure, stop or end the run in time, so this node does"}});
       break;
     case Type::kWorkLost:
       base_.log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});

@@ -173,13 +173,8 @@ void RunResults::close() {
 
 // ── Upload ──
 
-// The finisher sends the files; where it is gone before its links are known, the next member does.
 void RunResults::upload_where_due() {
-  const sgd::Run& run = node_.run();
-  if (!is_exported_ || is_uploading_ || run.links() ||
-      run.uploader() != node_.members().self().short_id())
-    return;
-  is_uploading_ = true;
+  if (!is_exported_ || !std::exchange(must_upload_, false) || node_.run().links()) return;
   const bool is_hurried = node_.exit_code == kInterrupted;  // Ctrl-C
   if (!out_ || node_.options.upload.empty() || is_hurried) return uploads_done({});
   upload();

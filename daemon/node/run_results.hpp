@@ -31,6 +31,8 @@ class RunResults {
   void note_change(MemberChange change);
   /// The run is over: writes the model. Every finished node writes the same.
   void export_model();
+  /// This node sends the files, as soon as they are written.
+  void begin_upload() { must_upload_ = true; }
   /// Uploads and reports what is due. REQUIRES: the run is over.
   void step(Instant now);
   /// This node ends: the statistics so far, if the run has not.
@@ -74,7 +76,7 @@ class RunResults {
   std::optional<std::uint64_t> nonzero_weights_;  ///< of the model, once it is exported
   bool is_exporting_ = false;
   bool is_exported_ = false;
-  bool is_uploading_ = false;  ///< or did
+  bool must_upload_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;
 };

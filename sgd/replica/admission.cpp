@@ -11,14 +11,12 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// How long a node waits for the member that should create the run.
-constexpr seconds kLongestCreation{10};
 /// All parts of a member's first status arrive within this time.
 constexpr milliseconds kWholeStatus{200};
 /// How long a new run waits for the status of a live member.
 constexpr seconds kLongestSilence{10};
-/// How long a member may claim a run, and not give it.
-constexpr seconds kLongestClaim{60};
+/// How long requests for a private part may fail until the run begins without it.
+constexpr seconds kLongestPartFailure{60};
 
 /// Of two runs in one cluster, a finished one wins, then clearly more work, then the lower id.
 struct RunClaim {
@@ -46,7 +44,6 @@ std::string Admission::hear(PeerId from, const SettingTexts& given) {
 
 void Admission::entered() {
   want_no_run();
-  due_since_.reset();
   parts_.clear();
   unfit_.clear();
   wanted_part_ = 0;
@@ -175,22 +172,18 @@ std::string contradiction(const LocalMember& own, const RunInfo& info) {
 // ── Creating ──
 
 bool Admission::is_awaited(const Peer& peer, Instant now) const {
-  if (!peer.has_status) {
-    return now - peer.since < kLongestSilence && peer.since < loaded_at_ + kLongestClaim;
-  }
-  if (peer.status.run == 0) {
-    const Instant since = std::max(peer.since, loaded_at_);
-    return peer.status.has_checkpoint &&
-           now - since < (peer.status.is_loaded ? kLongestClaim : kLongestLoading);
-  }
+  if (!peer.has_status)
+    return now - peer.since < kLongestSilence && now - loaded_at_ < kLongestTask;
   if (peer.status.phase >= Phase::kTraining) {
-    return !peer.failing_since || now - *peer.failing_since < kLongestTransfer;
+    return now - peer.failing_since.value_or(now) < kLongestTask;
   }
-  return now - std::max(*peer.claimed_at, loaded_at_) < kLongestClaim;
+  return (peer.status.run != 0 || peer.status.has_checkpoint) &&
+         now - std::max(peer.claimed_at.value_or(peer.since), loaded_at_) < kLongestTask;
 }
 
-bool Admission::started_before(PeerId id, const Peer& peer) const {
-  return std::pair(peer.start_time, id) < std::pair(own_.start_time, own_.id);
+Rank Admission::rank_of(PeerId id) const {
+  return {.start_time = id == own_.id ? own_.start_time : own_.peers.find(id)->start_time,
+          .id = id};
 }
 
 bool Admission::has_other_text(const Peer& peer) const {
@@ -201,62 +194,57 @@ bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
   if (!peer.status.has_train || peer.status.is_part != own_.options.settings.is_sharded) {
     return false;
   }
-  const bool gives_its_part = !peer.failing_since || now - *peer.failing_since < kLongestClaim;
+  const bool gives_its_part =
+      !peer.failing_since || now - *peer.failing_since < kLongestPartFailure;
   return !peer.status.is_part || (gives_its_part && !unfit_.contains(id));
 }
 
-// The member with data that started first creates the run, once the expected number of members have
-// loaded their data and none of them knows a run. Each later member waits a little longer, and then
-// takes its place.
+// The members that would begin a run with this one, in the order of the ranking. None until the
+// expected number of members have loaded their data, or while a member may have a run.
+std::vector<PeerId> Admission::find_founders(std::uint32_t expected, Instant now) const {
+  std::uint32_t ready = 1;
+  std::vector<PeerId> founders = {own_.id};
+  for (const auto& [id, peer] : own_.peers) {
+    if (is_awaited(peer, now)) return {};
+    if (!peer.has_status || peer.status.run != 0 || !peer.status.is_loaded) continue;
+    if (has_other_text(peer)) continue;  // it leaves
+    ++ready;
+    if (may_found(id, peer, now)) founders.push_back(id);
+  }
+  if (ready < expected) return {};
+  std::ranges::sort(founders, {}, [this](PeerId id) { return rank_of(id); });
+  return founders;
+}
+
 std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now) {
+  is_due_ = false;
   if (!own_.data->has_train || !own_.options.trains) return std::nullopt;
   for (const auto& [id, peer] : own_.peers) {
-    if (!has_other_text(peer) || !started_before(id, peer)) continue;
+    if (!has_other_text(peer) || rank_of(own_.id) < rank_of(id)) continue;
     return std::unexpected(
         difference_of_texts(own_.data->text_id, peer.status.text_id, "a node that started before"));
   }
   auto agreed = agreed_settings();
-  if (!agreed) {
-    due_since_.reset();
-    return std::nullopt;
+  if (!agreed) return std::nullopt;
+  std::vector<PeerId> founders = find_founders(agreed->settings.expect, now);
+  if (founders.empty()) return std::nullopt;
+  std::vector<PeerId> with_parts = founders;
+  if (own_.data->text_id != 0) {  // later members change no share of the survey
+    with_parts.resize(std::clamp<std::size_t>(agreed->settings.expect, 1, founders.size()));
+    if (!follow_survey(with_parts)) return std::nullopt;
   }
-  std::uint32_t ready = 1;
-  std::vector<PeerId> founders = {own_.id};
-  seconds patience{0};
-  for (const auto& [id, peer] : own_.peers) {
-    if (is_awaited(peer, now)) return std::nullopt;
-    if (!peer.has_status || peer.status.run != 0 || !peer.status.is_loaded) continue;
-    if (has_other_text(peer)) continue;  // it leaves
-    ++ready;
-    if (!may_found(id, peer, now)) continue;
-    founders.push_back(id);
-    if (started_before(id, peer)) patience += kLongestCreation;
+  is_due_ = true;
+  Ranking ranking(rank_of(own_.id));
+  for (const PeerId id : founders) {
+    if (id != own_.id) ranking.add(rank_of(id), own_.peers.find(id)->worked_at);
   }
-  std::ranges::sort(founders);
-  const bool is_text = own_.data->text_id != 0;
-  const auto with_parts = is_text ? surveyors_of(founders, agreed->settings.expect) : founders;
-  if (ready < agreed->settings.expect || (is_text && !follow_survey(with_parts))) {
-    due_since_.reset();
-    return std::nullopt;
-  }
-  if (!due_since_) due_since_ = now;
-  if (now - *due_since_ < patience) return std::nullopt;
-  if (!has_parts_of(with_parts)) return std::nullopt;
+  if (!task_timer_.take_turn(ranking, now) || !has_parts_of(with_parts)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
   info->id = own_.draw_id();
+  std::ranges::sort(founders);
   info->founders = std::move(founders);
   return std::move(*info);
-}
-
-// The founders that started first, in this order. Later ones change no share.
-std::vector<PeerId> Admission::surveyors_of(std::vector<PeerId> founders,
-                                            std::uint32_t expected) const {
-  std::ranges::stable_sort(founders, {}, [this](PeerId id) {
-    return id == own_.id ? own_.start_time : own_.peers.find(id)->start_time;
-  });
-  founders.resize(std::min<std::size_t>(founders.size(), std::max(expected, 1U)));
-  return founders;
 }
 
 // Each surveyor reads one share of the text. Returns true if all have, and this member is one of
@@ -319,10 +307,10 @@ bool Admission::has_parts_of(const std::vector<PeerId>& members) {
   for (const PeerId member : members) {
     if (member != own_.id && !parts_.contains(member)) missing.push_back(member);
   }
-  const Peer* asked = own_.peers.find(wanted_part_);
-  const bool goes_on = asked != nullptr && !asked->failing_since &&
-                       std::ranges::find(missing, wanted_part_) != missing.end();
-  if (!goes_on) wanted_part_ = own_.peers.choose(missing, own_.random);
+  if (!is_at_work() || std::ranges::find(missing, wanted_part_) == missing.end()) {
+    wanted_part_ = own_.peers.choose(missing, own_.random);
+    own_.has_news |= is_at_work();
+  }
   return missing.empty();
 }
 

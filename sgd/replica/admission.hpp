@@ -36,7 +36,13 @@ class Admission {
   }
   /// Whether only a message can change anything.
   [[nodiscard]] bool is_idle() const {
-    return wanted_run_ == 0 && wanted_part_ == 0 && !checkpoint_ && !due_since_;
+    return wanted_run_ == 0 && wanted_part_ == 0 && !checkpoint_ && !is_due_;
+  }
+
+  /// Whether this member fetches parts for a run that it creates, and they arrive.
+  [[nodiscard]] bool is_at_work() const {
+    const Peer* asked = own_.peers.find(wanted_part_);
+    return asked != nullptr && !asked->failing_since;
   }
 
   // ── The run of another member ──
@@ -83,11 +89,11 @@ class Admission {
   }
   /// Whether `peer` may have a run, or resume one.
   [[nodiscard]] bool is_awaited(const Peer& peer, Instant now) const;
-  [[nodiscard]] bool started_before(PeerId id, const Peer& peer) const;
+  /// REQUIRES: `id` is this member or a live one.
+  [[nodiscard]] Rank rank_of(PeerId id) const;
   [[nodiscard]] bool has_other_text(const Peer& peer) const;
   [[nodiscard]] bool may_found(PeerId id, const Peer& peer, Instant now) const;
-  [[nodiscard]] std::vector<PeerId> surveyors_of(std::vector<PeerId> founders,
-                                                 std::uint32_t expected) const;
+  [[nodiscard]] std::vector<PeerId> find_founders(std::uint32_t expected, Instant now) const;
   [[nodiscard]] bool follow_survey(const std::vector<PeerId>& surveyors);
   [[nodiscard]] bool has_parts_of(const std::vector<PeerId>& members);
   [[nodiscard]] std::expected<RunInfo, std::string> describe(UserSettings::Agreed agreed) const;
@@ -98,7 +104,8 @@ class Admission {
   bool is_refused_ = false;
   RunId wanted_run_ = 0;
   Instant loaded_at_{};
-  std::optional<Instant> due_since_;  ///< others, of a better claim, could create a run since then
+  bool is_due_ = false;  ///< a run could be created
+  TaskTimer task_timer_;
   std::map<PeerId, PartSummary> parts_;  ///< of others
   std::set<PeerId> unfit_;               ///< members whose part does not go with this one's
   PeerId wanted_part_ = 0;

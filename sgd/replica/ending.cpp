@@ -25,11 +25,12 @@ void Ending::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
   if (run_.phase == Phase::kStopped && run_.final_record) {
     confirm_if_equal(now, out);
     give_up_stateless_record(is_fetching, now);
-  } else if (run_.phase == Phase::kStopped && may_measure(now)) {
+  } else if (run_.phase == Phase::kStopped && may_measure(now) && run_.take_turn(now, out)) {
     run_.replica.freeze();
     run_.begin_evaluation(EvaluationKind::kLast, run_.replica.sums().image(), now, out);
   }
   if (run_.phase == Phase::kConfirmed) finish_if_confirmed(now, out);
+  if (run_.phase == Phase::kDone) upload_if_due(now, out);
 }
 
 bool Ending::sees_all() const {
@@ -59,16 +60,16 @@ bool Ending::sees_all_stopped() const {
   });
 }
 
-// The nominee measures the final state when all members have stopped, or that takes too long.
+// The final state is measured when all members have stopped, or that takes too long.
 bool Ending::may_measure(Instant now) const {
-  if (run_.evaluator.is_busy() || !nomination_.leads()) return false;
+  if (run_.evaluator.is_busy()) return false;
   if (run_.resumed && run_.resumed->has_others && now < run_.resumed->at + kQuickReturn) {
     return false;
   }
   if (now - run_.phase_since > kLongestBarrier) return true;
   // A run that goes on from a checkpoint may be over before the rows to measure it with are read.
   if (run_.info.constants.test_fingerprint != 0 && !run_.may_measure()) return false;
-  if (nomination_.best_state_source() != 0) return false;
+  if (monitor_.best_state_source() != 0) return false;
   return sees_all_stopped() || run_.own.peers.any_in_run([&](const Peer& peer) {
     const Status& status = peer.status;
     return status.phase == Phase::kStopped && status.sees_all &&
@@ -86,7 +87,7 @@ void Ending::measured(const EvaluationReport& report, const Evaluator::Outcome& 
     // A state that was measured already, just before the stop, gets no second row.
     const auto& history = evaluator.history();
     if (history.empty() || history.back().updates != outcome.point.updates) {
-      nomination_.append(outcome.point, outcome.image.scalars, out);
+      evaluator.append(outcome.point, outcome.image.scalars, out);
     }
     if (kept && evaluator.stands_for_row(*kept) &&
         is_improvement(history[kept->row].test_loss, outcome.point.test_loss)) {
@@ -128,7 +129,7 @@ void Ending::adopt(const FinalRecord& record, std::optional<KeptState> kept, Ins
   }
   run_.adopt_stop(record.stop, now, out);
   run_.final_record = record;
-  run_.evaluator.set_history(record.history, run_.replica.sums().image_scalars());
+  run_.evaluator.set_history(record.history, run_.replica.sums().image_scalars(), now);
   out.events.push_back({RunEventType::kPoint});
   run_.own.announce(now);
   if (run_.phase == Phase::kConfirmed) run_.set_phase(Phase::kStopped, now);
@@ -207,23 +208,23 @@ void Ending::finish_if_confirmed(Instant now, RunOutbox& out) {
   out.events.push_back({RunEventType::kDone, run_.final_record->finisher});
 }
 
-PeerId Ending::uploader() const {
-  if (!run_.final_record) return 0;
-  const PeerId finisher = run_.final_record->finisher;
-  return finisher == run_.own.id || run_.own.peers.contains(finisher) ? finisher
-                                                                      : nomination_.nominee();
+void Ending::upload_if_due(Instant now, RunOutbox& out) {
+  const auto knows_links = [](const Peer& peer) { return peer.status.knows_links; };
+  if (is_uploader_ || run_.links || run_.own.peers.any_in_run(knows_links)) return;
+  is_uploader_ = run_.take_turn(now, out);
+  if (is_uploader_) out.events.push_back({RunEventType::kUpload});
 }
 
 bool Ending::may_exit(Instant now) const {
   if (run_.phase != Phase::kDone) return false;
   const auto since = now - run_.phase_since;
-  if (!run_.links) return uploader() != run_.own.id && since > kLongestUpload;
+  if (!run_.links) return !is_uploader_ && since > kLongestUpload;
   // The member that has the links stays until the others know them. While a member still loads, one
   // stays, so that it does not train a model of its own.
   return std::ranges::none_of(run_.own.peers, [&](const auto& entry) {
     const Peer& peer = entry.second;
     if (!run_.own.peers.is_in_run(peer)) {
-      return peer.has_status && !peer.status.is_loaded && since < kLongestLoading;
+      return peer.has_status && !peer.status.is_loaded && since < kLongestTask;
     }
     return (peer.status.phase != Phase::kDone || !peer.status.knows_links) &&
            since <= kLongestUpload + kLongestFarewell;

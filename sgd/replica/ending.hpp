@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/replica/nomination.hpp"
+#include "sgd/replica/monitor.hpp"
 #include "sgd/replica/recovery.hpp"
 #include "sgd/replica/row_supply.hpp"
 
@@ -15,8 +15,8 @@ namespace hogwild::sgd {
 class Ending {
  public:
   /// All arguments must outlive this object.
-  Ending(JoinedRun& run, Nomination& nomination, Recovery& recovery, RowSupply& supply)
-      : run_(run), nomination_(nomination), recovery_(recovery), supply_(supply) {}
+  Ending(JoinedRun& run, const Monitor& monitor, Recovery& recovery, RowSupply& supply)
+      : run_(run), monitor_(monitor), recovery_(recovery), supply_(supply) {}
 
   /// Takes the next step of a member that has stopped. `is_fetching`: a state may be on its way.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
@@ -34,9 +34,6 @@ class Ending {
   [[nodiscard]] bool sees_all() const;
   /// Whether a member has a record that counts here, or links that are missing here.
   [[nodiscard]] bool wants_report_of(const Status& status) const;
-  /// The member that sends the files: the finisher, or the nominee if it is gone. 0 without a
-  /// record.
-  [[nodiscard]] PeerId uploader() const;
   /// Members that may not have the final state: they did not confirm it in time, or fell silent
   /// without leaving.
   [[nodiscard]] const std::vector<PeerId>& unreached() const { return unreached_; }
@@ -50,13 +47,15 @@ class Ending {
   [[nodiscard]] bool may_measure(Instant now) const;
   void give_up_stateless_record(bool is_fetching, Instant now);
   void finish_if_confirmed(Instant now, RunOutbox& out);
+  void upload_if_due(Instant now, RunOutbox& out);
 
   JoinedRun& run_;
-  Nomination& nomination_;
+  const Monitor& monitor_;
   Recovery& recovery_;
   RowSupply& supply_;
   std::vector<PeerId> unreached_;
   std::size_t holders_ = 0;
+  bool is_uploader_ = false;
   std::uint64_t given_up_ = 0;              ///< a final record whose state no member has
   std::optional<Instant> stateless_since_;  ///< no member has the final state
 };

@@ -10,33 +10,28 @@
 namespace hogwild::sgd {
 
 Evaluator::Evaluator(const RunInfo& info, Instant now)
-    : info_(info),
-      loss_scale_(info.loss_scale()),
-      next_mark_(next_mark(0.0)),
-      next_(now),
-      scalars_(info.layout().scalar_count(), 0) {}
+    : info_(info), loss_scale_(info.loss_scale()), scalars_(info.layout().scalar_count(), 0) {
+  schedule_after(0, now);
+}
 
-bool Evaluator::advance(std::uint64_t examples, Instant now) {
-  const Interval& interval = info_.settings.loss_interval;
+bool Evaluator::is_due(std::uint64_t examples, Instant now) const {
+  if (is_busy() || !has_room(history_, examples)) return false;
+  if (info_.epochs_of(examples) >= next_mark_) return true;
+  if (info_.settings.loss_interval.in_updates) return examples >= next_updates_;
   // A clock would make runs differ that should be equal.
-  bool is_due = interval.in_updates ? examples >= next_updates_
-                                    : !info_.settings.is_reproducible() && now >= next_;
-  const double epoch = static_cast<double>(examples) / static_cast<double>(info_.trained_rows());
-  if (epoch >= next_mark_) {
-    next_mark_ = next_mark(epoch);
-    is_due = true;
-  }
-  if (!is_due && examples > 0) return false;
-  next_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
+  return !info_.settings.is_reproducible() && now >= next_at_;
+}
+
+void Evaluator::schedule_after(std::uint64_t examples, Instant now) {
+  const Interval& interval = info_.settings.loss_interval;
+  next_mark_ = next_mark(info_.epochs_of(examples));
+  next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
   next_updates_ = examples + std::min(interval.amount, ByteReader::kMostCounted);
-  return examples > 0;  // the interval counts from the run's first update
 }
 
 EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsImage image, double at_s) {
   assert(!current_);
-  // Members that went on from checkpoints do not agree on when the run began.
-  if (!history_.empty()) at_s = std::max(at_s, history_.back().t_seconds);
-  current_ = {++last_number_, kind, at_s, image};
+  current_ = {++last_number_, kind, at_s, image, history_.size()};
   return {last_number_, kind != EvaluationKind::kRow, std::move(image), candidate()};
 }
 
@@ -73,19 +68,24 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
     point.train_loss = history_.back().train_loss;
     point.train_accuracy = history_.back().train_accuracy;
   }
-  return Outcome{done.kind, point, std::move(done.image)};
+  return Outcome{done.kind, point, std::move(done.image), history_.size() != done.rows};
 }
 
-bool Evaluator::append(const HistoryPoint& point, std::vector<std::int64_t> scalars) {
+bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {
   if (history_.size() >= kMostHistoryPoints) return false;
+  // Members that went on from checkpoints do not agree on when the run began.
+  if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
   history_.push_back(point);
   scalars_ = std::move(scalars);
+  out.events.push_back({RunEventType::kPoint});
   return true;
 }
 
-void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars) {
+void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                            Instant now) {
   history_ = std::move(history);
   scalars_ = std::move(scalars);
+  schedule_after(history_.empty() ? 0 : history_.back().updates, now);
 }
 
 void Evaluator::consider(KeptState kept) {

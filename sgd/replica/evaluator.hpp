@@ -35,9 +35,11 @@ class Evaluator {
   /// `info` must outlive this object.
   Evaluator(const RunInfo& info, Instant now);
 
-  /// Moves the schedule on to this many examples. Returns true if a row is due: after each
-  /// interval, and at each next_mark(). Missed measurements are skipped.
-  [[nodiscard]] bool advance(std::uint64_t examples, Instant now);
+  /// Whether a state of this many examples should be measured: after each interval, and at each
+  /// next_mark(). Never while an evaluation runs, or if the history has no room.
+  [[nodiscard]] bool is_due(std::uint64_t examples, Instant now) const;
+  /// A state of this many examples is measured now. Rows that were due before are skipped.
+  void schedule_after(std::uint64_t examples, Instant now);
 
   [[nodiscard]] bool is_busy() const { return current_.has_value(); }
   /// REQUIRES: !is_busy().
@@ -48,6 +50,7 @@ class Evaluator {
     EvaluationKind kind;
     HistoryPoint point;
     SumsImage image;
+    bool is_overtaken;  ///< another member's row arrived meanwhile
   };
   /// What the report completes, or nothing where it answers no evaluation under way.
   [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
@@ -57,10 +60,11 @@ class Evaluator {
   [[nodiscard]] std::uint32_t candidate() const {
     return history_.empty() ? 0 : history_.back().candidate;
   }
-  /// Adds a row, of a state with these counters. False if the history has as many as it may.
-  bool append(const HistoryPoint& point, std::vector<std::int64_t> scalars);
+  /// Adds a row, of a state with these counters, and reports kPoint. False if the history is full.
+  bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
   /// Takes a whole history, and the counters at its newest row.
-  void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars);
+  void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                   Instant now);
 
   [[nodiscard]] const std::optional<KeptState>& kept() const { return kept_; }
   void keep(KeptState state) { kept_ = std::move(state); }
@@ -81,12 +85,13 @@ class Evaluator {
     EvaluationKind kind;
     double at_s;
     SumsImage image;
+    std::size_t rows;  ///< of the history at the beginning
   };
 
   const RunInfo& info_;
   double loss_scale_;
-  double next_mark_;
-  Instant next_;
+  double next_mark_ = 0;
+  Instant next_at_{};
   std::uint64_t next_updates_ = 0;
   std::uint64_t last_number_ = info_.id;  ///< so a late report of another run fits no request
   std::optional<Current> current_;

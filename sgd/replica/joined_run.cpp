@@ -34,9 +34,42 @@ JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Ins
       own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
 }
 
+Ranking JoinedRun::ranking(Instant heard_since) const {
+  std::uint64_t most = examples();
+  for (const auto& [id, peer] : own.peers.in_run()) most = std::max(most, peer.status.examples);
+  const auto rank_of = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
+                           bool has_test, bool has_train) {
+    return Rank{.has_not_finished = final_record && final_record->finisher != id,
+                .lacks_work = phase >= Phase::kStopped && is_clearly_more(most, updates),
+                .lacks_test = !has_test,
+                .lacks_train = !has_train,
+                .is_led = rounds && rounds->coordinator() != id,
+                .start_time = start_time,
+                .id = id};
+  };
+  Ranking ranking(rank_of(own.id, own.start_time, examples(), may_measure(), may_train()));
+  for (const auto& [id, peer] : own.peers.in_run()) {
+    const Status& status = peer.status;
+    if (status.phase < Phase::kTraining || peer.heard_at < heard_since) continue;
+    ranking.add(rank_of(id, peer.start_time, status.examples, status.has_test, status.has_train),
+                peer.worked_at);
+  }
+  return ranking;
+}
+
+bool JoinedRun::take_turn(Instant now, RunOutbox& out) {
+  const Ranking place = ranking();
+  if (!task_timer.take_turn(place, now)) return false;
+  if (place.ahead() > 0 && std::exchange(passed_over, place.nominee()) != place.nominee()) {
+    out.events.push_back({RunEventType::kPassedOver, passed_over});
+  }
+  return true;
+}
+
 void JoinedRun::set_phase(Phase next, Instant now) {
   phase = next;
   phase_since = now;
+  task_timer.restart(now);
   own.announce(now);
 }
 

@@ -115,7 +115,13 @@ struct JoinedRun {
   double stopped_at_s = 0;
   std::optional<FinalRecord> final_record{};
   std::optional<Links> links{};
+  TaskTimer task_timer{};
+  PeerId passed_over = 0;  ///< the last nominee that this member stood in for
 
+  /// This member's place among the members of the run that were heard since `heard_since`.
+  [[nodiscard]] Ranking ranking(Instant heard_since = {}) const;
+  /// Returns true if this member should do the task that is due, see TaskTimer.
+  [[nodiscard]] bool take_turn(Instant now, RunOutbox& out);
   void set_phase(Phase next, Instant now);
   /// Orders all members to stop, unless there is an order already.
   void request_stop(std::string reason, Instant now, RunOutbox& out);

@@ -71,6 +71,7 @@ bool Peers::hear(PeerId from, const Status& status, Instant now) {
   }
   peer.has_status = true;
   peer.heard_at = now;
+  if (status.is_at_work) peer.worked_at = now;
   peer.status = status;
   peer.status.coverage.clear();
   peer.status.points.clear();
@@ -118,7 +119,7 @@ void Peers::note_answer(PeerId from, bool is_good, Instant now) {
     peer->failing_since.reset();
     return;
   }
-  const bool is_long_ago = now - peer->ask_again > kLongestTransfer;
+  const bool is_long_ago = now - peer->ask_again > kLongestTask;
   if (!peer->failing_since || is_long_ago) peer->failing_since = now;
   peer->ask_again = now + (now - *peer->failing_since) / 4;
 }
@@ -137,11 +138,6 @@ void Peers::reject(PeerId from, Rejection reason) {
 RejectionCounts Peers::rejections_of(PeerId id) const {
   const Peer* peer = find(id);
   return peer == nullptr ? RejectionCounts{} : peer->rejections;
-}
-
-Budget& Peers::new_origins_of(PeerId sender) {
-  Peer* peer = find(sender);
-  return peer == nullptr ? strangers_origins_ : peer->new_origins;
 }
 
 }  // namespace hogwild::sgd

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "sgd/replica/ids.hpp"
+#include "sgd/replica/ranking.hpp"
 #include "sgd/replica/rates.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/status.hpp"
@@ -26,16 +27,6 @@ struct MemberView {
   bool is_lost = false;          ///< dead only because of its silence; it may be alive and cut off
 };
 
-/// Origins that a sender may make known: islands of hundreds that meet are soon through.
-inline constexpr Budget kNewOrigins{16, 256};
-
-/// How long requests to a member may fail until that is another failure: each try takes up to a
-/// minute.
-inline constexpr std::chrono::seconds kLongestTransfer{300};
-
-/// How long others wait for a member that loads its data.
-inline constexpr std::chrono::minutes kLongestLoading{10};
-
 /// Another live member: its latest status, and how reliable it is.
 struct Peer {
   std::uint64_t start_time = 0;
@@ -45,13 +36,13 @@ struct Peer {
   Status status;  ///< the newest one, without points and coverage
   std::map<OriginId, OriginCoverage> coverage;
   Instant heard_at{};                    ///< its newest status
+  Instant worked_at{};                   ///< its newest status with is_at_work
   std::optional<Instant> claimed_at;     ///< when it first named a run
   std::optional<Instant> failing_since;  ///< no request was answered since
   Instant ask_again{};                   ///< for a run that only it is known to have
   RejectionCounts rejections{};
   /// Whatever it asks for: more than it can lose of what it is sent.
   Budget resends{10'000, 2'000};
-  Budget new_origins = kNewOrigins;
 
   /// Up to which number it has all of an origin's datagrams.
   [[nodiscard]] std::uint64_t contiguous(OriginId origin) const;
@@ -133,8 +124,6 @@ class Peers {
   [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
   /// Of these, what a member that is alive sent; zeros of any other.
   [[nodiscard]] RejectionCounts rejections_of(PeerId id) const;
-  /// How many origins `sender` may still make known.
-  [[nodiscard]] Budget& new_origins_of(PeerId sender);
 
  private:
   std::map<PeerId, Peer> live_;
@@ -143,7 +132,6 @@ class Peers {
   RunId run_ = 0;
   std::vector<PeerId> founders_;  ///< ascending
   RejectionCounts rejections_{};
-  Budget strangers_origins_ = kNewOrigins;
 };
 
 }  // namespace hogwild::sgd

@@ -27,16 +27,15 @@ constexpr seconds kLongestMerging{4};
 
 void Recovery::on_status(PeerId from, const Status& status, Instant now, RunOutbox& out) {
   Replica& replica = run_.replica;
-  Budget& new_origins = run_.own.peers.new_origins_of(from);
   for (const OriginCoverage& of : status.coverage) {
     const std::uint64_t highest = of.beyond.empty() ? of.contiguous : of.beyond.back().last;
     // A live origin speaks for itself. At the end its statuses may be too rare to wait for.
     const bool is_hearsay = highest > replica.known_last(of.origin) &&
                             run_.phase < Phase::kStopped &&
                             run_.own.peers.speaks_for_itself(of.origin, now);
-    if (!is_hearsay) replica.heard_of(of.origin, highest, now, &new_origins);
+    if (!is_hearsay) replica.heard_of(of.origin, highest, now);
   }
-  replica.heard_of(status.origin, status.last_seq, now, &new_origins);
+  replica.heard_of(status.origin, status.last_seq, now);
   const bool has_state = status.phase >= Phase::kTraining;
   if (has_state && status.applied_hash == replica.applied_hash() &&
       status.digest != replica.digest() && !std::exchange(has_mismatch_, true)) {

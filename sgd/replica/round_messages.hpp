@@ -31,7 +31,7 @@ struct Border {
   std::uint64_t round = 0;
   std::uint64_t round_us = 0;       ///< how long members train in the next round
   bool is_open = false;             ///< false while the run still waits for its founders
-  std::vector<RosterEntry> roster;  ///< the first member coordinates; the next one is its stand-in
+  std::vector<RosterEntry> roster;  ///< the first member coordinates
 
   [[nodiscard]] PeerId coordinator() const { return roster.empty() ? 0 : roster.front().peer; }
   [[nodiscard]] bool is_newer_than(const Border& other) const {

@@ -7,23 +7,15 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How a node's share of the work is smoothed from round to round.
-constexpr double kShareKept = 0.8;
 /// Rows per second that a node is given until it has shown what it does.
 constexpr double kFirstSpeed = 1e6;
 
 }  // namespace
 
-std::size_t RoundWork::trainers() const {
-  const auto& roster = run_.rounds->border().roster;
-  const auto able = std::ranges::count(roster, true, &RosterEntry::trains);
-  return std::min(static_cast<std::size_t>(able), run_.info.most_trainers());
-}
-
 // Early rounds move the model far, so that all nodes together add no more than half of what is
 // there; late ones no more than is left of the run.
-RoundWork::Limit RoundWork::limit() const {
-  const auto nodes = static_cast<double>(std::max<std::size_t>(1, trainers()));
+RoundWork::Limit RoundWork::limit(Instant now) const {
+  const auto nodes = static_cast<double>(std::max<std::size_t>(1, supply_.trainers(now).size()));
   const auto rows = static_cast<double>(run_.info.trained_rows());
   const auto examples = static_cast<double>(run_.examples());
   const double unknown = is_numeric(run_.info.settings.loss) ? most_unknown_numbers(examples)
@@ -45,7 +37,7 @@ void RoundWork::begin(RoundBoard& board, Instant now) {
   const Rounds& rounds = *run_.rounds;
   const std::uint64_t next = rounds.border().round + 1;
   if (!rounds.border().is_open || !rounds.is_member() || next <= rounds.contributed_round()) return;
-  Limit most = limit();
+  Limit most = limit(now);
   if (most.rows == 0) return;  // all is done; the order to stop comes
   const double allowance = supply_.allowance(most.rows, now);
   if (static_cast<double>(most.rows) > allowance) {
@@ -108,23 +100,23 @@ void RoundWork::members_changed(Instant now) {
   run_.rounds->set_live(std::move(live), now);
 }
 
-void RoundWork::set_wishes() {
+void RoundWork::set_wishes(Instant now) {
   const auto founders = std::ranges::count_if(run_.info.founders, [this](PeerId founder) {
     return founder == run_.own.id || run_.own.peers.contains(founder);
   });
   // Reproducible rounds wait for a member that still lays out its rows.
   const bool trains = run_.is_reproducible() ? run_.will_train() : run_.may_train();
-  run_.rounds->set_wishes(
-      {.trains = trains && !run_.own.leaving_since,
-       .is_leaving = run_.own.leaving_since && !run_.own.is_training,
-       .is_stopping = run_.stop.has_value(),
-       .is_at_end = run_.is_at_reproducible_end(),
-       .is_held = run_.is_reproducible() && run_.evaluator.is_busy(),
-       .founders = std::max<std::size_t>(1, static_cast<std::size_t>(founders))});
+  run_.rounds->set_wishes({.trains = trains && !run_.own.leaving_since,
+                           .is_leaving = run_.own.leaving_since && !run_.own.is_training,
+                           .is_stopping = run_.stop.has_value(),
+                           .is_at_end = run_.is_at_reproducible_end(),
+                           .is_held = run_.is_reproducible() && run_.evaluator.is_busy(),
+                           .founders = std::max<std::size_t>(1, static_cast<std::size_t>(founders)),
+                           .ahead = run_.ranking(/*heard_since=*/now - kPatience).ahead()});
 }
 
 void RoundWork::on_tick(Instant now, RunOutbox& out) {
-  set_wishes();
+  set_wishes(now);
   if (now < run_.rounds->next_deadline()) return;
   with_rounds(now, out, [&](Rounds& rounds, RunOutbox& wanted) { rounds.on_tick(now, wanted); });
 }
@@ -136,10 +128,8 @@ void RoundWork::route(RunOutbox& wanted, Instant now, RunOutbox& out) {
       if (!run_.final_record) recovery_.need_state(false);  // the missing deltas have come
       committed(now, out);
       run_.check_overflow(now, out);
-      if (run_.phase == Phase::kTraining && nomination_.leads() && !run_.own.leaving_since) {
-        nomination_.decide(now, out);
-        set_wishes();
-      }
+      monitor_.on_tick(now, out);  // before the next round changes the state
+      set_wishes(now);
     } else if (event.type == RunEventType::kFellBehind) {
       recovery_.fall_behind(event.peer, now, out);
     } else {
@@ -154,37 +144,18 @@ void RoundWork::committed(Instant now, RunOutbox& out) {
   run_.own.wake_at(now);
   RoundSummary summary{.round = run_.rounds->border().round};
   for (const RosterEntry& entry : run_.rounds->border().roster) {
-    const std::uint64_t examples = run_.replica.examples_applied(entry.origin);
-    Share& share = shares_[entry.origin];
-    summary.contributors += examples > share.examples ? 1 : 0;
-    summary.examples += examples - share.examples;
-    share.recent = kShareKept * share.recent + static_cast<double>(examples - share.examples);
-    share.examples = examples;
+    const std::uint64_t through = run_.replica.applied_through(entry.origin);
+    summary.contributors += std::exchange(counted_[entry.origin], through) < through ? 1 : 0;
   }
+  summary.examples = run_.examples() - std::min(run_.examples(), examples_);
+  examples_ = run_.examples();
   const Instant before = std::exchange(last_at_, now);
-  if (summary.contributors == 0) return;
+  // The first state of this member is not the work of one round.
+  if (summary.contributors == 0 || before == Instant{}) return;
   summary.seconds = seconds_between(before, now);
-  if (last_.round != 0) out.events.push_back({RunEventType::kRound});  // the first has no duration
   last_ = summary;
-  ++(summary.contributors < trainers() ? partial_total_ : complete_total_);
-}
-
-// A function of the committed state. Members that were not counted yet count as the mean of the
-// others.
-double RoundWork::lookahead() const {
-  const auto all = static_cast<double>(std::max<std::size_t>(1, trainers()));
-  double known = 0;
-  double sum = 0;
-  double own = 0;
-  for (const RosterEntry& entry : run_.rounds->border().roster) {
-    if (!entry.trains) continue;
-    const auto at = shares_.find(entry.origin);
-    if (at == shares_.end() || at->second.recent <= 0) continue;
-    known += 1;
-    sum += at->second.recent;
-    if (entry.origin == run_.replica.self()) own = at->second.recent;
-  }
-  return own <= 0 ? all : std::clamp(sum * all / known / own, 1.0, 4 * all);
+  out.events.push_back({RunEventType::kRound});
+  ++(summary.contributors < supply_.trainers(now).size() ? partial_total_ : complete_total_);
 }
 
 }  // namespace hogwild::sgd

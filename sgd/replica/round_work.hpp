@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "sgd/learn/round_board.hpp"
-#include "sgd/replica/nomination.hpp"
+#include "sgd/replica/monitor.hpp"
 #include "sgd/replica/recovery.hpp"
 #include "sgd/replica/row_supply.hpp"
 
@@ -24,8 +24,8 @@ struct RoundSummary {
 class RoundWork {
  public:
   /// All arguments must outlive this object. REQUIRES: run.rounds.
-  RoundWork(JoinedRun& run, RowSupply& supply, Nomination& nomination, Recovery& recovery)
-      : run_(run), supply_(supply), nomination_(nomination), recovery_(recovery) {}
+  RoundWork(JoinedRun& run, RowSupply& supply, Monitor& monitor, Recovery& recovery)
+      : run_(run), supply_(supply), monitor_(monitor), recovery_(recovery) {}
 
   /// Calls `step(rounds, outbox)`, and acts on what the rounds report.
   void with_rounds(Instant now, RunOutbox& out, const auto& step) {
@@ -49,8 +49,6 @@ class RoundWork {
   /// Rounds that counted work of every member that trains, and of some only.
   [[nodiscard]] std::uint64_t complete_total() const { return complete_total_; }
   [[nodiscard]] std::uint64_t partial_total() const { return partial_total_; }
-  /// The others' work for each unit of this node's own, from what the rounds counted.
-  [[nodiscard]] double lookahead() const;
 
  private:
   /// How many rows a member may train on in a round.
@@ -58,11 +56,10 @@ class RoundWork {
     std::uint64_t rows = 0;
     bool is_bounded = false;  ///< that is all, however long the round takes
   };
-  [[nodiscard]] Limit limit() const;
-  [[nodiscard]] std::size_t trainers() const;
+  [[nodiscard]] Limit limit(Instant now) const;
   void begin(RoundBoard& board, Instant now);
   void collect(RoundBoard& board, Instant now);
-  void set_wishes();
+  void set_wishes(Instant now);
   void route(RunOutbox& wanted, Instant now, RunOutbox& out);
   void committed(Instant now, RunOutbox& out);
 
@@ -76,18 +73,14 @@ class RoundWork {
     bool is_collected = false;
   };
 
-  struct Share {
-    double recent = 0;  ///< examples in the newest rounds
-    std::uint64_t examples = 0;
-  };
-
   JoinedRun& run_;
   RowSupply& supply_;
-  Nomination& nomination_;
+  Monitor& monitor_;
   Recovery& recovery_;
   std::optional<Turn> turn_;
-  double speed_ = 0;  ///< rows per second
-  std::map<OriginId, Share> shares_;
+  double speed_ = 0;                           ///< rows per second
+  std::map<OriginId, std::uint64_t> counted_;  ///< the last delta of each member in a round
+  std::uint64_t examples_ = 0;                 ///< of the newest round's state
   RoundSummary last_;
   Instant last_at_{};
   std::uint64_t complete_total_ = 0;

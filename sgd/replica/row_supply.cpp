@@ -105,7 +105,7 @@ std::set<std::uint64_t> RowSupply::holders(Instant now) const {
   return keys;
 }
 
-// The members that train, this one included. In synchronous runs, the roster lists those that can.
+// In synchronous runs, the roster lists the members that can train.
 std::vector<PeerId> RowSupply::trainers(Instant now) const {
   std::vector<PeerId> ids;
   if (run_.may_train()) ids.push_back(run_.own.id);
@@ -348,7 +348,7 @@ double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds lon
 }
 
 // A member without a rate yet counts as the median of the rest; before any rate is known all count
-// alike.
+// alike. So they do in reproducible rounds, in which all members train on equally many rows.
 double RowSupply::lookahead(Instant now) const {
   std::vector<double> known;
   double trainers = 1;
@@ -358,7 +358,7 @@ double RowSupply::lookahead(Instant now) const {
     if (status != nullptr && status->rate > 0) known.push_back(static_cast<double>(status->rate));
   }
   const double own = rate();
-  if (own <= 0 || known.empty()) return trainers;
+  if (own <= 0 || known.empty() || run_.is_reproducible()) return trainers;
   double sum = own;
   for (const double rate : known) sum += rate;
   const auto middle = known.begin() + static_cast<std::ptrdiff_t>(known.size() / 2);

@@ -55,6 +55,8 @@ class RowSupply {
   [[nodiscard]] double rate() const { return rate_.per_second(); }
   /// The first epoch of whose rows this member has a share.
   [[nodiscard]] std::uint64_t first_epoch() const { return plan_.first_epoch(); }
+  /// The members that train, this one included.
+  [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   /// The others' work for each unit of this node's own, by the announced rates.
   [[nodiscard]] double lookahead(Instant now) const;
   /// How much each row counts that this member trains on (Pace::row_weight).
@@ -66,7 +68,6 @@ class RowSupply {
   [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
   [[nodiscard]] std::optional<RowRange> next_block();
   [[nodiscard]] std::uint64_t key_of(PeerId peer) const;
-  [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
   [[nodiscard]] bool is_trainer(Instant now) const;
   [[nodiscard]] BlockPlan::Sharers sharers(Instant now) const;

@@ -38,7 +38,7 @@ std::optional<Lack> Run::find_lack() const {
     });
     if (!donors.empty()) return Lack{Content::kReport, run, std::move(donors)};
   }
-  const PeerId source = run_->nomination.best_state_source();
+  const PeerId source = run_->monitor.best_state_source();
   return source == 0 ? std::nullopt : std::optional(Lack{Content::kBestState, run, {source}});
 }
 
@@ -106,13 +106,10 @@ void Run::take_state(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out
 
 void Run::take_report(RunReport report, Instant now, RunOutbox& out) {
   run_->wants_report = false;
-  const std::size_t known = run_->evaluator.history().size();
   if (report.final_record) {
     run_->ending.adopt(*report.final_record, std::move(report.kept), now, out);
   } else if (!run_->final_record) {
-    for (std::size_t i = known; i < report.history.size(); ++i) {
-      run_->nomination.append(report.history[i], run_->replica.sums().image_scalars(), out);
-    }
+    run_->monitor.copy_rows(0, report.history, now, out);
   }
   if (report.links && run_->phase == Phase::kDone) set_links(std::move(*report.links), now, out);
 }

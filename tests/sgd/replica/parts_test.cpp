@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sgd/replica/ending.hpp"
+#include "sgd/replica/round_work.hpp"
 
 namespace hogwild::sgd {
 
@@ -17,10 +18,10 @@ using namespace std::chrono_literals;
 constexpr PeerId kSelf = 10;
 constexpr RunId kRun = 5;
 
-RunInfo run_info() {
+RunInfo run_info(const RunSettings& settings = {}) {
   RunInfo info;
   info.id = kRun;
-  info.settings.epochs = 0;
+  info.settings = settings;
   info.constants.rows = 1'000;
   info.constants.train_fingerprint = 77;
   info.constants.metric = {1.0F, 1.0F};
@@ -31,7 +32,7 @@ RunInfo run_info() {
 
 /// This member in a run with others, which say what the test lets them say.
 struct Cluster {
-  Cluster() {
+  explicit Cluster(const RunSettings& settings = {}) : run(own, run_info(settings), 0.0, now) {
     own.data = LocalData{.has_train = true, .has_test = true, .constants = run_info().constants};
     own.peers.enter(kRun, {kSelf});
   }
@@ -59,14 +60,23 @@ struct Cluster {
     static_cast<void>(encode_delta({kRun, origin, seq}, entries, bytes));
     BOOST_TEST_REQUIRE(run.replica.apply(bytes, now).value() == origin);
   }
+  /// Calls `tick` every 100 ms until an event of this type, or for a minute. Returns that time.
+  std::chrono::nanoseconds time_until(RunEventType type, auto&& tick) {
+    out.events.clear();
+    const Instant begin = now;
+    for (tick(); std::ranges::count(out.events, type, &RunEvent::type) == 0; tick()) {
+      if ((now += 100ms) - begin == 1min) break;
+    }
+    return now - begin;
+  }
 
   Instant now{1h};
   LocalMember own{.id = kSelf, .start_time = kSelf, .options = {}};
-  JoinedRun run{own, run_info(), 0.0, now};
+  JoinedRun run;
   RowSupply supply{run};
-  Nomination nomination{run};
+  Monitor monitor{run};
   Recovery recovery{run};
-  Ending ending{run, nomination, recovery, supply};
+  Ending ending{run, monitor, recovery, supply};
   RunOutbox out;
   std::uint64_t number = 0;
 };
@@ -88,21 +98,87 @@ BOOST_FIXTURE_TEST_CASE(members_that_answer_and_are_heard_are_asked_first, Clust
 
 BOOST_FIXTURE_TEST_CASE(the_first_member_that_can_is_nominated, Cluster) {
   meet({3, 7, 12});
-  BOOST_TEST(nomination.nominee() == 3U);
-  BOOST_TEST(nomination.rank() == 2U);
+  BOOST_TEST(run.ranking().nominee() == 3U);
+  BOOST_TEST(run.ranking().ahead() == 2);
   say(3, [](Status& status) { status.has_test = false; });
-  BOOST_TEST(nomination.nominee() == 7U);
+  BOOST_TEST(run.ranking().nominee() == 7U);
   say(7, [](Status& status) { status.phase = Phase::kJoining; });
-  BOOST_TEST(nomination.nominee() == kSelf);
-  BOOST_TEST(nomination.rank() == 0U);
+  BOOST_TEST(run.ranking().nominee() == kSelf);
+  BOOST_TEST(run.ranking().ahead() == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_lacks_much_of_the_work_does_not_end_the_run, Cluster) {
   meet({3, 12});
   say(12, [](Status& status) { status.examples = 100'000; });
-  BOOST_TEST(nomination.nominee() == 3U);
+  BOOST_TEST(run.ranking().nominee() == 3U);
   run.phase = Phase::kStopped;
-  BOOST_TEST(nomination.nominee() == 12U);
+  BOOST_TEST(run.ranking().nominee() == 12U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_measures_a_row_only_if_the_nominee_does_not, Cluster) {
+  meet({3});
+  const auto tick = [&] { monitor.on_tick(now, out); };
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1min);  // nothing is trained yet
+  train(30, 1, 50);
+  const auto beside_work = [&] {
+    say(3, [](Status& status) { status.is_at_work = true; });
+    tick();
+  };
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, beside_work) == 1min);
+  monitor.copy_rows(0, {{.updates = 50}}, now, out);
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kPatience);
+}
+
+// It may be of an older state than that row.
+BOOST_FIXTURE_TEST_CASE(a_row_is_dropped_if_another_one_arrived_while_it_was_measured, Cluster) {
+  train(30, 1, 500);
+  monitor.on_tick(now, out);
+  const std::uint64_t number = out.events.at(0).evaluation->number;
+  monitor.copy_rows(0, {{.updates = 900}}, now, out);
+  monitor.row_measured(run.evaluator.complete({.number = number}).value(), now, out);
+  BOOST_TEST(run.evaluator.history().size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(the_finisher_uploads_and_the_next_member_only_if_no_links_are_known) {
+  const auto upload_after = [](PeerId finisher, bool knows_links) {
+    Cluster cluster;
+    cluster.meet({3, 12});
+    cluster.say(12, [&](Status& status) { status.knows_links = knows_links; });
+    cluster.run.final_record.emplace().finisher = finisher;
+    cluster.run.phase = Phase::kDone;
+    return cluster.time_until(RunEventType::kUpload,
+                              [&] { cluster.ending.on_tick(false, cluster.now, cluster.out); });
+  };
+  BOOST_CHECK(upload_after(kSelf, false) == 0s);
+  BOOST_CHECK(upload_after(3, false) == kPatience);
+  BOOST_CHECK(upload_after(12, false) == 2 * kPatience);
+  BOOST_CHECK(upload_after(3, true) == 1min);
+}
+
+BOOST_AUTO_TEST_CASE(rounds_have_their_length_in_updates_and_the_last_one_has_the_rest) {
+  Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
+  RoundWork work(alone.run, alone.supply, alone.monitor, alone.recovery);
+  OwnWork own(alone.run.info.layout());
+  RoundBoard board(1, [] {});
+  alone.run.rounds->found(alone.now, alone.out);
+  alone.supply.start(alone.now);
+  std::vector<std::uint64_t> lengths;
+  alone.time_until(RunEventType::kStopping, [&] {
+    for (RunEvent& event : std::exchange(alone.out.events, {})) {
+      if (event.evaluation)
+        static_cast<void>(alone.run.evaluator.complete({event.evaluation->number}));
+    }
+    work.on_tick(alone.now, alone.out);
+    work.work(own, board, /*may_send=*/true, alone.now, alone.out);
+    if (!board.is_running() || !board.await(0)) return;
+    while (const auto rows = board.next(0)) own.add_scalar(SumsLayout::kExamples, rows->count);
+    lengths.push_back(static_cast<std::uint64_t>(own.unsent_scalar(SumsLayout::kExamples)));
+    board.finish(0);
+  });
+  BOOST_TEST(lengths == (std::vector<std::uint64_t>{200, 200, 50}));
+  BOOST_TEST(work.last().examples == 50U);
+  BOOST_TEST(work.last().contributors == 1U);
+  BOOST_TEST(work.complete_total() == 3U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_state_is_taken_if_nothing_is_lost_by_it, Cluster) {
@@ -137,7 +213,7 @@ BOOST_FIXTURE_TEST_CASE(the_end_waits_for_members_that_train_and_names_those_tha
   say(12, stop);
   BOOST_TEST(!ending.sees_all());
   BOOST_TEST(!measures());
-  BOOST_TEST(nomination.append({}, run.replica.sums().image_scalars(), out));
+  BOOST_TEST(run.evaluator.append({}, run.replica.sums().image_scalars(), out));
   say(17, [&](Status& status) {
     stop(status);
     status.kept_rows = 1;  // a best state that this member has yet to fetch

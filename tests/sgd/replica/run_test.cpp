@@ -52,11 +52,10 @@ Founding founding_of(const RunConstants& constants) {
   return founding;
 }
 
-RunSettings settings(std::uint64_t updates, std::uint64_t early_stopping = 0) {
+RunSettings settings(std::uint64_t updates) {
   RunSettings settings;
   settings.epochs = 0;
   settings.updates = updates;
-  settings.early_stopping = early_stopping;
   return settings;
 }
 
@@ -110,13 +109,6 @@ struct Lone {
     status.has_train = status.has_test = status.is_loaded = true;
     return status;
   }
-  /// As one that has stopped it, on a whim.
-  [[nodiscard]] Status stopped() const {
-    Status status = in_run();
-    status.phase = Phase::kStopped;
-    status.stop = StopOrder{1, kLiar, "whim"};
-    return status;
-  }
   void publish(OriginId origin, std::uint64_t seq, std::int64_t examples) {
     Bytes bytes;
     const std::vector<CellDelta> entries = {{SumsLayout::kExamples, examples}};
@@ -152,9 +144,6 @@ struct Lone {
     sent += out.datagrams.size();
     out = {};
   }
-  [[nodiscard]] bool has_seen(RunEventType type) const {
-    return std::ranges::find(events, type) != events.end();
-  }
   [[nodiscard]] std::uint64_t rejected(Rejection reason) const {
     return run.peers().rejections_of(kLiar)[static_cast<std::size_t>(reason)];
   }
@@ -177,14 +166,6 @@ struct Lone {
   std::size_t sent = 0;
 };
 
-/// How long the node takes to create a run, while the liar says this (or nothing).
-std::chrono::nanoseconds creation(const std::optional<Status>& word) {
-  Lone node;
-  node.word = word;
-  node.load();
-  return node.until([&] { return node.run.info() != nullptr; });
-}
-
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(a_run_has_the_changed_columns_of_its_creator) {
@@ -200,15 +181,6 @@ BOOST_AUTO_TEST_CASE(a_founder_has_the_columns_of_the_creator) {
     node.load();
     node.run.on_datagram(kLiar, encode(founding_of(creators)), node.now, node.out);
     BOOST_CHECK(node.run.info() != nullptr && node.run.info()->constants == creators);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(a_run_without_a_limit_has_the_epochs_that_are_enough) {
-  for (const bool has_limit : {false, true}) {
-    Lone node(settings(has_limit ? 500 : 0));
-    node.begin();
-    BOOST_TEST(node.run.info()->settings.epochs == (has_limit ? 0.0 : 100.0));
-    BOOST_TEST(node.run.info()->settings.early_stopping == (has_limit ? 0U : 60U));
   }
 }
 
@@ -256,49 +228,6 @@ BOOST_AUTO_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_s
   BOOST_TEST(node.run.history().empty());
 }
 
-BOOST_AUTO_TEST_CASE(a_member_that_says_nothing_is_not_waited_for_forever) {
-  const auto took = creation(std::nullopt);
-  BOOST_TEST((took >= 5s && took < 15s));
-}
-
-BOOST_AUTO_TEST_CASE(a_run_that_is_claimed_and_not_given_is_not_waited_for_forever) {
-  Status joining;
-  joining.run = 99;
-  joining.phase = Phase::kJoining;
-  BOOST_TEST((creation(joining) < 70s));
-  Status training = joining;
-  training.phase = Phase::kTraining;
-  training.origin = kLiarsOrigin;
-  training.examples = 1'000'000;
-  const auto took = creation(training);
-  BOOST_TEST((took >= 200s && took < 320s));  // a real one's end may refuse for a while
-}
-
-BOOST_AUTO_TEST_CASE(another_claim_each_time_is_no_new_claim) {
-  Lone node;
-  node.load();
-  std::uint64_t run = 0;
-  const auto took = node.until([&] {
-    Status joining;
-    joining.run = 100 + ++run / 1'000;
-    joining.phase = Phase::kJoining;
-    node.word = joining;
-    return node.run.info() != nullptr;
-  });
-  BOOST_TEST((took < 70s));
-}
-
-BOOST_AUTO_TEST_CASE(members_that_come_one_after_the_other_and_say_nothing_are_not_waited_for) {
-  Lone node;
-  node.load();
-  PeerId last = 100;
-  const auto took = node.until([&] {
-    node.run.set_members({{++last / 1'000 + kLiar, 5, 0, false}}, node.now, node.out);
-    return node.run.info() != nullptr;
-  });
-  BOOST_TEST((took < 80s));
-}
-
 BOOST_AUTO_TEST_CASE(a_part_that_is_not_given_or_cannot_be_is_left_out) {
   for (const bool is_given : {false, true}) {
     RunSettings sharded;
@@ -330,60 +259,20 @@ BOOST_AUTO_TEST_CASE(a_part_that_is_not_given_or_cannot_be_is_left_out) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_checkpoint_that_is_claimed_and_not_resumed_is_not_waited_for_forever) {
-  Status status;
-  status.is_loaded = true;
-  status.has_checkpoint = true;
-  const auto took = creation(status);
-  BOOST_TEST((took >= 30s && took < 90s));
-  status.is_loaded = false;  // it may be loading much
-  const auto took_loading = creation(status);
-  BOOST_TEST((took_loading >= 90s));
-}
-
-BOOST_AUTO_TEST_CASE(the_first_in_line_that_creates_nothing_is_passed_over) {
-  Status status;
-  status.is_loaded = status.has_train = true;
-  const auto took = creation(status);
-  BOOST_TEST((took >= 5s && took < 15s));
-}
-
-BOOST_AUTO_TEST_CASE(a_nominee_that_stops_nothing_is_passed_over) {
+BOOST_AUTO_TEST_CASE(the_next_member_stops_and_ends_a_run_whose_nominee_does_nothing) {
   Lone node(settings(500));
   node.begin();
   node.word = node.in_run();
   node.step(200ms);
   BOOST_TEST(node.run.nominee() == kLiar);  // it has test data
   node.publish(kLiarsOrigin, 1, 600);
-  node.step(5s);
+  node.step(1s);
   BOOST_TEST(!node.run.stop_order().has_value());
-  BOOST_TEST((node.until([&] { return node.run.stop_order().has_value(); }) < 20s));
-  BOOST_TEST(node.has_seen(RunEventType::kPassedOver));
-  BOOST_TEST(node.run.nominee() == kSelf);
+  BOOST_TEST((node.until([&] { return node.run.stop_order().has_value(); }) < 1s));
   BOOST_TEST((node.until([&] { return node.run.phase() == Phase::kDone; }) < 40s));
   BOOST_TEST((node.run.unreached() == std::vector<PeerId>{kLiar}));
-}
-
-BOOST_AUTO_TEST_CASE(a_nominee_that_stops_and_does_not_finish_is_passed_over) {
-  Lone node(settings(500));
-  node.begin();
-  node.word = node.stopped();
-  node.step(1s);
-  BOOST_CHECK(node.run.phase() == Phase::kStopped);
-  BOOST_TEST(node.run.nominee() == kLiar);
-  BOOST_TEST((node.until([&] { return node.run.phase() == Phase::kDone; }) < 290s));
-}
-
-// Its host slept: what it missed is no proof of anything.
-BOOST_AUTO_TEST_CASE(a_member_that_was_suspended_passes_nobody_over_for_that_time) {
-  Lone node(settings(500));
-  node.begin();
-  node.word = node.stopped();
-  node.step(60s);
-  BOOST_TEST(node.run.nominee() == kLiar);
-  node.now += 600s;
-  node.step(60s);
-  BOOST_TEST(node.run.nominee() == kLiar);
+  BOOST_TEST(std::ranges::count(node.events, RunEventType::kPassedOver) == 1);
+  BOOST_TEST(std::ranges::count(node.events, RunEventType::kUpload) == 1);
 }
 
 // It would be the end of what its checkpoint has. A snapshot of such a run is refused and says why.
@@ -469,42 +358,6 @@ BOOST_AUTO_TEST_CASE(one_that_says_that_it_trains_and_is_silent_holds_no_rows_ba
   BOOST_TEST(node.run.replica()->sums().examples() >= 20'000U);
 }
 
-// Rows are not what is due at the end.
-BOOST_AUTO_TEST_CASE(a_nominee_that_adds_rows_and_does_not_finish_is_passed_over) {
-  Lone node(settings(500));
-  node.begin();
-  node.word = node.stopped();
-  node.word->points.resize(1);
-  const auto took = node.until([&] {
-    node.word->first_point = node.run.history().size();
-    node.word->history_size = node.word->first_point + 1;
-    return node.run.phase() == Phase::kDone;
-  });
-  BOOST_TEST((took < 290s));
-}
-
-// Two that are nominated by turns are one after the other found out.
-BOOST_AUTO_TEST_CASE(nominees_that_alternate_and_stop_nothing_are_passed_over) {
-  Lone node(settings(500));
-  node.run.set_members({{kLiar, 5, 0, false}, {3, 6, 0, false}}, node.now, node.out);
-  node.begin();
-  Status other = node.in_run();
-  other.origin = 33;
-  node.publish(kLiarsOrigin, 1, 600);
-  const Instant begin = node.now;
-  while (!node.run.stop_order() && node.now - begin < 100s) {
-    const bool is_first = (node.now - begin) / 10s % 2 == 0;
-    Status first = node.in_run();
-    first.has_test = is_first;
-    node.say(first);
-    other.has_test = !is_first;
-    other.number = node.number;
-    node.run.on_datagram(3, encode_status(other)[0], node.now, node.out);
-    node.step(100ms);
-  }
-  BOOST_TEST((node.now - begin < 50s));
-}
-
 BOOST_AUTO_TEST_CASE(a_forged_status_number_hides_the_real_member_only_briefly) {
   Lone node;
   node.begin();
@@ -522,89 +375,15 @@ BOOST_AUTO_TEST_CASE(a_forged_status_number_hides_the_real_member_only_briefly) 
   BOOST_TEST(node.run.peers().status_of(kLiar)->rate == 0U);
 }
 
-// Early stopping and a lowest loss are for the nominee to see.
-BOOST_AUTO_TEST_CASE(a_nominee_that_measures_nothing_is_passed_over) {
-  Lone node(settings(0, 3));
-  node.begin();
-  node.word = node.in_run();
-  for (std::uint64_t seq = 1; seq <= 100; ++seq) {
-    node.publish(kLiarsOrigin, seq, 100);
-    node.step(100ms);
-  }
-  BOOST_TEST(node.run.nominee() == kLiar);
-  node.until([&] { return node.run.nominee() == kSelf; });
-  node.publish(kLiarsOrigin, 101, 2'000);
-  node.step(1s);
-  BOOST_TEST(!node.run.history().empty());
-}
-
-BOOST_AUTO_TEST_CASE(a_nominee_that_does_its_part_is_not_passed_over) {
-  Lone node(settings(1'000'000));
-  node.begin();
-  node.word = node.in_run();
-  for (std::uint64_t second = 1; second <= 100; ++second) {
-    node.publish(kLiarsOrigin, second, 10);
-    node.word->history_size = second;
-    node.word->first_point = second - 1;
-    node.word->points = {{.t_seconds = static_cast<double>(second), .updates = second * 10}};
-    node.step(1s);
-  }
-  BOOST_TEST(node.run.history().size() == 100U);
-  BOOST_TEST(node.run.nominee() == kLiar);
-}
-
-// One that is slow is no liar; one that lies about that is found out.
-BOOST_AUTO_TEST_CASE(a_nominee_that_measures_late_is_trusted_again_some_times) {
-  Lone node(settings(1'000'000));
-  node.begin();
-  node.word = node.in_run();
-  node.step(200ms);
-  std::uint64_t seq = 0;
-  const auto train_until_passed_over = [&] {
-    const Instant begin = node.now;
-    while (node.run.nominee() == kLiar && node.now - begin < 400s) {
-      node.publish(kLiarsOrigin, ++seq, 10);
-      node.step(100ms);
-    }
-    return node.now - begin;
-  };
-  for (const std::chrono::seconds patience : {20s, 40s, 80s}) {
-    const auto took = train_until_passed_over();
-    BOOST_TEST((took >= patience && took < patience + 5s));
-    node.word->history_size = node.run.history().size() + 1;
-    node.word->first_point = node.run.history().size();
-    node.word->points.resize(1);
-    node.step(100ms);
-    BOOST_TEST(node.run.nominee() == kLiar);
-  }
-  train_until_passed_over();
-  node.word->history_size = node.run.history().size() + 1;
-  node.step(1s);
-  BOOST_TEST(node.run.nominee() == kSelf);
-}
-
-BOOST_AUTO_TEST_CASE(one_member_makes_known_so_many_origins_and_no_more) {
-  Lone node;
-  node.begin();
-  for (OriginId origin = 1'000; origin < 5'000; ++origin) node.publish(origin, 1, 1);
-  BOOST_TEST(node.origins() == 256U);
-  BOOST_TEST(node.rejected(Rejection::kTooManyOrigins) == 4'000U - 256U);
-}
-
 BOOST_AUTO_TEST_CASE(what_a_member_says_of_origins_that_are_not_is_forgotten) {
   Lone node;
   node.begin();
   node.publish(kLiarsOrigin, 1, 1);
   Status status = node.in_run();
-  for (OriginId origin = 1'000; origin < 5'000; ++origin)
+  for (OriginId origin = 1'000; origin < 9'000; ++origin)
     status.coverage.push_back({origin, 1, {}});
   node.say(status);
-  BOOST_TEST(node.origins() > 200U);
-  node.word = status;
-  for (int second = 0; second < 60; ++second) {
-    node.step(1s);
-    BOOST_TEST_REQUIRE(node.origins() < 450U);
-  }
+  BOOST_TEST(node.origins() == Replica::kMostOrigins);
   node.word.reset();
   node.run.set_members({}, node.now, node.out);
   node.step(200ms);

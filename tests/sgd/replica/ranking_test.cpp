@@ -1,0 +1,60 @@
+#include "sgd/replica/ranking.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <functional>
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(ranking)
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Instant kDue{1h};
+constexpr Rank kOwn{.start_time = 100, .id = 1};
+
+/// The time until the turn of a member that has so many before it. One of these, and one after it,
+/// report work until the given times.
+std::chrono::nanoseconds wait_behind(std::uint64_t ahead, Instant work_before = {},
+                                     Instant work_after = {}) {
+  TaskTimer timer;
+  for (Instant now = kDue;; now += 100ms) {
+    Ranking ranking(kOwn);
+    ranking.add({.start_time = 101}, std::min(now, work_after));
+    for (std::uint64_t i = 0; i < ahead; ++i) {
+      ranking.add({.start_time = i}, i == 0 ? std::min(now, work_before) : Instant{});
+    }
+    if (timer.take_turn(ranking, now)) return now - kDue;
+  }
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(each_member_waits_for_each_one_before_it) {
+  BOOST_CHECK(wait_behind(0) == 0s);
+  BOOST_CHECK(wait_behind(1) == 1500ms);
+  BOOST_CHECK(wait_behind(3) == 4500ms);
+}
+
+BOOST_AUTO_TEST_CASE(only_work_of_members_before_this_one_delays_its_turn) {
+  BOOST_CHECK(wait_behind(1, kDue + 60s) == 60s + kPatience);
+  BOOST_CHECK(wait_behind(1, {}, kDue + 60s) == kPatience);
+}
+
+BOOST_AUTO_TEST_CASE(work_that_never_ends_is_not_waited_for_forever) {
+  BOOST_CHECK(wait_behind(1, Instant::max()) == kLongestTask + kPatience);
+  BOOST_CHECK(wait_behind(2, Instant::max()) == 2 * (kLongestTask + kPatience));
+}
+
+BOOST_AUTO_TEST_CASE(time_in_which_this_process_was_suspended_does_not_count) {
+  Ranking ranking(kOwn);
+  ranking.add({}, {});
+  TaskTimer timer;
+  BOOST_TEST(!timer.take_turn(ranking, kDue));
+  BOOST_TEST(!timer.take_turn(ranking, kDue + 60s));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
