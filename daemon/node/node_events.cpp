@@ -148,7 +148,8 @@ void Node::on_run_event(sgd::RunEvent& event) {
       base_.log.warning(
           "nominee_passed_over",
           {{"node", base_.core->name_of(event.peer)},
-           {"reason", "it did not measure, stop or end the run in time, so this node does"}});
+           {"reason",
+            "it showed no work on the run's evaluation, end or upload, so this node does it"}});
       break;
     case Type::kWorkLost:
       base_.log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});

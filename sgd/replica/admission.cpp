@@ -199,8 +199,8 @@ bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
   return !peer.status.is_part || (gives_its_part && !unfit_.contains(id));
 }
 
-// The members that would begin a run with this one, in the order of the ranking. None until the
-// expected number of members have loaded their data, or while a member may have a run.
+// The members that would begin a run with this one, in the order of the ranking. Empty if fewer
+// members than expected have loaded their data, or if a member may have a run.
 std::vector<PeerId> Admission::find_founders(std::uint32_t expected, Instant now) const {
   std::uint32_t ready = 1;
   std::vector<PeerId> founders = {own_.id};
@@ -238,7 +238,11 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   for (const PeerId id : founders) {
     if (id != own_.id) ranking.add(rank_of(id), own_.peers.find(id)->worked_at);
   }
-  if (!task_timer_.take_turn(ranking, now) || !has_parts_of(with_parts)) return std::nullopt;
+  if (!task_timer_.take_turn(ranking, /*is_able=*/true, now)) {
+    wanted_part_ = 0;
+    return std::nullopt;
+  }
+  if (!has_parts_of(with_parts)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
   info->id = own_.draw_id();

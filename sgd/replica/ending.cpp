@@ -7,7 +7,7 @@ namespace {
 
 using std::chrono::seconds;
 
-/// How long the nominee waits for members to stop and to hold the same datagrams.
+/// How long the end waits for members to stop and to hold the same datagrams.
 constexpr seconds kLongestBarrier{10};
 /// How long a confirmed member waits for the others.
 constexpr seconds kLongestConfirmation{15};
@@ -211,7 +211,7 @@ void Ending::finish_if_confirmed(Instant now, RunOutbox& out) {
 void Ending::upload_if_due(Instant now, RunOutbox& out) {
   const auto knows_links = [](const Peer& peer) { return peer.status.knows_links; };
   if (is_uploader_ || run_.links || run_.own.peers.any_in_run(knows_links)) return;
-  is_uploader_ = run_.take_turn(now, out);
+  is_uploader_ = run_.take_turn(now, out, /*is_able=*/run_.own.options.uploads);
   if (is_uploader_) out.events.push_back({RunEventType::kUpload});
 }
 

@@ -89,7 +89,9 @@ void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::
 }
 
 void Evaluator::consider(KeptState kept) {
-  if (stands_for_row(kept)) {
+  // After a partition, the history has rows of both sides, and each side has its own best state.
+  const auto loss = [this](const KeptState& state) { return history_[state.row].test_loss; };
+  if (stands_for_row(kept) && !(kept_ && stands_for_row(*kept_) && loss(*kept_) < loss(kept))) {
     keep(std::move(kept));
   } else if (kept.row < history_.size()) {
     useless_rows_ = kept.row + 1;

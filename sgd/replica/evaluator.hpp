@@ -28,7 +28,7 @@ enum class EvaluationKind : std::uint8_t {
 
 /// The history of a run, when it gets another row, and the best state of those measured.
 ///
-/// Every member has one, but only the nominee measures. Its successor goes on from the history. One
+/// Every member has one, so any of them can go on from the history. One
 /// evaluation runs at a time. Threads: network thread only. A core without I/O.
 class Evaluator {
  public:
@@ -72,7 +72,7 @@ class Evaluator {
   [[nodiscard]] bool stands_for_row(const KeptState& kept) const {
     return kept.row < history_.size() && history_[kept.row].updates == kept.image.examples();
   }
-  /// Takes another member's best state if it is one of this history.
+  /// Takes another member's best state if it is one of this history, and better than the kept one.
   void consider(KeptState kept);
   /// Another member's best state is only useful if its row is not among this many first ones.
   [[nodiscard]] std::uint64_t rows_considered() const {
@@ -98,7 +98,8 @@ class Evaluator {
   std::vector<HistoryPoint> history_;
   std::vector<std::int64_t> scalars_;  ///< counters at the newest row
   std::optional<KeptState> kept_;
-  std::uint64_t useless_rows_ = 0;  ///< up to a row whose state another member keeps in vain
+  std::uint64_t useless_rows_ =
+      0;  ///< up to a row whose state another member keeps, and this one does not want
 };
 
 }  // namespace hogwild::sgd

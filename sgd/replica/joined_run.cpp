@@ -39,7 +39,7 @@ Ranking JoinedRun::ranking(Instant heard_since) const {
   for (const auto& [id, peer] : own.peers.in_run()) most = std::max(most, peer.status.examples);
   const auto rank_of = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
                            bool has_test, bool has_train) {
-    return Rank{.has_not_finished = final_record && final_record->finisher != id,
+    return Rank{.is_not_finisher = final_record && final_record->finisher != id,
                 .lacks_work = phase >= Phase::kStopped && is_clearly_more(most, updates),
                 .lacks_test = !has_test,
                 .lacks_train = !has_train,
@@ -57,9 +57,9 @@ Ranking JoinedRun::ranking(Instant heard_since) const {
   return ranking;
 }
 
-bool JoinedRun::take_turn(Instant now, RunOutbox& out) {
+bool JoinedRun::take_turn(Instant now, RunOutbox& out, bool is_able) {
   const Ranking place = ranking();
-  if (!task_timer.take_turn(place, now)) return false;
+  if (!task_timer.take_turn(place, is_able && place.has_equal_data(), now)) return false;
   if (place.ahead() > 0 && std::exchange(passed_over, place.nominee()) != place.nominee()) {
     out.events.push_back({RunEventType::kPassedOver, passed_over});
   }

@@ -25,6 +25,7 @@ struct RunOptions {
   bool trains = true;           ///< false: a member that only holds the state
   double rate_limit = 0;        ///< updates per second at most; 0 none
   std::size_t retained_bytes = std::size_t{64} << 20U;
+  bool uploads = true;                    ///< false: it has nowhere to send the files of a run
   bool needs_majority = false;            ///< by rounds: survivors without a majority wait
   std::uint64_t name_key = 0;             ///< of this member's name, see MemberView
   double donor_bytes_per_second = 0;      ///< of all that members get over streams; 0: no limit
@@ -121,7 +122,7 @@ struct JoinedRun {
   /// This member's place among the members of the run that were heard since `heard_since`.
   [[nodiscard]] Ranking ranking(Instant heard_since = {}) const;
   /// Returns true if this member should do the task that is due, see TaskTimer.
-  [[nodiscard]] bool take_turn(Instant now, RunOutbox& out);
+  [[nodiscard]] bool take_turn(Instant now, RunOutbox& out, bool is_able = true);
   void set_phase(Phase next, Instant now);
   /// Orders all members to stop, unless there is an order already.
   void request_stop(std::string reason, Instant now, RunOutbox& out);

@@ -14,12 +14,13 @@ constexpr int kStandIns = 2;
 
 void Monitor::on_tick(Instant now, RunOutbox& out) {
   if (run_.phase != Phase::kTraining || run_.own.leaving_since || run_.stop) return;
+  if (const std::string_view rule = run_.met_stop_rule(now); !rule.empty()) {
+    return run_.request_stop(std::string(rule), now, out);
+  }
   Evaluator& evaluator = run_.evaluator;
   const std::uint64_t examples = run_.examples();
   if (examples == 0) evaluator.schedule_after(0, now);  // intervals count from the first update
-  const std::string_view rule = run_.met_stop_rule(now);
-  if ((rule.empty() && !evaluator.is_due(examples, now)) || !run_.take_turn(now, out)) return;
-  if (!rule.empty()) return run_.request_stop(std::string(rule), now, out);
+  if (!evaluator.is_due(examples, now) || !run_.take_turn(now, out)) return;
   evaluator.schedule_after(examples, now);
   run_.begin_evaluation(EvaluationKind::kRow, run_.replica.sums().image(), now, out);
 }
@@ -46,7 +47,10 @@ void Monitor::row_measured(Evaluator::Outcome outcome, Instant now, RunOutbox& o
 bool Monitor::on_status(PeerId from, const Status& status, Instant now, RunOutbox& out) {
   const std::size_t known = run_.evaluator.history().size();
   if (run_.final_record || status.history_size <= known) return true;
-  if (status.first_point > known) return false;
+  if (status.first_point > known) {
+    run_.own.peers.find(from)->worked_at = now;  // the row that is due here may be among them
+    return false;
+  }
   const auto is_of_run = [this](const HistoryPoint& point) {
     return point.candidate < run_.info.candidate_count();
   };
@@ -64,7 +68,7 @@ void Monitor::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& ro
   for (std::size_t i = evaluator.history().size() - first; i < rows.size(); ++i) {
     if (!evaluator.append(rows[i], run_.replica.sums().image_scalars(), out)) return;
     evaluator.schedule_after(rows[i].updates, now);
-    run_.task_timer.restart(now);
+    if (!run_.stop) run_.task_timer.restart(now);
   }
 }
 

@@ -9,24 +9,25 @@
 #include "sgd/replica/ids.hpp"
 
 // One member does each of these tasks for all: creating the run, coordinating its rounds, measuring
-// it, finishing it, and uploading its files. All members sort each other in the same way, and the
-// first one, the nominee, does a task at once. The next one steps in if it sees no work for
-// kPatience, the one after it waits twice as long, and so on.
+// it, finishing it, and uploading its files. Members sort each other by Rank, and the first one,
+// the nominee, does a task at once. The next one steps in if it sees no work for kPatience, the one
+// after it waits twice as long, and so on.
 //
-// No member is elected or deposed, because two members that do the same task do no harm. Of two
-// runs or final records one wins, and borders merge. Tests: ranking_test.cpp.
+// No member is elected or deposed, because a task may be done twice: of two runs or final records
+// one wins, and borders merge. Only a member that would do the task worse must not step in.
+// Tests: ranking_test.cpp.
 
 namespace hogwild::sgd {
 
 /// How long a task waits for each member that shows no work on it.
 inline constexpr std::chrono::milliseconds kPatience{1500};
-/// How long members wait for one that reports that it works, loads or transfers, and never ends.
+/// How long members wait for one evaluation, one transfer, or the loading of data.
 inline constexpr std::chrono::minutes kLongestTask{10};
 
 /// A member's place in the ranking: the smallest comes first. Before a run, all flags are false.
 struct Rank {
-  bool has_not_finished = false;  ///< another member made the final record
-  bool lacks_work = false;        ///< at the end: another member has clearly more updates
+  bool is_not_finisher = false;  ///< another member made the final record
+  bool lacks_work = false;       ///< at the end: another member has clearly more updates
   bool lacks_test = false;
   bool lacks_train = false;
   bool is_led = false;  ///< another member coordinates, and so has the newest state
@@ -52,7 +53,11 @@ class Ranking {
   [[nodiscard]] PeerId nominee() const { return first_.id; }
   /// How many members come before this one.
   [[nodiscard]] int ahead() const { return ahead_; }
-  /// When one of these last reported work.
+  /// Whether this member has the data that the nominee has.
+  [[nodiscard]] bool has_equal_data() const {
+    return own_.lacks_test <= first_.lacks_test && own_.lacks_train <= first_.lacks_train;
+  }
+  /// When one of the members before this one last reported work.
   [[nodiscard]] Instant worked_at() const { return worked_at_; }
 
  private:
@@ -66,12 +71,12 @@ class Ranking {
 class TaskTimer {
  public:
   /// Returns true if this member should do the task. Call it on each tick while the task is due.
-  [[nodiscard]] bool take_turn(const Ranking& ranking, Instant now) {
-    // After a longer pause the task is another one, or this process was suspended and heard
-    // nothing.
+  /// A member that is not able to do it as well as the nominee assumes that the others work.
+  [[nodiscard]] bool take_turn(const Ranking& ranking, bool is_able, Instant now) {
+    // A gap between calls means that a new task is due, or that this process was suspended.
     if (now - std::exchange(asked_at_, now) > kPatience / 3) due_at_ = now;
-    const Instant worked_at =
-        std::clamp<Instant>(ranking.worked_at(), due_at_, due_at_ + ranking.ahead() * kLongestTask);
+    const Instant worked_at = std::clamp<Instant>(is_able ? ranking.worked_at() : now, due_at_,
+                                                  due_at_ + ranking.ahead() * kLongestTask);
     return now - worked_at >= ranking.ahead() * kPatience;
   }
   /// The task is done. The next one has its own time.

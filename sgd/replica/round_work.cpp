@@ -150,7 +150,7 @@ void RoundWork::committed(Instant now, RunOutbox& out) {
   summary.examples = run_.examples() - std::min(run_.examples(), examples_);
   examples_ = run_.examples();
   const Instant before = std::exchange(last_at_, now);
-  // The first state of this member is not the work of one round.
+  // The first border that a member applies also counts all earlier rounds.
   if (summary.contributors == 0 || before == Instant{}) return;
   summary.seconds = seconds_between(before, now);
   last_ = summary;

@@ -347,8 +347,8 @@ double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds lon
   return trainers > 0 ? (lookahead - 1) * published / trainers : 0.0;
 }
 
-// A member without a rate yet counts as the median of the rest; before any rate is known all count
-// alike. So they do in reproducible rounds, in which all members train on equally many rows.
+// A member without a rate yet counts as the median of the rest. All count alike before any rate is
+// known, and in reproducible runs, which must not depend on a clock.
 double RowSupply::lookahead(Instant now) const {
   std::vector<double> known;
   double trainers = 1;

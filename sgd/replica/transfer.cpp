@@ -134,8 +134,9 @@ void Fetcher::step(Content content, const std::vector<PeerId>& donors, Instant n
 bool Fetcher::pursue(const std::optional<Lack>& lack, Instant now, RunOutbox& out) {
   std::erase_if(transfers_, [&](const auto& entry) {
     const auto& [content, transfer] = entry;
-    return !is_data(content) &&
-           !(lack && lack->content == content && lack->run == transfer.request.run);
+    const bool goes_on = lack && !lack->donors.empty() && lack->content == content &&
+                         lack->run == transfer.request.run;
+    return !is_data(content) && !goes_on;
   });
   if (!lack) return true;
   if (!transfers_.contains(lack->content)) {

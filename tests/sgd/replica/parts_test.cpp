@@ -125,6 +125,17 @@ BOOST_FIXTURE_TEST_CASE(a_member_measures_a_row_only_if_the_nominee_does_not, Cl
     tick();
   };
   BOOST_CHECK(time_until(RunEventType::kEvaluate, beside_work) == 1min);
+  const auto beside_missing_rows = [&] {
+    Status status;
+    status.history_size = 9;
+    status.first_point = 5;
+    BOOST_TEST(!monitor.on_status(3, status, now, out));
+    tick();
+  };
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, beside_missing_rows) == 1min);
+  own.data->has_test = false;  // its row would have no test loss
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1min);
+  own.data->has_test = true;
   monitor.copy_rows(0, {{.updates = 50}}, now, out);
   BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kPatience);
 }
@@ -140,8 +151,9 @@ BOOST_FIXTURE_TEST_CASE(a_row_is_dropped_if_another_one_arrived_while_it_was_mea
 }
 
 BOOST_AUTO_TEST_CASE(the_finisher_uploads_and_the_next_member_only_if_no_links_are_known) {
-  const auto upload_after = [](PeerId finisher, bool knows_links) {
+  const auto upload_after = [](PeerId finisher, bool knows_links, bool uploads = true) {
     Cluster cluster;
+    cluster.own.options.uploads = uploads;
     cluster.meet({3, 12});
     cluster.say(12, [&](Status& status) { status.knows_links = knows_links; });
     cluster.run.final_record.emplace().finisher = finisher;
@@ -153,6 +165,8 @@ BOOST_AUTO_TEST_CASE(the_finisher_uploads_and_the_next_member_only_if_no_links_a
   BOOST_CHECK(upload_after(3, false) == kPatience);
   BOOST_CHECK(upload_after(12, false) == 2 * kPatience);
   BOOST_CHECK(upload_after(3, true) == 1min);
+  // Its empty links would end the upload of the finisher.
+  BOOST_CHECK(upload_after(3, false, /*uploads=*/false) == 1min);
 }
 
 BOOST_AUTO_TEST_CASE(rounds_have_their_length_in_updates_and_the_last_one_has_the_rest) {

@@ -1,7 +1,6 @@
 #include "sgd/replica/ranking.hpp"
 
 #include <boost/test/unit_test.hpp>
-#include <functional>
 
 namespace hogwild::sgd {
 
@@ -17,7 +16,7 @@ constexpr Rank kOwn{.start_time = 100, .id = 1};
 /// The time until the turn of a member that has so many before it. One of these, and one after it,
 /// report work until the given times.
 std::chrono::nanoseconds wait_behind(std::uint64_t ahead, Instant work_before = {},
-                                     Instant work_after = {}) {
+                                     Instant work_after = {}, bool is_able = true) {
   TaskTimer timer;
   for (Instant now = kDue;; now += 100ms) {
     Ranking ranking(kOwn);
@@ -25,7 +24,7 @@ std::chrono::nanoseconds wait_behind(std::uint64_t ahead, Instant work_before = 
     for (std::uint64_t i = 0; i < ahead; ++i) {
       ranking.add({.start_time = i}, i == 0 ? std::min(now, work_before) : Instant{});
     }
-    if (timer.take_turn(ranking, now)) return now - kDue;
+    if (timer.take_turn(ranking, is_able, now)) return now - kDue;
   }
 }
 
@@ -47,12 +46,17 @@ BOOST_AUTO_TEST_CASE(work_that_never_ends_is_not_waited_for_forever) {
   BOOST_CHECK(wait_behind(2, Instant::max()) == 2 * (kLongestTask + kPatience));
 }
 
+BOOST_AUTO_TEST_CASE(a_member_that_is_not_able_waits_as_if_the_others_worked) {
+  BOOST_CHECK(wait_behind(0, {}, {}, /*is_able=*/false) == 0s);
+  BOOST_CHECK(wait_behind(1, {}, {}, /*is_able=*/false) == kLongestTask + kPatience);
+}
+
 BOOST_AUTO_TEST_CASE(time_in_which_this_process_was_suspended_does_not_count) {
   Ranking ranking(kOwn);
   ranking.add({}, {});
   TaskTimer timer;
-  BOOST_TEST(!timer.take_turn(ranking, kDue));
-  BOOST_TEST(!timer.take_turn(ranking, kDue + 60s));
+  BOOST_TEST(!timer.take_turn(ranking, true, kDue));
+  BOOST_TEST(!timer.take_turn(ranking, true, kDue + 60s));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -209,6 +209,13 @@ BOOST_FIXTURE_TEST_CASE(a_state_that_broke_off_goes_on_at_its_donor, Asking) {
   BOOST_TEST(asked.to == from);
 }
 
+BOOST_FIXTURE_TEST_CASE(a_state_is_given_up_when_its_last_donor_is_gone, Asking) {
+  RunOutbox out;
+  BOOST_TEST(fetcher.pursue(Lack{Content::kState, 5, {1}}, now, out));
+  BOOST_TEST(!fetcher.pursue(Lack{Content::kState, 5, {}}, now + 1s, out));
+  BOOST_TEST(!fetcher.is_fetching(Content::kState));
+}
+
 BOOST_FIXTURE_TEST_CASE(a_donor_of_bad_data_is_asked_last, Asking) {
   Donor donor = donor_of(9);
   PeerId last = 0;
