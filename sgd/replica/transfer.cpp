@@ -56,7 +56,8 @@ Donor::Offer Donor::image_of(RunId run, Bytes content, Instant now) {
                      std::memcpy(out.data(), image->data() + offset, out.size());
                    }},
           .made_at = now,
-          .readers = {}};
+          .readers = {},
+          .is_new = true};
 }
 
 Bytes Donor::on_request(PeerId from, const PieceRequest& request, const Make& make, Instant now) {
@@ -66,7 +67,9 @@ Bytes Donor::on_request(PeerId from, const PieceRequest& request, const Make& ma
   const bool reads_on = at != offers_.end() && at->second.data.id == request.id;
   if (make && !reads_on) {
     const bool is_read = at != offers_.end() && at->second.is_read(now);
-    if (is_read && now - *at->second.made_at > kShared) return {std::byte{kBusy}};
+    if (is_read && now - *at->second.made_at > kShared && !at->second.readers.contains(from)) {
+      return {std::byte{kBusy}};
+    }
     if (!is_read) {
       auto content = make();
       if (!content) return {std::byte{kAbsent}};
@@ -106,6 +109,11 @@ bool Donor::is_read(Instant now) const {
 }
 
 void Donor::tidy(Instant now) {
+  // Copying gigabytes takes so long that the first reader gives up. It must find the same image
+  // when it asks again.
+  for (auto& [content, offer] : offers_) {
+    if (std::exchange(offer.is_new, false)) offer.made_at = offer.read_at = now;
+  }
   std::erase_if(offers_, [now](const auto& entry) {
     return entry.second.made_at && !entry.second.is_read(now);
   });
@@ -201,6 +209,11 @@ std::optional<Arrival> Fetcher::on_reply(std::uint64_t token,
     transfer.gave.clear();
   }
   transfer.gave.insert(transfer.donor);
+  // Few steps, because each one copies all bytes. Not one step, because `total` may be a lie.
+  if (const std::size_t needed = transfer.bytes.size() + size;
+      needed > transfer.bytes.capacity() && !is_data(request.content)) {
+    transfer.bytes.reserve(std::min<std::uint64_t>(total, 16 * needed));
+  }
   transfer.bytes.insert(transfer.bytes.end(), reply->begin() + kReplyHead, reply->end());
   if (!is_data(request.content) && !transfer.is_complete()) return std::nullopt;
   Arrival arrival{request.content, transfer.donor, std::exchange(transfer.bytes, {}),

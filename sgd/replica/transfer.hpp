@@ -60,7 +60,7 @@ class Donor {
                                  Instant now);
   /// Whether a member reads an older state. Later deltas are then kept for it.
   [[nodiscard]] bool is_read(Instant now) const;
-  /// Frees contents that no member reads any more.
+  /// Frees contents that no member reads any more. Call it soon after each on_request().
   void tidy(Instant now);
   /// The reply of a member that has not what was asked for.
   [[nodiscard]] static Bytes refusal() { return {std::byte{0}}; }
@@ -72,6 +72,7 @@ class Donor {
     std::optional<Instant> made_at;  ///< nothing: it was offered, and stays
     std::set<PeerId> readers;        ///< that have some of it
     Instant read_at{};
+    bool is_new = false;  ///< made since the last tidy()
     [[nodiscard]] bool is_read(Instant now) const;
   };
   [[nodiscard]] Offer image_of(RunId run, Bytes content, Instant now);

@@ -173,6 +173,19 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_cost_one_image) {
   BOOST_TEST((ask(61, 0, 0, start + 13s).back() == std::byte{3}));
 }
 
+BOOST_AUTO_TEST_CASE(an_image_that_took_long_to_make_is_not_made_again) {
+  Donor donor(1, 0, /*piece_bytes=*/100);
+  const auto ask = [&](PeerId from, Instant now) {
+    return donor.on_request(
+        from, {Content::kState, 5}, [] { return Bytes(250); }, now);
+  };
+  const Instant start{1h};
+  const Bytes first = ask(1, start);
+  donor.tidy(start + 30s);
+  BOOST_TEST((ask(2, start + 30s) == first));  // it has waited meanwhile
+  BOOST_TEST((ask(1, start + 35s) == first));  // its first request has timed out
+}
+
 BOOST_FIXTURE_TEST_CASE(any_bytes_are_taken_without_harm, Asking) {
   const Bytes request = encode(PieceRequest{Content::kTrain, 5, 1, 12});
   BOOST_TEST(count_accepted_truncations(request, [](auto bytes) {
