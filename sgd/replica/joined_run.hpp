@@ -109,7 +109,6 @@ struct JoinedRun {
   Phase phase = Phase::kTraining;
   Instant phase_since;
   Instant start;            ///< of the run; moves while no member has rows to train on
-  bool came_later = false;  ///< this member was not there when the run began
   bool is_crowded = false;  ///< there is no room for another origin: this member only follows
   std::optional<Resumed> resumed{};
   std::optional<StopOrder> stop{};

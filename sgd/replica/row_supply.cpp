@@ -68,7 +68,7 @@ bool RowSupply::update_plan(Instant now) {
   if (split_) return split_->update(holders(now), tally, now);
   if (!plan_.has_started()) {
     const std::uint64_t end = tally.end_epoch();
-    plan_.start(!run_.came_later && end > 0 ? end - 1 : end, sharers(now));
+    plan_.start(!came_later_ && end > 0 ? end - 1 : end, sharers(now));
     run_.own.has_news = true;  // its first epoch
     if (is_numeric(run_.info.settings.loss) && !run_.is_reproducible()) {
       plan_.help_after(run_.info.settings.epochs);

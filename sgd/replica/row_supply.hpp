@@ -31,6 +31,8 @@ class RowSupply {
   /// `run` must outlive this object.
   explicit RowSupply(JoinedRun& run);
 
+  /// This member joined a run that had begun without it. It gets rows from the next epoch on.
+  void came_later() { came_later_ = true; }
   /// The workers begin.
   void start(Instant now);
   /// Fills the workers' queue as far as the plan, the rate limit and the end of the run allow.
@@ -90,6 +92,7 @@ class RowSupply {
   JoinedRun& run_;
   BlockPlan plan_;
   std::optional<SplitPlan> split_;  ///< in its place, with --split
+  bool came_later_ = false;
   RateMeter rate_;
   Instant started_at_{};
   double allowance_ = 0;  ///< rows that the rate limit has released

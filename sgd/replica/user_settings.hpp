@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "sgd/replica/ids.hpp"
-#include "sgd/replica/run_info.hpp"
+#include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,0 +1,215 @@
+#include "sgd/replica/run_settings.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstring>
+#include <ranges>
+
+#include "sgd/data/mix64.hpp"
+#include "sgd/learn/rule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using Items = std::vector<std::pair<std::string, std::string>>;
+
+constexpr std::size_t kMostText = 4096;
+constexpr std::size_t kMostItems = 64;
+constexpr Interval kRoundLength{false, 20};  // of a synchronous run, unless a user says
+constexpr double kLargestPenalty = 1000;     // of lambda and l1, as the command line has it
+
+template <typename Number>
+std::string print(Number value) {
+  char buffer[32];
+  const auto end = std::to_chars(buffer, buffer + sizeof buffer, value).ptr;
+  return {buffer, end};
+}
+
+template <typename Number>
+bool scan(std::string_view text, Number& value) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+bool scan(std::string_view text, double& value) {
+  return scan<double>(text, value) && std::isfinite(value) && value >= 0;
+}
+
+std::string print(const std::vector<double>& values) {
+  std::string text;
+  for (const double value : values) {
+    if (!text.empty()) text += ',';
+    text += print(value);
+  }
+  return text;
+}
+
+bool scan(std::string_view text, std::vector<double>& lambda) {
+  lambda.clear();
+  for (bool is_more = true; is_more;) {
+    const std::size_t comma = text.find(',');
+    is_more = comma != std::string_view::npos;
+    double value = 0;
+    if (lambda.size() == kMostCandidates || !scan(text.substr(0, comma), value)) return false;
+    lambda.push_back(value);
+    if (is_more) text.remove_prefix(comma + 1);
+  }
+  return true;
+}
+
+std::string print(const std::string& text) { return text; }
+std::string print(bool flag) { return flag ? "true" : "false"; }
+std::string print(Loss loss) { return std::string(to_string(loss)); }
+std::string print(const Interval& interval) { return interval.text(); }
+std::string print(const ClassWeightSetting& weights) { return weights.text(); }
+std::string print(const DeclaredShape& shape) { return shape.labels_text(); }
+
+bool store(auto parsed, auto& value) {
+  if (parsed) value = std::move(*parsed);
+  return parsed.has_value();
+}
+
+bool scan(std::string_view text, std::string& value) { return (value = text).size() <= kMostText; }
+bool scan(std::string_view text, bool& flag) { return (flag = text == "true") || text == "false"; }
+bool scan(std::string_view text, Loss& loss) { return store(parse_loss(text), loss); }
+bool scan(std::string_view text, Interval& value) { return store(Interval::parse(text), value); }
+bool scan(std::string_view text, ClassWeightSetting& weights) {
+  return store(ClassWeightSetting::parse(text), weights);
+}
+bool scan(std::string_view text, DeclaredShape& shape) {
+  return store(DeclaredShape::parse_labels(text), shape.labels);
+}
+
+/// Calls `visit(name, member)` for each setting. The member's type selects print() and scan().
+void for_each_setting(auto& settings, const auto& visit) {
+  visit("mode", settings.mode);
+  visit("loss", settings.loss);
+  visit("lambda", settings.lambda);
+  visit("l1", settings.l1);
+  visit("class-weight", settings.class_weight);
+  visit("features", settings.shape.features);
+  visit("labels", settings.shape);
+  visit("init", settings.init);
+  visit("bias", settings.bias);
+  visit("keep-state", settings.keeps_state);
+  visit("probabilities", settings.probabilities);
+  visit("epochs", settings.epochs);
+  visit("max-time", settings.max_time_s);
+  visit("updates", settings.updates);
+  visit("min-loss", settings.min_loss);
+  visit("early-stopping", settings.early_stopping);
+  visit("loss-interval", settings.loss_interval);
+  visit("broadcast-interval", settings.broadcast_interval);
+  visit("expect", settings.expect);
+  visit("seed", settings.seed);
+  visit("shard", settings.is_sharded);
+  visit("split", settings.is_split);
+  visit("recipe", settings.recipe);
+  visit("train", settings.train_source);
+  visit("test", settings.test_source);
+}
+
+}  // namespace
+
+std::string Interval::text() const { return print(amount) + (in_updates ? "i" : "ms"); }
+
+std::optional<Interval> Interval::parse(std::string_view text) {
+  Interval interval;
+  if (text.ends_with("ms")) {
+    text.remove_suffix(2);
+  } else if (text.ends_with("i")) {
+    interval.in_updates = true;
+    text.remove_suffix(1);
+  } else {
+    return std::nullopt;
+  }
+  constexpr std::uint64_t kMostMs = 1'000'000'000'000;  // 31 years
+  if (!scan(text, interval.amount) || interval.amount == 0) return std::nullopt;
+  if (!interval.in_updates && interval.amount > kMostMs) return std::nullopt;
+  return interval;
+}
+
+Items RunSettings::items() const {
+  Items items;
+  for_each_setting(
+      *this, [&](const char* name, const auto& value) { items.emplace_back(name, print(value)); });
+  return items;
+}
+
+std::optional<RunSettings> RunSettings::from_items(const Items& items) {
+  const RunSettings usual;
+  if (!std::ranges::equal(std::views::keys(items), std::views::keys(usual.items()))) return {};
+  return usual.with({items.begin(), items.end()});
+}
+
+std::optional<RunSettings> RunSettings::with(const SettingTexts& values) const {
+  RunSettings changed = *this;
+  bool is_valid = true;
+  for_each_setting(changed, [&](const char* name, auto& value) {
+    if (const auto at = values.find(name); at != values.end()) is_valid &= scan(at->second, value);
+  });
+  is_valid &= (changed.mode == "async" || changed.mode == "sync") && changed.recipe.size() <= 16;
+  return is_valid ? std::optional(std::move(changed)) : std::nullopt;
+}
+
+std::string_view RunSettings::option_that_needs_all_rows() const {
+  if (!init.empty()) return "--init";
+  if (class_weight.text() == "balanced") return "--class-weight balanced";
+  return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
+}
+
+void RunSettings::choose_missing(const SettingTexts& given, std::uint64_t nonzeros,
+                                 std::uint32_t columns) {
+  if (is_by_rounds() && !given.contains("broadcast-interval")) broadcast_interval = kRoundLength;
+  const bool is_unlimited = !has_limit() && nonzeros > 0;
+  if (is_unlimited) epochs = enough_epochs(nonzeros, columns);
+  if (const auto before = static_cast<double>(rows_before().value_or(0));
+      is_unlimited && before > 0) {
+    // More epochs would outweigh the old rows, whose hold has a limit.
+    epochs = std::clamp(std::floor(kMostSquareHeld / before), kStandardEpochs, epochs);
+  }
+  if (given.contains("early-stopping")) return;
+  // Short epochs say little one by one: as much of the run as 3 are of 5.
+  early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
+  if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
+}
+
+double enough_epochs(std::uint64_t nonzeros, std::uint32_t columns) {
+  constexpr double kCheap = 5e7;  // multiplications
+  const double an_epoch = std::max(static_cast<double>(nonzeros) * columns, 1.0);
+  return std::clamp(std::round(kCheap / an_epoch), kStandardEpochs, 1000.0);
+}
+
+std::string text_id(std::string_view text) {
+  if (text.empty()) return {};
+  std::uint64_t hash = mix64(text.size());
+  for (std::size_t at = 0; at < text.size(); at += sizeof hash) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, text.data() + at, std::min(sizeof word, text.size() - at));
+    hash = mix64(hash + word);
+  }
+  char digits[17] = {};
+  char* const end = std::to_chars(digits, digits + sizeof digits, hash, 16).ptr;
+  return {digits, end};
+}
+
+std::optional<std::uint64_t> RunSettings::rows_before() const {
+  const std::size_t colon = init.find(':');
+  std::uint64_t rows = 0;
+  if (colon == std::string::npos || !scan(std::string_view(init).substr(colon + 1), rows))
+    return {};
+  return rows;
+}
+
+void code(Codec& codec, RunSettings& settings) {
+  Items items = codec.is_reading() ? Items() : settings.items();
+  codec.texts(items, kMostItems, kMostText);
+  codec.check([&] {
+    const auto read = RunSettings::from_items(items);
+    if (read) settings = *read;
+    return read && std::max(std::ranges::max(read->lambda), read->l1) <= kLargestPenalty;
+  });
+}
+
+}  // namespace hogwild::sgd
