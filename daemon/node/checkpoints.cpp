@@ -60,7 +60,7 @@ bool Checkpoints::save() {
   return true;
 }
 
-// The run goes on; what a restart of all would lose grows.
+// The run goes on, but a restart of all nodes would lose more work.
 void Checkpoints::failed(const std::string& reason) {
   ++counters_.failed_total;
   const Instant now = NodeBase::Clock::now();

@@ -17,10 +17,9 @@ class Checkpoints {
 
   /// Starts to save at each interval.
   void begin();
-  /// A node that goes leaves the newest state behind, or none after forget(). True while that is
-  /// under way.
+  /// Saves the newest state before the node exits. Returns true while a file is written or removed.
   [[nodiscard]] bool saves_last();
-  /// The run is over, and what it was for lies in --out: the next start begins another one.
+  /// Removes the checkpoint of a finished run, so that the next start begins another run.
   void forget();
 
   struct Counters {

@@ -19,7 +19,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// A host that was suspended for longer has missed what was said to it.
+/// A host that was suspended for longer has missed messages.
 constexpr seconds kSleep{1};
 
 std::uint64_t random_word() {
@@ -78,8 +78,8 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
   if (checkpoint) base_.run().offer_checkpoint(std::move(*checkpoint));
 }
 
-// The two ports follow each other. Where another process has one that the user did not name, such
-// as another node on this machine, the next two are tried.
+// The two ports follow each other. If another process has a port that the user did not name, the
+// next two are tried.
 void Node::open_ports() {
   NodeOptions& options = base_.options;
   const auto first = options.http.port;
@@ -111,7 +111,7 @@ void Node::open_ports() {
   }
 }
 
-// Its name and its directories, which may follow from its ports.
+// Sets the node's name and directories, whose defaults follow from its ports.
 void Node::claim_places() {
   NodeOptions& options = base_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
@@ -232,7 +232,7 @@ void Node::arm_timer() {
   });
 }
 
-// Carrying out may want more done.
+// Handling an event may fill the outbox again.
 void Node::carry_out() {
   while (!base_.outbox.empty()) {
     std::swap(base_.outbox, spare_box_);

@@ -30,7 +30,7 @@ class NodeBackend;
 /// workers made, and carries out what the core wants.
 class Node {
  public:
-  /// Opens the sockets; throws std::exception with a sentence for the user where that fails.
+  /// Opens the sockets; throws std::exception with a sentence for the user if that fails.
   /// `checkpoint`: what --state has of a run. `initial`: what --init names, or null.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
        ServiceManager service, Logging& log, std::shared_ptr<const InitialModel> initial);

@@ -20,7 +20,7 @@
 
 namespace hogwild::daemon {
 
-/// What the parts of a node stand on: its options, log, core and threads.
+/// What the parts of a node share: its options, log, core and threads.
 ///
 /// Threads: the network thread, but for jobs, which run on one thread of low urgency and hand their
 /// results back by posting.
@@ -57,7 +57,7 @@ struct NodeBase {
 
   /// Begins to leave the cluster. The process then exits with `code`.
   void leave(int code, std::string_view why) {
-    // An earlier failure says more than a later signal.
+    // An earlier failure matters more than a later signal.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (std::exchange(is_leaving, true)) return;
     log.event(LogLevel::kMembership, "leave_begins", {{"why", why}});
@@ -91,8 +91,8 @@ struct NodeBase {
       give_result(job, std::move(then));
     });
   }
-  /// Runs `job` on this thread and gives its result to `then` on the network thread. Where `job`
-  /// throws, for want of memory, the network thread does.
+  /// Runs `job` on this thread and gives its result to `then` on the network thread. If `job`
+  /// throws, the network thread throws the same exception.
   template <typename Job, typename Then>
   void give_result(Job& job, Then then) {
     try {

@@ -25,7 +25,7 @@ sgd::RunOptions with_name_key(sgd::RunOptions run, std::string_view name) {
   return run;
 }
 
-/// For a piece of what members fetch: another one may be quicker.
+/// The time for one piece of a transfer. After it, another donor may be quicker.
 constexpr std::chrono::seconds kPieceTimeout{10};
 /// Replies hold such a piece, or the claims about all members.
 constexpr std::uint32_t kLargestReply = 2U << 20U;
@@ -47,7 +47,7 @@ Endpoint data_endpoint_of(const membership::Member& member) {
   return {member.profile.gossip.address, data_port_of(member.profile.meta)};
 }
 
-/// What is lost is asked for and sent again; both may wait, or be lost once more.
+/// Requests for lost deltas and their answers may be dropped, because they are repeated.
 bool is_repair(const sgd::PeerDatagram& datagram) {
   const auto type = static_cast<sgd::MessageType>(datagram.bytes.front());
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
@@ -169,8 +169,7 @@ void NodeCore::report(const RefusalEvent& event, Instant now, NodeOutbox& out) {
   out.refusals.push_back(event);
 }
 
-// Only over TCP, where the address has shown that it is the asker's; never longer than what was
-// asked.
+// Hints go only over TCP, which proves the sender's address, and are never longer than the request.
 Bytes NodeCore::hint(std::span<const std::byte> request, Refusal reason, Instant now) {
   const auto hint = hint_about(request, reason);
   if (!hint || !hints_.take(now)) return {};
@@ -193,7 +192,7 @@ void NodeCore::forget_refusal(Endpoint at) {
 }
 
 void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out) {
-  // Deltas go out all the time, so that it is their port that speaks first.
+  // Deltas go out all the time, so the data port is usually the first to be reported.
   for (const membership::Member& member : swim_.members().all()) {
     if (member.is_self || !member.is_live()) continue;
     if (endpoint != member.profile.gossip && endpoint != data_endpoint_of(member)) continue;
@@ -297,8 +296,8 @@ void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
   }
   // What goes to many is sealed once: the same bytes to each.
   if (!wanted.broadcast_to.empty()) {
-    // Each time another peer is first: should there be no room for all, it is not always the same
-    // one that goes without.
+    // Each flush begins with another peer, so that a full socket does not always delay the same
+    // one.
     std::ranges::rotate(wanted.broadcast_to,
                         wanted.broadcast_to.begin() +
                             static_cast<std::ptrdiff_t>(++flushes_ % wanted.broadcast_to.size()));

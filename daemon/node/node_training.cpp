@@ -75,7 +75,7 @@ void NodeTraining::step(Instant now) {
   is_waiting_ = is_held_back_ && !may_publish();
 }
 
-// Where links or members are full, workers that ran ahead get no rows from one turn to the next.
+// Workers wait for the network if they get no rows while nothing may be published.
 void NodeTraining::note_waiting(Instant now) {
   const double seconds = std::chrono::duration<double>(now - stepped_at_).count();
   stepped_at_ = now;
@@ -90,9 +90,8 @@ Instant NodeTraining::next_deadline() const {
   return session_ && !session_->rounds ? std::min(next_flush_, next_feed_) : Instant::max();
 }
 
-// A queue that is full will be asked to be filled again when half of it is taken: between two
-// flushes fast workers take several times what it holds. Where a rate limits it more comes soon,
-// however seldom news is sent.
+// Workers ask for more when they have taken half of a full queue, because fast ones empty it
+// several times between two flushes. With a rate limit, the queue is filled every kShortSupply.
 void NodeTraining::feed(Instant now) {
   session_->pace.wants_rows.store(false, std::memory_order_relaxed);
   const sgd::Supply supply = node_.run().feed(session_->queue, now);

@@ -58,7 +58,8 @@ bool Admission::consider(const Peer& peer, const JoinedRun* own, Instant now) {
   if (own != nullptr && RunClaim{own->info.id, own->phase, own->examples()}.beats(offer)) {
     return false;
   }
-  // Else the statuses of two runs would take turns, and neither would ever be asked for its state.
+  // Otherwise the statuses of two runs would take turns, and neither would ever be asked for its
+  // state.
   for (const auto& [id, other] : own_.peers) {
     const RunClaim claim{other.status.run, other.status.phase, other.status.examples};
     if (claim.run == wanted_run_ && claim.phase >= Phase::kTraining && claim.beats(offer)) {

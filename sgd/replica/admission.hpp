@@ -21,8 +21,7 @@ class Admission {
   /// `own` must outlive this object.
   explicit Admission(LocalMember& own);
 
-  /// Takes what another member's user gave. Returns how this member's user contradicts it, if that
-  /// counts; nothing where all is well.
+  /// See UserSettings::hear().
   [[nodiscard]] std::string hear(PeerId from, const SettingTexts& given);
   void data_loaded(Instant now) { loaded_at_ = now; }
 
@@ -63,17 +62,17 @@ class Admission {
   [[nodiscard]] SurveyShare wanted_share() const { return wanted_share_; }
   /// The member whose part is needed for a run that this member creates, or 0.
   [[nodiscard]] PeerId wanted_part() const { return wanted_part_; }
-  /// False if it cannot be of one run with this member's own: then it is left out.
+  /// Returns false, and leaves the part out, if it does not fit this member's own.
   bool store_part(PeerId of, PartSummary part);
 
   // ── A checkpoint ──
   void offer(Snapshot checkpoint) { checkpoint_ = std::move(checkpoint); }
   [[nodiscard]] const std::optional<Snapshot>& checkpoint() const { return checkpoint_; }
-  /// Whether this member goes on with its own state though `peer` is in the run: of one that has
-  /// all that is in the checkpoint a snapshot is better.
+  /// Whether the checkpoint has deltas that `peer`, which is in its run, lacks. If not, a snapshot
+  /// is better.
   [[nodiscard]] bool keeps_checkpoint_beside(const Peer& peer) const;
-  /// Whether it should go on from its checkpoint now: what others did meanwhile, and what it does
-  /// alone, adds up.
+  /// Whether this member should resume its checkpoint now. Its work and that of the others merge
+  /// later.
   [[nodiscard]] bool may_resume(Instant now) const;
   /// The checkpoint, with the limits that users gave since. REQUIRES: checkpoint().
   [[nodiscard]] Snapshot take_checkpoint();
@@ -113,7 +112,7 @@ class Admission {
   std::optional<Snapshot> checkpoint_;
 };
 
-/// How what this member's user gave, and the data that it has, contradict a run; empty: not at all.
+/// Describes how this member's options or data contradict a run; empty if they do not.
 [[nodiscard]] std::string contradiction(const LocalMember& own, const RunInfo& info);
 
 }  // namespace hogwild::sgd

@@ -44,10 +44,10 @@ class BlockPlan {
   /// The next block of this member, or nothing if it has none in the coming epochs. Skips blocks
   /// that `tally` contains. REQUIRES: has_started().
   [[nodiscard]] std::optional<RowRange> next(const BlockTally& tally = BlockTally());
-  /// Of the newest results of next() these, in order, were not trained on: they come again.
+  /// Returns untrained results of next(), in their order. They come again.
   void put_back(std::span<const RowRange> rows);
-  /// Where this member should go on if another one is through with its piece, and this one has more
-  /// than `most` blocks, and more than an eighth of a piece, to do until there.
+  /// The epoch of the fastest member, if this one is behind it by more than `most` blocks and more
+  /// than an eighth of a piece.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to(double most) const;
   /// Goes on with a later epoch, and leaves out what is left of its own pieces before it.
   void skip_to(std::uint64_t epoch);

@@ -36,8 +36,8 @@ class BlockTally {
   std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t times);
   /// Whether a member trained on a block, or its epoch is no longer kept.
   [[nodiscard]] bool has(std::uint64_t epoch, std::uint64_t position) const;
-  /// Whether its first owner, or another one by mistake, did not: that stays so when an epoch is
-  /// over. REQUIRES: the epoch is kept.
+  /// Whether no member trained on a block as part of its own piece. This does not change once the
+  /// epoch is over. REQUIRES: the epoch is kept.
   [[nodiscard]] bool is_left_over(std::uint64_t epoch, std::uint64_t position) const;
   [[nodiscard]] bool keeps(std::uint64_t epoch) const {
     return epoch >= first_ && epoch < end_epoch();
@@ -53,7 +53,7 @@ class BlockTally {
   [[nodiscard]] Progress progress() const;
   /// All epochs before this one are over.
   void close_before(std::uint64_t epoch);
-  /// All are past the epochs before this one: those are over of which nothing is left, and old
+  /// All members have reached `epoch`. Closes the earlier epochs that are complete, and very old
   /// ones.
   void pass(std::uint64_t epoch);
   /// Sets the number of closed epochs from the final record.

@@ -16,7 +16,7 @@ constexpr seconds kLongestJoin{2};
 /// How long a finished member waits for the links of the upload, and for others to know them.
 constexpr seconds kLongestUpload{60};
 constexpr seconds kLongestFarewell{3};
-/// After a restart of all the run does not end before this time: others may have saved more of it.
+/// A resumed run does not end before this time, because others may have saved more of it.
 constexpr seconds kQuickReturn{10};
 
 }  // namespace
@@ -42,7 +42,7 @@ bool Ending::sees_all() const {
 // repair has delivered the missing deltas of dead members. Deltas that no live member has are void.
 bool Ending::sees_all_stopped() const {
   const Replica& replica = run_.replica;
-  // By rounds what was published must be counted as well.
+  // In synchronous runs, a border must also have counted the deltas.
   const auto has_part = [&](OriginId origin, std::uint64_t last) {
     if (!run_.rounds) return replica.contiguous(origin) >= last;
     return run_.is_at_reproducible_end() || replica.applied_through(origin) >= last;

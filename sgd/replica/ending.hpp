@@ -10,8 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// The end of a run: a barrier over the live members, one record of what the final state is, and
-/// when a member may go. Threads: network thread only.
+/// The end of a run: a barrier over the live members, one final record, the upload, and when a
+/// member may exit. Threads: network thread only.
 class Ending {
  public:
   /// All arguments must outlive this object.

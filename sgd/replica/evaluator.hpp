@@ -52,7 +52,7 @@ class Evaluator {
     SumsImage image;
     bool is_overtaken;  ///< another member's row arrived meanwhile
   };
-  /// What the report completes, or nothing where it answers no evaluation under way.
+  /// Ends the evaluation that `report` answers. Returns nothing if that one is not under way.
   [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
 
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }

@@ -7,7 +7,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How long founders are waited for: all is kept for them.
+/// How long all deltas are kept for founders that have not joined yet.
 constexpr std::chrono::seconds kGathering{10};
 
 RoundOptions round_options(const RunOptions& options, const Interval& interval) {

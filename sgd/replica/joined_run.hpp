@@ -29,7 +29,7 @@ struct RunOptions {
   bool needs_majority = false;            ///< by rounds: survivors without a majority wait
   std::uint64_t name_key = 0;             ///< of this member's name, see MemberView
   double donor_bytes_per_second = 0;      ///< of all that members get over streams; 0: no limit
-  std::size_t piece_bytes = kPieceBytes;  ///< most that goes at once
+  std::size_t piece_bytes = kPieceBytes;  ///< the largest piece of a transfer
 };
 
 /// What this node has loaded.
@@ -38,8 +38,7 @@ struct LocalData {
   bool has_test = false;
   std::uint64_t test_fingerprint = 0;
   std::optional<RunConstants> constants{};  ///< of its training data
-  /// Of the same with columns centred and scaled, if some need it: those of a run that this member
-  /// creates.
+  /// The constants with centred and scaled columns, if some need that. A new run uses these.
   std::optional<RunConstants> changed{};
   std::uint64_t nonzeros = 0;  ///< of its training data, as a run that it creates has them
   std::uint64_t text_id = 0;   ///< of split text, see RunConstants; it then has no constants
@@ -155,8 +154,8 @@ struct JoinedRun {
   [[nodiscard]] bool owes_epoch() const;
   /// Updates of the cluster at which the run stops; infinity without such a rule.
   [[nodiscard]] double most_updates() const;
-  /// A reproducible run ends with the state that the order to stop was given for, whatever was
-  /// begun since. Whether that is here.
+  /// Whether this member has the state that the stop was ordered for. A reproducible run ends with
+  /// that state, and later work does not count.
   [[nodiscard]] bool is_at_reproducible_end() const {
     return is_reproducible() && stop && replica.sums().examples() >= stop->examples;
   }

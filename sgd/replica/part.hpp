@@ -32,7 +32,7 @@ struct ChangedColumn {
   friend bool operator==(const ChangedColumn&, const ChangedColumn&) = default;
 };
 
-/// What a member tells of its private part of the training data (`--shard`), or of its share of
+/// A summary of a private part of the training data (`--shard`), or of its share of
 /// split text: enough to make the constants of a run of all parts, and no row.
 struct PartSummary {
   std::uint64_t rows = 0;
@@ -68,8 +68,8 @@ void code(Codec& codec, PartSummary& part);
     std::span<const PartSummary> parts, const DeclaredShape& shape = {});
 
 /// `part` in the run's order of features, scale and columns. Rows stay in their order.
-/// Errors: what the run has no place for. Cost: the rows are in memory twice for a while; with
-/// `new_file` the new ones are on disk.
+/// Errors: a label, feature or scale that the run has no place for. Cost: the rows are in memory
+/// twice for a while; with `new_file` the new ones are on disk.
 [[nodiscard]] std::expected<TrainingSet, std::string> laid_out_for(const TrainingSet& part,
                                                                    const RunConstants& run,
                                                                    const NewFile& new_file = {});

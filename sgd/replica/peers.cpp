@@ -6,7 +6,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How long the word of a member counts as its newest.
+/// How long a member's status counts as recent.
 constexpr std::chrono::seconds kFreshWord{2};
 
 }  // namespace

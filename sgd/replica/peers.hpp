@@ -41,10 +41,10 @@ struct Peer {
   std::optional<Instant> failing_since;  ///< no request was answered since
   Instant ask_again{};                   ///< for a run that only it is known to have
   RejectionCounts rejections{};
-  /// Whatever it asks for: more than it can lose of what it is sent.
+  /// Limits the datagrams that are sent to it again. An honest member needs fewer.
   Budget resends{10'000, 2'000};
 
-  /// Up to which number it has all of an origin's datagrams.
+  /// The number up to which it has all of an origin's datagrams.
   [[nodiscard]] std::uint64_t contiguous(OriginId origin) const;
   /// Whether it has any of these datagrams of an origin.
   [[nodiscard]] bool has_any(OriginId origin, std::span<const SeqRange> ranges) const;
@@ -64,7 +64,7 @@ class Peers {
   Change set(const std::vector<MemberView>& members, Instant now);
   /// This member is in `run` now, with these founders.
   void enter(RunId run, std::vector<PeerId> founders);
-  /// Takes a status into account; false where a newer one was heard.
+  /// Takes a status into account; returns false if a newer one was heard.
   bool hear(PeerId from, const Status& status, Instant now);
 
   [[nodiscard]] auto begin() const { return live_.begin(); }
@@ -79,7 +79,7 @@ class Peers {
   [[nodiscard]] bool is_in_run(const Peer& peer) const {
     return run_ != 0 && peer.has_status && peer.status.run == run_;
   }
-  /// Those that are in this member's run, or joining it, with their ids.
+  /// The members that are in this member's run, or joining it, with their ids.
   [[nodiscard]] auto in_run() const {
     return live_ |
            std::views::filter([this](const auto& entry) { return is_in_run(entry.second); });
@@ -88,7 +88,7 @@ class Peers {
   [[nodiscard]] const Status* status_of(PeerId id) const;
   /// A founder that is not in the run yet.
   [[nodiscard]] bool is_missing_founder(PeerId id, const Peer& peer) const;
-  /// Ids of those that `wanted(peer)` holds for.
+  /// The ids of the members for which `wanted(peer)` is true.
   [[nodiscard]] std::vector<PeerId> where(auto&& wanted) const {
     std::vector<PeerId> found;
     for (const auto& [id, peer] : live_) {
@@ -104,16 +104,16 @@ class Peers {
   [[nodiscard]] bool any_in_run(auto&& holds) const {
     return std::ranges::any_of(in_run() | std::views::values, holds);
   }
-  /// Members of the run of which nothing is heard any more, see MemberView::is_lost.
+  /// Members of the run that fell silent, see MemberView::is_lost.
   [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }
-  /// One of them may still come back, and lacks what is new.
+  /// Whether a lost member may still return. It then needs the newer deltas.
   [[nodiscard]] bool may_come_back() const { return may_come_back_; }
 
   /// Chooses one of `candidates` to ask for something, or returns 0 if there are none. Peers that
   /// were heard lately come first, and those whose last request failed last.
   [[nodiscard]] PeerId choose(std::vector<PeerId> candidates, std::mt19937_64& random) const;
-  /// It answered a request, or did not. The longer it fails, the more rarely its claim of a run is
-  /// followed.
+  /// Notes whether a member answered a request. The longer it fails, the more rarely it is asked
+  /// for its run.
   void note_answer(PeerId from, bool is_good, Instant now);
   /// Whether the process of an origin is alive, so that its own status counts.
   [[nodiscard]] bool speaks_for_itself(OriginId origin, Instant now) const;
@@ -122,7 +122,7 @@ class Peers {
   void reject(PeerId from, Rejection reason);
   /// Rejected messages of all members since the start of the process.
   [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
-  /// Of these, what a member that is alive sent; zeros of any other.
+  /// Rejected messages of one member; zeros if it is not alive.
   [[nodiscard]] RejectionCounts rejections_of(PeerId id) const;
 
  private:

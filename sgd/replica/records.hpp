@@ -32,7 +32,7 @@ struct FinalRecord {
   StopOrder stop;
   RunResult result;
   std::vector<HistoryPoint> history{};  ///< whole; its last point is the final state
-  /// The row whose state is the model, where one before the last was better.
+  /// The row whose state is the model, if one before the last was better.
   std::optional<std::uint64_t> kept_row{};
   std::uint64_t kept_digest = 0;    ///< of that state
   std::uint64_t closed_epochs = 0;  ///< see BlockTally
@@ -55,10 +55,10 @@ struct RunState {
   double elapsed_s = 0.0;
   ReplicaImage image;
   std::vector<HistoryPoint> history;
-  /// The best state so far. A joiner gets it only where it is the final record's model.
+  /// The best state so far. A joiner gets it only if it is the final record's model.
   std::optional<KeptState> kept;
   std::optional<StopOrder> stop;
-  std::optional<FinalRecord> final_record;  ///< not on disk: what is over does not go on
+  std::optional<FinalRecord> final_record;  ///< not on disk: a finished run is not resumed
   std::optional<Border> border;             ///< by rounds: the committed one, whose state this is
 };
 
@@ -75,7 +75,7 @@ struct RunReport {
   std::optional<Links> links;
 };
 
-/// The run's description and its state apart: the first never changes.
+/// The bytes of a Snapshot, without a copy of `info`.
 [[nodiscard]] Bytes encode_snapshot(const RunInfo& info, const RunState& state);
 void code(Codec& codec, Snapshot& snapshot);
 void code(Codec& codec, RunReport& report, const RunInfo& info);

@@ -10,14 +10,13 @@ using std::chrono::seconds;
 
 /// The origin is asked this often, then any member that has the missing deltas.
 constexpr std::uint32_t kTriesAtOrigin = 3;
-/// So many fruitless tries, a second or so, and a snapshot is the cheaper way.
+/// After this many failed tries, about a second, a snapshot is cheaper.
 constexpr std::uint32_t kTriesBeforeSnapshot = 25;
 /// Datagrams sent again for one request.
 constexpr std::size_t kMostResent = 256;
 /// After a restart of all, a member keeps its deltas for this time: others may start later.
 constexpr std::chrono::minutes kLongestReturn{10};
-/// Between two states that are taken because repair does not help; while they do not help either
-/// twice as long each time.
+/// The pause between two snapshots that replace repair. It doubles while they do not help.
 constexpr milliseconds kShortestPause{500};
 constexpr seconds kLongestPause{30};
 /// How long members look for one that loses nothing by taking another one's state.

@@ -5,7 +5,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Released datagrams that the order of age may name beyond as many as are kept.
+/// by_age_ is cleaned when it has this many entries more than twice the kept datagrams.
 constexpr std::size_t kMostNamed = 1024;
 constexpr std::size_t kMostHeld = 4;  ///< times the bound
 
@@ -51,7 +51,7 @@ Retained::Kept::iterator Retained::drop(Kept::iterator at) {
 void Retained::release(OriginId origin, std::uint64_t seq) {
   auto at = kept_.lower_bound({origin, 0});
   while (at != kept_.end() && at->first.first == origin && at->first.second <= seq) at = drop(at);
-  // One that stays for long stands before many that do not.
+  // One old datagram at the front would otherwise keep the entries of all released ones.
   if (by_age_.size() > 2 * kept_.size() + kMostNamed) {
     std::erase_if(by_age_, [this](const Key& key) { return !kept_.contains(key); });
   }

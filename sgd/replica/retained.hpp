@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 /// Invariant: bytes() <= the limit, or 4 times that with `is_held`.
 class Retained {
  public:
-  /// What one takes beyond its own bytes, about: its place in the maps, rounding of the pool.
+  /// A datagram's memory beyond its own bytes: its entries in the maps, and rounding by the pool.
   static constexpr std::size_t kOverheadBytes = 160;
 
   using IsHeld = std::function<bool(OriginId, std::uint64_t)>;
@@ -30,8 +30,8 @@ class Retained {
   explicit Retained(std::size_t most_bytes, IsHeld is_held = {})
       : most_bytes_(most_bytes), is_held_(std::move(is_held)) {}
 
-  /// Keeps a copy. Evicts the oldest ones where the bound asks for it; one that alone is larger
-  /// than the bound is not kept.
+  /// Keeps a copy. Evicts the oldest datagrams to stay within the limit. A datagram larger than the
+  /// limit is not kept.
   void keep(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram);
   /// The datagram, until the next call that is not const; empty when it is not kept (any more).
   [[nodiscard]] std::span<const std::byte> find(OriginId origin, std::uint64_t seq) const;

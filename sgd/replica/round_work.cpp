@@ -7,13 +7,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Rows per second that a node is given until it has shown what it does.
+/// The rows per second that are assumed until a node's speed is measured.
 constexpr double kFirstSpeed = 1e6;
 
 }  // namespace
 
-// Early rounds move the model far, so that all nodes together add no more than half of what is
-// there; late ones no more than is left of the run.
+// Early rounds move the model far, so all nodes together add at most half of the updates so far.
+// Late rounds add at most the rest of the run.
 RoundWork::Limit RoundWork::limit(Instant now) const {
   const auto nodes = static_cast<double>(std::max<std::size_t>(1, supply_.trainers(now).size()));
   const auto rows = static_cast<double>(run_.info.trained_rows());

@@ -15,8 +15,8 @@ constexpr std::uint64_t kMostRowsAhead = 32'768;
 constexpr std::uint64_t kLeastRowsAhead = 2'048;
 /// No more than are trained on in this time, where that is known.
 constexpr double kSecondsAhead = 0.2;
-/// What a member may still have to do of its piece when others are through with theirs: an eighth,
-/// or what takes it so long.
+/// When others have finished their pieces, a member still finishes its own if that takes less than
+/// this time.
 constexpr double kMostSecondsLeft = 0.02;
 /// Members that were silent for longer do not delay others: in the middle of a run, and at its end,
 /// when surplus rows cannot be taken back.
@@ -201,7 +201,7 @@ void RowSupply::publish(OwnWork& own, Instant now, RunOutbox& out) {
 
 // ── How many rows ──
 
-// So few that a change of owners is soon felt where others may take what a slow member has.
+// The queue is short if there are other members, so that they can soon take a slow member's rows.
 std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
   if (run_.own.peers.empty()) return kMostRowsAhead;
   double rate = rate_.per_second();
@@ -332,8 +332,9 @@ void RowSupply::note_news(Instant now) {
   }
 }
 
-// What the others did, as the look-ahead says, while this member published what they have not
-// answered yet. On a machine with many more nodes than cores a node hears nothing while it runs.
+// Estimates the others' updates that have not arrived, from the look-ahead and this member's own
+// updates since their last news. On a machine with many more nodes than cores a node hears nothing
+// while it runs.
 double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds longest,
                                   Instant now) const {
   double trainers = 0;

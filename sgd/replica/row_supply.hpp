@@ -19,8 +19,7 @@ namespace hogwild::sgd {
 enum class Supply : std::uint8_t {
   kFull,
   kShort,     ///< by the rate limit, or nothing is trained
-  kHeldBack,  ///< no more is released before what was is published, or others' news come: too much
-              ///< is under way that they do not know, or the run is nearly over
+  kHeldBack,  ///< until the next flush or news: much work is under way, or the run nearly over
 };
 
 /// Chooses the rows for this member's workers, limits their number, and publishes what the workers
@@ -43,7 +42,7 @@ class RowSupply {
   [[nodiscard]] double allowance(std::uint64_t most, Instant now);
   /// The next rows, up to `most`.
   [[nodiscard]] std::vector<RowRange> take(std::uint64_t most, Instant now);
-  /// These of the rows that take() gave last were not trained on: they come again.
+  /// Returns untrained rows of the last take(). They come again.
   void put_back(const std::vector<RowRange>& rows);
 
   // ── What was learned ──

@@ -12,7 +12,7 @@ void Run::fetch_data(DataPart part, std::uint64_t id, std::uint64_t have, Instan
   own_.wake_at(now);
 }
 
-// One at a time: what this member needs most.
+// Contents are fetched one at a time, the most urgent one first.
 std::optional<Lack> Run::find_lack() const {
   const Peers& peers = own_.peers;
   if (admission_.is_refused() || own_.next_run) return std::nullopt;
@@ -70,7 +70,8 @@ void Run::on_reply(std::uint64_t token, std::optional<std::span<const std::byte>
         return take_state(std::move(*snapshot), arrived->from, now, out);
       }
       ++snapshots_.failed_total;
-      // Two that want each other's run refuse each other: both think again at the next status.
+      // Two members that want each other's run refuse each other. Both decide anew at the next
+      // status.
       admission_.want_no_run();
       break;
     }

@@ -16,7 +16,7 @@ using Items = std::vector<std::pair<std::string, std::string>>;
 
 constexpr std::size_t kMostText = 4096;
 constexpr std::size_t kMostItems = 64;
-constexpr Interval kRoundLength{false, 20};  // of a synchronous run, unless a user says
+constexpr Interval kRoundLength{false, 20};  // of a synchronous run, by default
 constexpr double kLargestPenalty = 1000;     // of lambda and l1, as the command line has it
 
 template <typename Number>
@@ -170,7 +170,7 @@ void RunSettings::choose_missing(const SettingTexts& given, std::uint64_t nonzer
     epochs = std::clamp(std::floor(kMostSquareHeld / before), kStandardEpochs, epochs);
   }
   if (given.contains("early-stopping")) return;
-  // Short epochs say little one by one: as much of the run as 3 are of 5.
+  // One short epoch shows little, so the patience is the same share of the run as 3 epochs of 5.
   early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
   if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
 }

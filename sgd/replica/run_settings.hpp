@@ -29,7 +29,8 @@ struct Interval {
 /// Settings by the names of their flags, as text.
 using SettingTexts = std::map<std::string, std::string>;
 
-/// What a run is given when it begins and every joiner gets. 0 switches a limit off.
+/// The settings of a run. They are fixed at its creation, and every joiner gets them. 0 switches a
+/// limit off.
 struct RunSettings {
   std::string mode = "async";
   Loss loss = Loss::kHinge;
@@ -71,12 +72,12 @@ struct RunSettings {
   [[nodiscard]] bool is_reproducible() const {
     return is_by_rounds() && broadcast_interval.in_updates;
   }
-  /// Flag names and values in a fixed order; what travels, what people see, what is compared.
+  /// Flag names and values in a fixed order; this form is sent, shown and compared.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
   /// The inverse of items(): nothing when a name is unknown or missing or a value is malformed.
   [[nodiscard]] static std::optional<RunSettings> from_items(
       const std::vector<std::pair<std::string, std::string>>& items);
-  /// These settings, but for those in `values`; nothing where one of them is malformed.
+  /// These settings, but for those in `values`; nothing if one of them is malformed.
   [[nodiscard]] std::optional<RunSettings> with(const SettingTexts& values) const;
   /// Chooses the settings that no user gave: when to stop, for training data with this many
   /// nonzeros and model columns, and how long a round is.

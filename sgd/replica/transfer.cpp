@@ -17,7 +17,7 @@ constexpr std::size_t kReplyHead = 25;  // bytes before the piece
 constexpr std::chrono::seconds kShared{1};
 /// A member that still reads asks again within this time.
 constexpr std::chrono::seconds kLongestPause{10};
-/// Replies one after the other that are of other contents than what was fetched before.
+/// A fetch begins anew after this many replies in a row with another id.
 constexpr std::uint32_t kMostDisagreed = 8;
 /// The largest size that a member may announce for data.
 constexpr std::uint64_t kMostBytes = std::uint64_t{1} << 50U;
@@ -27,7 +27,7 @@ constexpr std::chrono::milliseconds kPause{30};
 constexpr std::uint32_t kMostFailures = 3;
 /// The largest size that a member may announce for a state.
 constexpr std::uint64_t kMostInMemory = std::uint64_t{1} << 36U;
-/// Between the beginnings of two fetches.
+/// The least time between the beginnings of two fetches.
 constexpr std::chrono::milliseconds kFetchAgain{100};
 
 }  // namespace

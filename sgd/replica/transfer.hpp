@@ -19,8 +19,7 @@ namespace hogwild::sgd {
 ///     reply    u8 0 (kAbsent) or 1 (kBusy); or u8 2 (kGiven), u64 id, u64 bytes of the whole,
 ///              u64 offset, the piece
 ///
-/// An id names bytes: equal ids, equal bytes. Of other bytes than those asked for the beginning is
-/// given.
+/// Contents with equal ids have equal bytes. If the donor has another id, it sends its first piece.
 struct PieceRequest {
   Content content = Content::kState;
   RunId run = 0;
@@ -30,7 +29,7 @@ struct PieceRequest {
 
 void code(Codec& codec, PieceRequest& request);
 
-/// What a donor gives: bytes that need not be in memory.
+/// A content that a donor offers. Its bytes need not be in memory.
 struct OfferedData {
   std::uint64_t id = 0;
   std::uint64_t bytes = 0;
@@ -45,14 +44,14 @@ struct OfferedData {
 /// Source: docs/protocol.md. A core without I/O. Threads: network thread only.
 class Donor {
  public:
-  /// `seed`: ids of what two donors make differ. `bytes_per_second`: most that it gives in the
-  /// mean; 0: no limit.
+  /// `seed` makes the ids of two donors differ. `bytes_per_second` limits the mean rate; 0: no
+  /// limit.
   Donor(std::uint64_t seed, double bytes_per_second, std::size_t piece_bytes = kPieceBytes)
       : last_id_(seed), piece_bytes_(piece_bytes) {
     if (bytes_per_second > 0) budget_.emplace(bytes_per_second, bytes_per_second / 10);
   }
 
-  /// From now on gives this, which stays as it is.
+  /// Offers a content that never changes.
   void offer(RunId run, Content content, OfferedData data);
   using Make = std::function<std::optional<Bytes>()>;
   /// Never empty. `make`: the content as it is now, or nothing; null for what was offered.
@@ -62,7 +61,7 @@ class Donor {
   [[nodiscard]] bool is_read(Instant now) const;
   /// Frees contents that no member reads any more. Call it soon after each on_request().
   void tidy(Instant now);
-  /// The reply of a member that has not what was asked for.
+  /// The reply of a member that lacks the content.
   [[nodiscard]] static Bytes refusal() { return {std::byte{0}}; }
 
  private:
@@ -116,7 +115,7 @@ class Fetcher {
   /// When step() or pursue() may have something to do.
   [[nodiscard]] Instant next_deadline(Instant now) const;
 
-  /// What the reply to a request brings. It may be nothing for now.
+  /// Handles the reply to a request. Returns nothing until there is something to store.
   [[nodiscard]] std::optional<Arrival> on_reply(std::uint64_t token,
                                                 std::optional<std::span<const std::byte>> reply,
                                                 Instant now);

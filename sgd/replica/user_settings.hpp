@@ -33,10 +33,10 @@ class UserSettings {
 
   UserSettings(Member self, RunSettings own, const SettingTexts& given);
 
-  /// Takes what another member's user gave. Returns in which way this member's user contradicts a
-  /// member that started before; nothing where all is well.
+  /// Stores the options of another member. Returns a message if that member started earlier and
+  /// this member's options contradict it.
   [[nodiscard]] std::string hear(Member member, SettingTexts given);
-  /// The settings for a run that this member creates. `is_possible` says whether its data were
+  /// The settings for a run that this member creates. `is_possible` returns whether its data were
   /// loaded with these settings. Returns nothing if a member that started earlier must create the
   /// run.
   [[nodiscard]] std::optional<Agreed> agree(

@@ -22,8 +22,7 @@ enum class MessageType : std::uint8_t {
 };
 
 /// Payload of a datagram at most: with counts, envelope, seal and IPv6 headers a packet has at most
-/// 1,280 bytes, which every path takes (RFC 8200, section 5). Larger ones may vanish without a
-/// word.
+/// 1,280 bytes, which every path takes (RFC 8200, section 5). Larger ones may be dropped silently.
 inline constexpr std::size_t kLargestPayload = 1172;
 
 /// Appends values to a message: fixed widths little-endian, counts as LEB128 varints.
@@ -73,7 +72,7 @@ class ByteReader {
     in_ = in_.subspan(1);
     return value;
   }
-  /// A varint of what is counted: at most kMostCounted, so that sums of some never wrap.
+  /// A varint of at most kMostCounted, so that sums of a few never wrap.
   [[nodiscard]] std::uint64_t counted() {
     const std::uint64_t value = varint();
     if (value <= kMostCounted) return value;
@@ -86,7 +85,7 @@ class ByteReader {
     return static_cast<std::int64_t>((value >> 1U) ^ (~(value & 1U) + 1U));
   }
   /// `count` varints of one byte each, none of them 0, into the first bytes of `out`; false, and
-  /// nothing read, where the next ones are others. REQUIRES: 1 <= count <= 16.
+  /// nothing read, if the next ones are others. REQUIRES: 1 <= count <= 16.
   [[nodiscard]] bool small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Whether only zero bytes are left.
   [[nodiscard]] bool rest_is_zero() const;
