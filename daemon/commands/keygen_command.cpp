@@ -21,7 +21,7 @@ void print_new_key() {
         "hogwild keygen > FILE)\n",
         static_cast<unsigned>(out.st_mode & 07777U));
   }
-  say(stdout, "{}", new_key_text());
+  std::fputs(new_key_text().c_str(), stdout);
 }
 
 }  // namespace

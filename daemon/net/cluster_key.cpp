@@ -37,7 +37,7 @@ std::optional<Secret> decode_key(std::string_view text) {
   if (length != static_cast<int>(decoded.size())) return std::nullopt;
   Secret secret;
   std::memcpy(secret.data(), decoded.data(), secret.size());
-  ::OPENSSL_cleanse(decoded.data(), decoded.size());
+  wipe(std::as_writable_bytes(std::span(decoded)));
   return secret;
 }
 
@@ -56,14 +56,38 @@ bool has_key(std::string_view line) {
 }
 
 /// Each key with the comments before it. The last element has only comments, or is empty.
-std::vector<std::string> blocks_of(std::string_view text) {
-  std::vector<std::string> blocks(1);
+std::vector<KeyText> blocks_of(std::string_view text) {
+  std::vector<KeyText> blocks(1);
   while (!text.empty()) {
     const std::string_view line = http::take_until(text, '\n');
     blocks.back().append(line) += '\n';
     if (has_key(line)) blocks.emplace_back();
   }
   return blocks;
+}
+
+/// The content of a file that only its owner and group can read.
+std::expected<KeyText, std::string> read_key_text(const std::filesystem::path& path) {
+  const auto unreadable = [] {
+    return std::unexpected(fmt::format("cannot be read: {}", std::strerror(errno)));
+  };
+  std::ifstream in;
+  in.rdbuf()->pubsetbuf(nullptr, 0);  // A buffer would keep a copy.
+  in.open(path, std::ios::binary);
+  struct stat status {};
+  if (!in || ::stat(path.c_str(), &status) != 0) return unreadable();
+  // As ssh does with private keys; but a group may read, since that is how secrets are mounted.
+  if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
+    return std::unexpected(
+        fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "
+                    "0640): chmod 600 {}",
+                    static_cast<unsigned>(status.st_mode & 07777U), path.string()));
+  }
+  KeyText text(kLongestFile + 1, '\0');
+  if (in.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) return unreadable();
+  text.resize(static_cast<std::size_t>(in.gcount()));
+  if (text.size() <= kLongestFile) return text;
+  return std::unexpected("longer than 64 KiB, expected a few keys");
 }
 
 }  // namespace
@@ -79,7 +103,7 @@ std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
   return code;
 }
 
-ClusterKey::~ClusterKey() { ::OPENSSL_cleanse(root.data(), root.size()); }
+void wipe(std::span<std::byte> bytes) { ::OPENSSL_cleanse(bytes.data(), bytes.size()); }
 
 std::string key_id_text(std::uint16_t id) { return fmt::format("{:04x}", id); }
 
@@ -96,7 +120,7 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
                       number, line.size()));
     }
     const ClusterKey key = to_key(*secret);
-    ::OPENSSL_cleanse(secret->data(), secret->size());
+    wipe(*secret);
     if (std::ranges::find(ring, key.id, &ClusterKey::id) != ring.end()) {
       return std::unexpected(
           fmt::format("line {}: the key with the id {} appears twice; expected different keys",
@@ -114,44 +138,25 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
 }
 
 std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path) {
-  const auto complain = [&](const std::string& what) {
-    return std::unexpected(fmt::format("--key-file {}: {}", path.string(), what));
-  };
-  std::ifstream in(path, std::ios::binary);
-  struct stat status {};
-  if (!in || ::stat(path.c_str(), &status) != 0) {
-    return complain(fmt::format("cannot be read: {}", std::strerror(errno)));
-  }
-  // As ssh does with private keys; but a group may read, since that is how secrets are mounted.
-  if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
-    return complain(
-        fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "
-                    "0640): chmod 600 {}",
-                    static_cast<unsigned>(status.st_mode & 07777U), path.string()));
-  }
-  std::string text(kLongestFile + 1, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (in.bad()) return complain("cannot be read");
-  text.resize(static_cast<std::size_t>(in.gcount()));
-  if (text.size() > kLongestFile) return complain("longer than 64 KiB, expected a few keys");
-  auto keys = parse_keys(text);
-  ::OPENSSL_cleanse(text.data(), text.size());
-  if (!keys) return complain(keys.error());
-  return keys;
+  const auto text = read_key_text(path);
+  auto keys = text ? parse_keys(*text) : std::unexpected(text.error());
+  if (keys) return keys;
+  return std::unexpected(fmt::format("--key-file {}: {}", path.string(), keys.error()));
 }
 
-std::string new_key_text() {
+KeyText new_key_text() {
   std::array<unsigned char, ClusterKey::kBytes> secret;
   if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
     throw std::runtime_error("cannot get random bytes for a key");
   }
-  std::array<unsigned char, kTextBytes + 1> text;
-  ::EVP_EncodeBlock(text.data(), secret.data(), static_cast<int>(secret.size()));
-  const std::string line(reinterpret_cast<const char*>(text.data()), kTextBytes);
-  const KeyRing ring = parse_keys(line).value();
-  return fmt::format(
-      "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n{}\n",
-      key_id_text(ring.front().id), line);
+  KeyText text(kTextBytes, '\0');
+  ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), secret.data(),
+                    static_cast<int>(secret.size()));
+  wipe(std::as_writable_bytes(std::span(secret)));
+  const std::string comment = fmt::format(
+      "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n",
+      key_id_text(parse_keys(text).value().front().id));
+  return text.insert(0, comment) += '\n';
 }
 
 std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
@@ -159,11 +164,11 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   const auto complain = [&](std::string_view why) {
     return std::unexpected(fmt::format("{}: {}", path.string(), why));
   };
-  std::vector<std::string> blocks(1);
+  std::vector<KeyText> blocks(1);
   if (step != RotationStep::kAdd || std::filesystem::exists(path)) {
-    if (const auto keys = read_key_file(path); !keys) return std::unexpected(keys.error());
-    const auto old = read_file(path);
-    if (!old) return complain("cannot be read");
+    const auto old = read_key_text(path);
+    if (!old) return complain(old.error());
+    if (const auto keys = parse_keys(*old); !keys) return complain(keys.error());
     blocks = blocks_of(*old);
   }
   const auto keys_end = blocks.end() - 1;
@@ -178,7 +183,8 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   } else {
     blocks.erase(blocks.begin() + 1, keys_end);
   }
-  const std::string text = fmt::to_string(fmt::join(blocks, ""));
+  KeyText text;
+  for (const KeyText& block : blocks) text += block;
   const auto keys = parse_keys(text);
   if (!keys) return complain(keys.error());
   if (const auto written = write_file(path, text, 0600); !written) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <expected>
 #include <filesystem>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,6 +16,20 @@ namespace hogwild::daemon {
 /// HMAC with SHA-256 (RFC 2104).
 [[nodiscard]] std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
                                                     std::span<const std::byte> message);
+
+/// Overwrites `bytes` with zeros, even if nothing reads them afterwards.
+void wipe(std::span<std::byte> bytes);
+
+/// Wipes memory before it is freed.
+template <typename T>
+struct WipingAllocator : std::allocator<T> {
+  void deallocate(T* first, std::size_t count) {
+    wipe(std::as_writable_bytes(std::span(first, count)));
+    std::allocator<T>::deallocate(first, count);
+  }
+};
+/// The text of keys. Test: no_text_of_a_key_stays_in_freed_memory.
+using KeyText = std::basic_string<char, std::char_traits<char>, WipingAllocator<char>>;
 
 /// One key of a cluster. Every process that has it can be a member.
 struct ClusterKey {
@@ -28,8 +43,7 @@ struct ClusterKey {
   ClusterKey() = default;
   ClusterKey(const ClusterKey&) = default;
   ClusterKey& operator=(const ClusterKey&) = default;
-  /// Leaves nothing of it in memory.
-  ~ClusterKey();
+  ~ClusterKey() { wipe(root); }
   friend bool operator==(const ClusterKey&, const ClusterKey&) = default;
 };
 
@@ -51,7 +65,7 @@ inline constexpr std::size_t kMostKeys = 6;
 [[nodiscard]] std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path);
 
 /// The text of a key file with a new random key. Throws if the system has no random bytes.
-[[nodiscard]] std::string new_key_text();
+[[nodiscard]] KeyText new_key_text();
 
 /// The three steps that change the key of a running cluster. Finish each step on all nodes before
 /// the next one; /v1/members shows the keys of each node. No message is refused meanwhile.
