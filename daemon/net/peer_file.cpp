@@ -37,10 +37,13 @@ std::expected<std::vector<RememberedPeer>, std::string> read_peers(
   if (!content) return std::unexpected(place + " cannot be read");
   std::vector<RememberedPeer> peers;
   std::string_view text = *content;
-  for (std::size_t number = 1; !text.empty() && peers.size() < kMostPeers; ++number) {
+  for (std::size_t number = 1; !text.empty(); ++number) {
     std::string_view line = http::take_until(text, '\n');
     if (line.empty() || line.starts_with('#')) continue;
-    const auto at = http::parse_host_port(http::take_until(line, ' '));
+    auto at = http::parse_host_port(http::take_until(line, ' '));
+    if (peers.size() == kMostPeers) {
+      at = std::unexpected(fmt::format("expected {} peers at most", kMostPeers));
+    }
     if (!at) return std::unexpected(fmt::format("{}, line {}: {}", place, number, at.error()));
     peers.push_back({*at, std::string(line)});
   }
