@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "http/numbers.hpp"
 #include "http/text.hpp"
 
 namespace hogwild::http {

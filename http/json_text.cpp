@@ -59,8 +59,7 @@ std::string decimals(const json::value& from, JsonKeys keys, int digits, double 
 }
 
 std::string percent(const json::value& from, JsonKeys keys) {
-  const std::string text = decimals(from, keys, 2, 100);
-  return text == "-" ? text : text + " %";
+  return percent_text(number(from, keys));
 }
 
 const json::array& elements(const json::value& from, JsonKeys keys) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "http/numbers.hpp"
 #include "http/text.hpp"
 
 namespace hogwild::http {

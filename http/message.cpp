@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
-#include <charconv>
 
 #include "http/json_text.hpp"
+#include "http/numbers.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -14,9 +14,7 @@ double weight_in(std::string_view parameters) {
   while (!parameters.empty()) {
     std::string_view value = trimmed(take_until(parameters, ';'));
     if (!ascii_iequal(trimmed(take_until(value, '=')), "q")) continue;
-    double weight = 0;
-    std::from_chars(value.data(), value.data() + value.size(), weight);
-    return weight;
+    return parse_number(value).value_or(0);
   }
   return 1;
 }

@@ -10,6 +10,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "http/numbers.hpp"
 #include "http/text.hpp"
 
 namespace hogwild::http {
@@ -17,9 +18,7 @@ namespace hogwild::http {
 namespace {
 
 std::string value_text(double value) {
-  if (std::isnan(value)) return "NaN";
-  if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
-  return number_text(value);
+  return number_text(value, std::isnan(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf");
 }
 
 std::string escaped(std::string_view label) {

@@ -49,12 +49,6 @@ std::string rows_text(const std::vector<Row>& values) {
 
 std::string joined(const Cells& words) { return fmt::to_string(fmt::join(words, ",")); }
 
-/// With about three digits.
-std::string milliseconds_text(double seconds) {
-  const double ms = seconds * 1000;
-  return decimals(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
-}
-
 /// The port alone if the host is that of `other`.
 std::string shortened(const std::string& address, const std::string& other) {
   const std::size_t host = address.rfind(':');

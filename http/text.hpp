@@ -1,16 +1,12 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
-#include <chrono>
-#include <concepts>
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-/// Characters, numbers, times and tables as text. Nothing here depends on the locale.
+/// Characters and tables. Nothing here depends on the locale.
 namespace hogwild::http {
 
 // Characters
@@ -54,43 +50,6 @@ namespace hogwild::http {
 [[nodiscard]] std::string printable(std::string_view text);
 /// Cuts `text` to `height` lines of `width` characters.
 [[nodiscard]] std::string clipped(std::string_view text, std::size_t width, std::size_t height);
-
-// Numbers
-
-/// Reads a whole number from `least` to `most`, written with digits only.
-template <std::integral Number>
-[[nodiscard]] std::optional<Number> parse_whole(std::string_view text, Number least, Number most) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool is_whole = error == std::errc{} && end == text.data() + text.size();
-  if (!is_whole || number < least || number > most) return std::nullopt;
-  return number;
-}
-
-/// The shortest text that reads back as `number`, or "null" if it is not finite.
-[[nodiscard]] std::string number_text(double number);
-/// Six significant digits, without an exponent from 1e-5 to 1e15. "-" if unknown or not finite.
-[[nodiscard]] std::string rounded_text(std::optional<double> number);
-/// A number with this many decimals, or none from 100,000 on. "-" if unknown or not finite.
-[[nodiscard]] std::string decimals(std::optional<double> number, int digits);
-/// "950", "12.3 k", "1.20 M"; with a unit "950 B", "1.20 MB".
-[[nodiscard]] std::string short_number(double number, std::string_view unit = "");
-
-// Times
-
-/// An instant of the wall clock.
-using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
-/// For dates that people read. Use the steady clock for everything that waits or expires.
-[[nodiscard]] WallTime wall_now();
-
-/// "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, 5.6.7).
-[[nodiscard]] std::string http_date(WallTime time);
-/// "2026-11-23T04:13:00.123Z".
-[[nodiscard]] std::string iso_8601(WallTime time);
-/// "0.3 s", "42 s", "3 min 12 s", "1 h 03 min", "2 d 04 h".
-[[nodiscard]] std::string short_duration(double seconds);
-/// The same as one word, for columns: "45s", "12m30s", "3h05m", "17d04h".
-[[nodiscard]] std::string age_text(std::chrono::milliseconds time);
 
 // Tables
 

@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <initializer_list>
 
+#include "http/numbers.hpp"
 #include "http/text.hpp"
 
 namespace hogwild::http {

@@ -415,8 +415,9 @@ void print_result(const Job& job, const Trained& trained, const Result& result) 
     say(stdout, "objective {}, train RMSE {}", http::rounded_text(objective),
         http::rounded_text(fit.regression->rmse));
   } else {
-    say(stdout, "objective {:.6f}, train accuracy {:.2f}%", objective, 100 * fit.accuracy());
-    if (test) say(stdout, ", test accuracy {:.2f}%", 100 * test->accuracy());
+    say(stdout, "objective {:.6f}, train accuracy {}", objective,
+        http::percent_text(fit.accuracy(), "%"));
+    if (test) say(stdout, ", test accuracy {}", http::percent_text(test->accuracy(), "%"));
   }
   if (test && test->f1) {
     say(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);

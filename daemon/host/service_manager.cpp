@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "http/text.hpp"
+#include "http/numbers.hpp"
 
 namespace hogwild::daemon {
 namespace {

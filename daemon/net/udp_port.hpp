@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "daemon/options/quantity.hpp"
+#include "daemon/options/options.hpp"
 #include "membership/endpoint.hpp"
 
 namespace hogwild::daemon {

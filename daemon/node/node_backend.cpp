@@ -161,14 +161,14 @@ http::Settings NodeBackend::config() const {
   add("cluster", options.cluster);
   add_text("key-file", options.key_file);
   add("insecure", options.insecure);
-  add_text("join-timeout", options.join_timeout ? duration_text(*options.join_timeout) : "");
+  add_text("join-timeout", options.join_timeout ? http::duration_text(*options.join_timeout) : "");
   add("threads", options.learn.threads);
   add("instructions", sgd::to_string(options.learn.instructions));
-  add("bandwidth", bandwidth_text(options.bandwidth_bits_per_second));
+  add("bandwidth", http::bandwidth_text(options.bandwidth_bits_per_second));
   add("rate", options.rate);
   add_text("out", options.out);
   add_text("state", options.state);
-  add("checkpoint-interval", duration_text(options.checkpoint_interval));
+  add("checkpoint-interval", http::duration_text(options.checkpoint_interval));
   add_text("upload", options.upload.empty() ? "none" : options.upload);
   add_text("ca-file", options.ca_file);
   add_text("http-token-file", options.http_token_file);

@@ -23,6 +23,8 @@
 /// unless the option names its own. Errors say what was expected.
 namespace hogwild::daemon {
 
+using http::parse_number;
+
 template <typename T>
 using Read = std::expected<T, std::string>;
 
@@ -54,15 +56,58 @@ inline constexpr std::array kWords<sgd::ColumnKind> = sgd::kColumnKinds;
 inline double amount_of(auto number) { return static_cast<double>(number); }
 inline double amount_of(Duration time) { return std::chrono::duration<double>(time).count(); }
 
-/// `value`, unless it lies outside the range of `option`.
+/// `value`, unless it is missing or lies outside the range of `option`. `form` describes a value.
 template <typename T>
-Read<T> in_range(const OptionSpec& option, Read<T> value) {
-  if (!value || !option.range) return value;
+Read<T> in_range(const OptionSpec& option, std::optional<T> value, const std::string& form) {
+  if (!value) return std::unexpected("expected " + form);
+  if (!option.range) return *value;
   const Range& range = *option.range;
   const double amount = amount_of(*value);
   const bool is_above = range.above_least ? amount > range.least : amount >= range.least;
-  if (is_above && amount <= range.most) return value;
+  if (is_above && amount <= range.most) return *value;
   return std::unexpected("out of range, expected " + range_text(option));
+}
+
+inline std::optional<std::uint64_t> parse_count(std::string_view text) {
+  return http::parse_whole<std::uint64_t>(text, 0, UINT64_MAX);
+}
+
+/// `1000i` (updates) or a duration.
+inline Read<UpdatesOrTime> read_interval(const OptionSpec& option, std::string_view text) {
+  if (text.ends_with('i')) {
+    const auto updates = parse_count(text.substr(0, text.size() - 1));
+    if (updates > 0U) return UpdatesOrTime{.updates = *updates};
+    return std::unexpected("expected a number of updates from 1, such as 1000i");
+  }
+  const auto time = in_range(option, http::parse_duration(text),
+                             "a number of updates such as 1000i, or a time such as 1s");
+  if (!time) return std::unexpected(time.error());
+  return UpdatesOrTime{.time = *time};
+}
+
+/// `drop=.1,dup=.05,reorder=.1,seed=7`, or some of these parts in any order.
+inline Read<FaultSpec> read_fault(std::string_view text) {
+  FaultSpec fault;
+  for (bool is_more = true; is_more;) {
+    is_more = text.contains(',');
+    std::string_view value = http::take_until(text, ',');
+    const std::string_view key = http::take_until(value, '=');
+    double* const share = key == "drop"      ? &fault.drop
+                          : key == "dup"     ? &fault.duplicate
+                          : key == "reorder" ? &fault.reorder
+                                             : nullptr;
+    const double number = parse_number(value).value_or(-1);
+    if (share != nullptr && number >= 0 && number < 1) {
+      *share = number;
+    } else if (const auto seed = parse_count(value); seed && key == "seed") {
+      fault.seed = *seed;
+    } else {
+      return std::unexpected(
+          "expected parts such as drop=.1,dup=.05,reorder=.1,seed=7, the first three from 0 to "
+          "below 1");
+    }
+  }
+  return fault;
 }
 
 /// The reader of all values of one type.
@@ -76,22 +121,23 @@ Read<T> read_value(const OptionSpec& option, std::string_view text) {
     if (found != kWords<T>.end()) return static_cast<T>(found - kWords<T>.begin());
     return std::unexpected("expected " + choices_text(option));
   } else if constexpr (std::same_as<T, bool>) {
-    return parse_switch(text);
+    if (text == "true" || text == "1" || text == "yes" || text == "on") return true;
+    if (text == "false" || text == "0" || text == "no" || text == "off") return false;
+    return std::unexpected("expected true or false");
   } else if constexpr (std::integral<T>) {
-    const auto count = in_range(option, parse_count(text));
+    const auto count =
+        in_range(option, parse_count(text), "a whole number, written with digits only");
     if (!count) return std::unexpected(count.error());
     return static_cast<T>(*count);  // the range fits the type
   } else if constexpr (std::floating_point<T>) {
-    return in_range(option, parse_number(text));
+    return in_range(option, parse_number(text), "a number such as 0.5 or 1e-4");
   } else if constexpr (std::same_as<T, Duration>) {
-    return in_range(option, parse_duration(text));
+    return in_range(option, http::parse_duration(text),
+                    "a time with its unit, such as 5ms, 60s or 2m");
   } else if constexpr (std::same_as<T, UpdatesOrTime>) {
-    const auto interval = parse_interval(text);
-    if (!interval || interval->counts_updates()) return interval;
-    const auto time = in_range<Duration>(option, interval->time);
-    return time ? interval : std::unexpected(time.error());
+    return read_interval(option, text);
   } else if constexpr (std::same_as<T, FaultSpec>) {
-    return parse_fault_spec(text);
+    return read_fault(text);
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
   } else {
@@ -146,8 +192,8 @@ constexpr OptionTarget into() {
 
 /// DATA, or a share of the training rows.
 inline Read<std::string> read_test(const OptionSpec& option, std::string_view text) {
-  const auto percent = text.ends_with('%') ? parse_number(text.substr(0, text.size() - 1))
-                                           : std::unexpected(std::string());
+  const auto percent =
+      text.ends_with('%') ? parse_number(text.substr(0, text.size() - 1)) : std::nullopt;
   if (percent && (*percent <= 0 || *percent >= 100)) {
     return std::unexpected("expected a share above 0% and below 100%");
   }
@@ -238,7 +284,7 @@ inline Read<std::string> read_host_name(const OptionSpec&, std::string_view text
 }
 
 inline Read<std::uint64_t> read_bandwidth(const OptionSpec& option, std::string_view text) {
-  return in_range(option, parse_bandwidth(text));
+  return in_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
 }
 
 /// Empty for `none`.
@@ -274,8 +320,8 @@ inline Read<std::string> read_reason(const OptionSpec&, std::string_view text) {
 }
 
 /// `--json` means `--format json`.
-inline Read<OutputFormat> read_json(const OptionSpec&, std::string_view text) {
-  const auto is_json = parse_switch(text);
+inline Read<OutputFormat> read_json(const OptionSpec& option, std::string_view text) {
+  const auto is_json = read_value<bool>(option, text);
   if (!is_json) return std::unexpected(is_json.error());
   return *is_json ? OutputFormat::kJson : OutputFormat::kText;
 }

@@ -438,15 +438,11 @@ constexpr CommandSpec kCommands[] = {
     {kKeygenCommand, "keygen", "print a new cluster key, or change the keys of a cluster"},
 };
 
-/// As a person types a number: 1000000 and 1e+12, not 1e+06.
-std::string typed_number(double number) {
-  return number < 1e10 ? fmt::format("{}", number) : fmt::format("{:g}", number);
-}
-
 std::string bound_text(const OptionSpec& option, double bound) {
-  if (option.value == "RATE") return bandwidth_text(static_cast<std::uint64_t>(bound));
-  if (option.value != "TIME" && option.value != "INTERVAL") return typed_number(bound);
-  return duration_text(std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
+  if (option.value == "RATE") return http::bandwidth_text(static_cast<std::uint64_t>(bound));
+  if (option.value != "TIME" && option.value != "INTERVAL") return http::rounded_text(bound);
+  return http::duration_text(
+      std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
 }
 
 }  // namespace

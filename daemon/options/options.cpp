@@ -364,7 +364,7 @@ Options printing(std::string text) {
 
 std::optional<double> LearnOptions::held_out_share() const {
   if (!test.ends_with('%')) return std::nullopt;
-  const auto percent = parse_number(std::string_view(test).substr(0, test.size() - 1));
+  const auto percent = http::parse_number(std::string_view(test).substr(0, test.size() - 1));
   return percent ? std::optional(*percent / 100) : std::nullopt;
 }
 

@@ -13,7 +13,7 @@
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/log_line.hpp"
-#include "daemon/options/quantity.hpp"
+#include "http/numbers.hpp"
 #include "http/url.hpp"
 #include "sgd/data/declared_shape.hpp"
 #include "sgd/data/labels.hpp"
@@ -24,6 +24,7 @@
 
 namespace hogwild::daemon {
 
+using http::Duration;
 using http::HostPort;
 using http::parse_host_port;
 
@@ -51,6 +52,28 @@ enum Command : Commands {
 /// The sources of the given options, by name without dashes: `--lambda`, `HOGWILD_LAMBDA` or
 /// `lambda in FILE`.
 using GivenOptions = std::map<std::string, std::string, std::less<>>;
+
+/// An interval as a number of updates, or a time. Exactly one of them is set.
+struct UpdatesOrTime {
+  std::uint64_t updates = 0;  ///< 0: the interval is one of time
+  Duration time{};            ///< 0: the interval is one of updates
+  [[nodiscard]] bool counts_updates() const { return updates != 0; }
+  [[nodiscard]] std::string text() const {
+    return counts_updates() ? std::to_string(updates) + 'i' : http::duration_text(time);
+  }
+  bool operator==(const UpdatesOrTime&) const = default;
+};
+
+/// How --fault harms incoming datagrams: shares from 0 to below 1, and the seed of the draws.
+struct FaultSpec {
+  double drop = 0;
+  double duplicate = 0;
+  double reorder = 0;
+  std::uint64_t seed = 1;
+
+  [[nodiscard]] bool harms() const { return drop > 0 || duplicate > 0 || reorder > 0; }
+  bool operator==(const FaultSpec&) const = default;
+};
 
 /// What is learned and from what; of `node` and `train` alike.
 struct LearnOptions {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
-#include <charconv>
 #include <cmath>
 #include <optional>
 #include <string_view>
@@ -82,8 +81,8 @@ Rows read_csv(std::string_view text) {
       const auto name = std::ranges::find(kColumnNames, http::take_until(names, ','));
       const auto field = http::take_until(line, ',');
       if (name == kColumnNames.end()) continue;
-      std::from_chars(field.data(), field.data() + field.size(),
-                      row[static_cast<std::size_t>(name - kColumnNames.begin())]);
+      row[static_cast<std::size_t>(name - kColumnNames.begin())] =
+          http::parse_number(field).value_or(NAN);
     }
   }
   return rows;

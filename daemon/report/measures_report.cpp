@@ -132,9 +132,9 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
                           std::span<const std::string> names) {
   if (measures.rows == 0) return {};
   if (const sgd::RegressionScores& scores = measures.regression; measures.is_numeric()) {
-    return fmt::format(
-        "RMSE {:.6g}, MAE {:.6g}, R2 {:.4f}; always predicting the mean has RMSE {:.6g}\n",
-        scores.rmse, scores.mae, scores.r2, scores.mean_rmse);
+    return fmt::format("RMSE {}, MAE {}, R2 {:.4f}; always predicting the mean has RMSE {}\n",
+                       http::rounded_text(scores.rmse), http::rounded_text(scores.mae), scores.r2,
+                       http::rounded_text(scores.mean_rmse));
   }
   std::vector<std::string> labels;
   for (const float label : all_labels(measures, of_model)) {
@@ -147,9 +147,10 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
                         measures.macro_recall());
   } else {
     if (labels.size() <= kMostPrinted) text += confusion_table(measures, labels);
-    text += fmt::format("balanced accuracy {:.2f}%; always predicting {} gives {:.2f}%",
-                        100 * measures.balanced_accuracy(), labels[most_frequent(measures)],
-                        100 * measures.majority_accuracy());
+    text += fmt::format("balanced accuracy {}; always predicting {} gives {}",
+                        http::percent_text(measures.balanced_accuracy(), "%"),
+                        labels[most_frequent(measures)],
+                        http::percent_text(measures.majority_accuracy(), "%"));
     text += measures.is_binary() ? "; ROC AUC " + http::decimals(measures.roc_auc, 4)
                                  : fmt::format("; macro-F1 {:.4f}", measures.macro_f1());
   }
@@ -162,8 +163,7 @@ std::string evaluation_text(const json::value& row, bool is_numeric, bool is_fir
   using http::decimals;
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
   std::string_view judged_by = "accuracy";
-  std::string judged = decimals(row, {"test_accuracy"}, 2, 100);
-  if (judged != "-") judged += '%';
+  std::string judged = http::percent_text(http::number(row, {"test_accuracy"}), "%");
   if (is_numeric) {
     judged_by = "test_rmse";
     if (const auto rmse = http::number(row, {"test_rmse"})) judged = http::rounded_text(*rmse);

@@ -8,13 +8,11 @@
 #include <algorithm>
 #include <boost/json.hpp>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstring>
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "daemon/options/quantity.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "http/json_text.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -24,12 +22,7 @@ namespace {
 
 namespace json = boost::json;
 
-/// Shortest text that reads back exactly; nothing for an unknown number.
-std::string csv_number(double value) {
-  if (!std::isfinite(value)) return {};
-  char buffer[32];
-  return {buffer, std::to_chars(buffer, buffer + sizeof buffer, value).ptr};
-}
+std::string csv_number(double value) { return http::number_text(value, /*unknown=*/""); }
 
 json::value run_of(const sgd::RunInfo* run, const sgd::Resumed* resumed) {
   if (run == nullptr) return nullptr;
@@ -59,18 +52,15 @@ json::value setting_value(std::string_view name, const std::string& text) {
   const json::string_view word = text;
   if (name == "seed" || name == "init" || name == "recipe") return word;  // 64 bits, and digests
   if (text == "0" && std::ranges::find(kOptional, name) != kOptional.end()) return {};
-  if (const auto interval = parse_interval(text)) return json::string(interval_text(*interval));
-  const auto number = parse_number(text);
+  if (const auto time = http::parse_duration(text)) return json::string(http::duration_text(*time));
+  const auto number = http::parse_number(text);
   if (!number) return word;
   if (name == "max-time") {
     return json::string(
-        duration_text(duration_cast<Duration>(std::chrono::duration<double>(*number))));
+        http::duration_text(duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
   }
-  const auto count = parse_count(text);
   // A count without a fraction is one in JSON, too.
-  if (count && *count <= std::numeric_limits<std::int64_t>::max()) {
-    return static_cast<std::int64_t>(*count);
-  }
+  if (const auto count = http::parse_whole<std::int64_t>(text, 0, INT64_MAX)) return *count;
   return *number;
 }
 

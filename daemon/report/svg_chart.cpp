@@ -9,6 +9,8 @@
 #include <limits>
 #include <string_view>
 
+#include "http/numbers.hpp"
+
 namespace hogwild::daemon {
 namespace {
 
@@ -24,14 +26,6 @@ constexpr std::size_t kMostPoints = 600;  // of a curve
 constexpr std::size_t kMostMarks = 60;    // a curve of more shows no single points
 constexpr double kLargestShown = 1e30;
 constexpr double kLogarithmicSpan = 3;  // largest over smallest value from which it is clearer
-
-std::string tick_text(double value) {
-  const double size = std::abs(value);
-  if (size >= 1e9) return fmt::format("{:.4g}G", value / 1e9);
-  if (size >= 1e6) return fmt::format("{:.4g}M", value / 1e6);
-  if (size >= 1e4) return fmt::format("{:.4g}k", value / 1e3);
-  return fmt::format("{:.4g}", size < 1e-12 ? 0.0 : value);
-}
 
 /// Values of data to places of the drawing, along one direction.
 class Axis {
@@ -199,14 +193,14 @@ std::string svg_chart(const Chart& chart) {
         "<line class=\"grid\" x1=\"{}\" x2=\"{}\" y1=\"{:.1f}\" y2=\"{:.1f}\"/>"
         "<text class=\"y\" x=\"{}\" y=\"{:.1f}\">{}</text>\n",
         kLeft, kWidth - kRight, y.place(tick), y.place(tick), kLeft - 6, y.place(tick) + 4,
-        tick_text(tick));
+        http::tick_text(tick));
   }
   for (const double tick : x.ticks(6)) {
     svg += fmt::format(
         "<line class=\"tick\" x1=\"{0:.1f}\" x2=\"{0:.1f}\" y1=\"{1}\" y2=\"{2}\"/>"
         "<text class=\"x\" x=\"{0:.1f}\" y=\"{3}\">{4}</text>\n",
         x.place(tick), kHeight - kBottom, kHeight - kBottom + 4, kHeight - kBottom + 19,
-        tick_text(tick));
+        http::tick_text(tick));
   }
   svg += fmt::format("<text class=\"x\" x=\"{}\" y=\"{}\">{}</text>\n",
                      (kLeft + kWidth - kRight) / 2, kHeight - 3, html_text(chart.x_label));

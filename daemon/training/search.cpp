@@ -8,6 +8,7 @@
 #include <limits>
 #include <numeric>
 
+#include "http/numbers.hpp"
 #include "http/text.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/learn/evaluate.hpp"
@@ -42,10 +43,6 @@ sgd::RowSpan fold(std::uint64_t rows, unsigned folds, unsigned index) {
 }
 
 }  // namespace
-
-std::string cell(double value, const char* unit, int digits) {
-  return http::decimals(value, digits) + (std::isfinite(value) ? unit : "");
-}
 
 double SearchResult::mean_loss() const { return mean(losses); }
 
@@ -110,7 +107,7 @@ std::string search_text(std::span<const SearchResult> results, const SearchResul
                                  is_numeric ? "RMSE" : "accuracy", "spread",
                                  is_numeric ? "       MAE      R2" : "");
   const auto figure = [&](double value) {
-    return is_numeric ? http::rounded_text(value) : cell(100 * value, "%", 2);
+    return is_numeric ? http::rounded_text(value) : http::percent_text(value, "%");
   };
   for (const SearchResult& result : results) {
     const auto& figures = is_numeric ? result.rmses : result.accuracies;
@@ -118,9 +115,9 @@ std::string search_text(std::span<const SearchResult> results, const SearchResul
         is_numeric ? fmt::format(" {:>9} {:>7.4f}", figure(mean(result.maes)), mean(result.r2s))
                    : "";
     text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
-                        cell(result.mean_loss(), "", 5), cell(spread(result.losses), "", 5),
-                        figure(mean(figures)), figure(spread(figures)), more,
-                        &result == best ? "  best" : "");
+                        http::decimals(result.mean_loss(), 5),
+                        http::decimals(spread(result.losses), 5), figure(mean(figures)),
+                        figure(spread(figures)), more, &result == best ? "  best" : "");
   }
   return text;
 }

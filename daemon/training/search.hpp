@@ -53,7 +53,4 @@ struct SearchResult {
 [[nodiscard]] boost::json::object search_json(std::span<const SearchResult> results,
                                               const SearchResult* best, unsigned folds);
 
-/// A cell of the tables that `hogwild train` prints; "-" where `value` is unknown.
-[[nodiscard]] std::string cell(double value, const char* unit, int digits);
-
 }  // namespace hogwild::daemon

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "http/json_text.hpp"
+#include "http/numbers.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -19,15 +20,15 @@ void check(auto text_of, std::initializer_list<std::pair<double, std::string_vie
 }
 
 BOOST_AUTO_TEST_CASE(numbers_and_durations_are_short) {
-  check(number_text, {{0.0001, "0.0001"},
-                      {0.1, "0.1"},
-                      {200000, "200000"},
-                      {0, "0"},
-                      {-1.5, "-1.5"},
-                      {1e-9, "1e-09"},
-                      {1e300, "1e+300"},
-                      {NAN, "null"},
-                      {-INFINITY, "null"}});
+  check([](double number) { return number_text(number); }, {{0.0001, "0.0001"},
+                                                            {0.1, "0.1"},
+                                                            {200000, "200000"},
+                                                            {0, "0"},
+                                                            {-1.5, "-1.5"},
+                                                            {1e-9, "1e-09"},
+                                                            {1e300, "1e+300"},
+                                                            {NAN, "null"},
+                                                            {-INFINITY, "null"}});
   check(rounded_text, {{0.123456789, "0.123457"},
                        {1234567.8, "1234568"},
                        {99999.5, "99999.5"},
@@ -48,6 +49,52 @@ BOOST_AUTO_TEST_CASE(numbers_and_durations_are_short) {
                          {11100, "3 h 05 min"},
                          {187200, "2 d 04 h"},
                          {INFINITY, "-"}});
+}
+
+BOOST_AUTO_TEST_CASE(percentages_ticks_and_ages_are_short) {
+  check([](double share) { return percent_text(share); }, {{0.94416, "94.42 %"}, {NAN, "-"}});
+  check(tick_text, {{1e-17, "0"}, {2500, "2500"}, {12500, "12.5k"}, {-3e6, "-3M"}});
+  check([](double time) { return age_text(seconds(std::lround(time))); },
+        {{-1, "0s"}, {45, "45s"}, {750, "12m30s"}, {11100, "3h05m"}, {187200, "2d04h"}});
+}
+
+/// Checks that `parse` reads each of `right` as its value, and refuses each of `wrong`.
+template <typename Value>
+void check(std::optional<Value> (*parse)(std::string_view),
+           std::initializer_list<std::pair<std::string_view, std::type_identity_t<Value>>> right,
+           std::initializer_list<std::string_view> wrong) {
+  for (const auto& [text, value] : right) BOOST_TEST((parse(text) == value), text);
+  for (const std::string_view text : wrong) BOOST_TEST(!parse(text).has_value(), text);
+}
+
+BOOST_AUTO_TEST_CASE(each_parser_reads_the_whole_text_or_fails) {
+  check(parse_duration,
+        {{"250us", 250us},
+         {"1.5s", 1500ms},
+         {"2m", 2min},
+         {"1h", 1h},
+         {"1e300h", Duration(1LL << 53)}},
+        {"", "60", "s", "-1s", "1 s", "1S", "1sec", "1s1ms", "nan s", "infs", "1e999s", "0x1s",
+         "1m "});
+  check(parse_bandwidth,
+        {{"200Mbit", 200'000'000}, {"1.5Gbit", 1'500'000'000}, {"64kbit", 64'000}, {"9bit", 9}},
+        {"", "1", "1MB", "1Mb", "1mbit", "-1Mbit", "Mbit", "1Gibit"});
+  check(parse_number, {{"1e-4", 1e-4}, {"-.5", -0.5}},
+        {"", "x", "1x", " 1", "1 ", "nan", "inf", "1e999", "1,5", "+1"});
+}
+
+BOOST_AUTO_TEST_CASE(durations_and_rates_read_back_as_themselves) {
+  for (const std::string text : {"1m", "90s", "5ms", "0ns"}) {
+    BOOST_TEST(duration_text(parse_duration(text).value()) == text);
+  }
+  for (const std::string text : {"1Gbit", "200500kbit", "999bit", "0bit"}) {
+    BOOST_TEST(bandwidth_text(parse_bandwidth(text).value()) == text);
+  }
+  std::mt19937_64 random(3);
+  for (int i = 0; i < 10'000; ++i) {
+    const Duration duration(static_cast<std::int64_t>(random() % 1'000'000'000'000U));
+    BOOST_TEST_REQUIRE((parse_duration(duration_text(duration)) == duration));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(every_double_reads_back_as_itself) {

@@ -1,0 +1,155 @@
+#include "http/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <ctime>
+#include <span>
+#include <utility>
+
+namespace hogwild::http {
+namespace {
+
+struct Unit {
+  std::string_view name;
+  double factor;
+};
+
+constexpr Unit kTimes[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
+                           {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
+constexpr Unit kRates[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
+
+/// A number that is not negative with one of `units`, in the smallest unit.
+std::optional<std::int64_t> parse_amount(std::string_view text, std::span<const Unit> units) {
+  constexpr double kMostExact = 0x1p53;  // 104 days in nanoseconds; options have lower limits
+  for (const auto& [name, factor] : units) {
+    if (!text.ends_with(name)) continue;
+    const auto number = parse_number(text.substr(0, text.size() - name.size()));
+    if (number && *number >= 0) return std::llround(std::min(*number * factor, kMostExact));
+  }
+  return std::nullopt;
+}
+
+/// `amount` in the largest unit of which it is a whole number.
+std::string amount_text(double amount, std::span<const Unit> units) {
+  Unit best = units.front();
+  for (const Unit& unit : units) {
+    if (amount > 0 && std::fmod(amount, unit.factor) == 0) best = unit;
+  }
+  return fmt::format("{}{}", amount / best.factor, best.name);
+}
+
+/// The two largest parts of a time. `gap` separates numbers and units.
+std::string parts_text(std::int64_t seconds, std::string_view gap, std::string_view minute) {
+  const auto parts = [gap](auto large, std::string_view unit, auto small, std::string_view next) {
+    return fmt::format("{1}{0}{2}{0}{3:02}{0}{4}", gap, large, unit, small, next);
+  };
+  if (seconds < 60) return fmt::format("{}{}s", seconds, gap);
+  if (seconds < 3600) return parts(seconds / 60, minute, seconds % 60, "s");
+  if (seconds < 86400) return parts(seconds / 3600, "h", seconds / 60 % 60, minute);
+  return parts(seconds / 86400, "d", seconds / 3600 % 24, "h");
+}
+
+std::string utc_text(WallTime time, const char* format) {
+  const std::time_t seconds = floor<std::chrono::seconds>(time).time_since_epoch().count();
+  std::tm parts{};
+  char text[64];
+  return {text, std::strftime(text, sizeof text, format, ::gmtime_r(&seconds, &parts))};
+}
+
+}  // namespace
+
+std::optional<double> parse_number(std::string_view text) {
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error == std::errc{} && end == text.end() && std::isfinite(number)) return number;
+  return std::nullopt;
+}
+
+std::string number_text(double number, std::string_view unknown) {
+  if (!std::isfinite(number)) return std::string(unknown);
+  char text[32];
+  // Plain notation if it is short. to_chars would write 200000 as 2e+05.
+  const double magnitude = std::abs(number);
+  const bool is_plain = magnitude == 0 || (magnitude >= 1e-6 && magnitude < 1e15);
+  const auto end = is_plain ? std::to_chars(text, std::end(text), number, std::chars_format::fixed)
+                            : std::to_chars(text, std::end(text), number);
+  return {text, end.ptr};
+}
+
+std::string rounded_text(std::optional<double> number) {
+  if (!number || !std::isfinite(*number)) return "-";
+  const double magnitude = std::abs(*number);
+  return magnitude >= 1e5 && magnitude < 1e15 ? decimals(number, 0)
+                                              : fmt::format("{:.6g}", *number);
+}
+
+std::string decimals(std::optional<double> number, int digits, std::string_view unit) {
+  if (!number || !std::isfinite(*number)) return "-";
+  return fmt::format("{:.{}f}{}", *number, std::abs(*number) < 1e5 ? digits : 0, unit);
+}
+
+std::string percent_text(std::optional<double> share, std::string_view sign) {
+  return decimals(100 * share.value_or(NAN), 2, sign);
+}
+
+std::string short_number(double number, std::string_view unit) {
+  for (const auto& [size, prefix] : {std::pair(1e12, 'T'), {1e9, 'G'}, {1e6, 'M'}, {1e3, 'k'}}) {
+    const double scaled = number / size;
+    if (scaled < 0.99995) continue;
+    const int digits = scaled < 9.995 ? 2 : scaled < 99.95 ? 1 : 0;
+    return fmt::format("{:.{}f} {}{}", scaled, digits, prefix, unit);
+  }
+  return fmt::format("{:.3g}{}{}", number, unit.empty() ? "" : " ", unit);
+}
+
+std::string tick_text(double number) {
+  const double size = std::abs(number);
+  if (size >= 1e9) return fmt::format("{:.4g}G", number / 1e9);
+  if (size >= 1e6) return fmt::format("{:.4g}M", number / 1e6);
+  if (size >= 1e4) return fmt::format("{:.4g}k", number / 1e3);
+  return fmt::format("{:.4g}", size < 1e-12 ? 0.0 : number);
+}
+
+std::optional<Duration> parse_duration(std::string_view text) {
+  return std::optional<Duration>(parse_amount(text, kTimes));
+}
+
+std::string duration_text(Duration duration) {
+  return amount_text(static_cast<double>(duration.count()), kTimes);
+}
+
+std::optional<std::uint64_t> parse_bandwidth(std::string_view text) {
+  return parse_amount(text, kRates);
+}
+
+std::string bandwidth_text(std::uint64_t bits_per_second) {
+  return amount_text(static_cast<double>(bits_per_second), kRates);
+}
+
+std::string short_duration(double seconds) {
+  if (!std::isfinite(seconds) || seconds >= 1e12) return "-";
+  return seconds < 9.95 ? decimals(seconds, 1, " s")
+                        : parts_text(std::llround(seconds), " ", "min");
+}
+
+std::string age_text(std::chrono::milliseconds time) {
+  return parts_text(std::max<std::int64_t>(0, time.count() / 1000), "", "m");
+}
+
+std::string milliseconds_text(double seconds) {
+  const double ms = seconds * 1000;
+  return decimals(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
+}
+
+WallTime wall_now() { return floor<std::chrono::milliseconds>(std::chrono::system_clock::now()); }
+
+std::string http_date(WallTime time) { return utc_text(time, "%a, %d %b %Y %T GMT"); }
+
+std::string iso_8601(WallTime time) {
+  const auto fraction = time - floor<std::chrono::seconds>(time);
+  return fmt::format("{}.{:03}Z", utc_text(time, "%FT%T"), fraction.count());
+}
+
+}  // namespace hogwild::http
