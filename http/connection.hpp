@@ -9,12 +9,14 @@
 #include <chrono>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "http/body.hpp"
+#include "http/numbers.hpp"
 
 namespace hogwild::http {
 
@@ -24,15 +26,12 @@ namespace hogwild::http {
 /// with beast::error::timeout. Threads: one.
 class Connection {
  public:
-  using Clock = std::chrono::steady_clock;
   using Error = boost::system::error_code;
   using Step = boost::asio::awaitable<Error>;
 
   explicit Connection(boost::asio::ip::tcp::socket socket) : stream_(std::move(socket)) {}
 
-  void limit(std::chrono::milliseconds phase) {
-    stream_.expires_at(std::min(give_up_at, Clock::now() + phase));
-  }
+  void limit(Duration phase) { stream_.expires_after(std::min(phase, time_left())); }
   /// Tries each address for at most `each`, until one accepts. Ends an earlier connection.
   Step connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
                std::chrono::milliseconds each);
@@ -54,8 +53,8 @@ class Connection {
 
   /// Bytes that are read but not parsed yet.
   boost::beast::flat_buffer buffer;
-  /// No phase lasts beyond this.
-  Clock::time_point give_up_at = Clock::time_point::max();
+  /// No phase lasts longer than this.
+  std::function<Duration()> time_left = Duration::max;
 
  private:
   boost::beast::tcp_stream stream_;

@@ -143,8 +143,6 @@ std::string milliseconds_text(double seconds) {
   return decimals(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
 }
 
-WallTime wall_now() { return floor<std::chrono::milliseconds>(std::chrono::system_clock::now()); }
-
 std::string http_date(WallTime time) { return utc_text(time, "%a, %d %b %Y %T GMT"); }
 
 std::string iso_8601(WallTime time) {

@@ -62,12 +62,17 @@ using Duration = std::chrono::nanoseconds;
 /// The milliseconds of `seconds`, with about three digits.
 [[nodiscard]] std::string milliseconds_text(double seconds);
 
-// Dates
+// Dates and clocks
 
 /// An instant of the wall clock.
 using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
-/// For dates that people read. Use the steady clock for everything that waits or expires.
-[[nodiscard]] WallTime wall_now();
+
+/// The clocks of the process. This folder reads none by itself.
+struct Clocks {
+  using Instant = std::chrono::steady_clock::time_point;
+  Instant (*now)();    ///< For all that waits, expires or is measured: the clock of Asio's timers.
+  WallTime (*wall)();  ///< For dates.
+};
 
 /// "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, 5.6.7).
 [[nodiscard]] std::string http_date(WallTime time);

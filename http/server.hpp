@@ -62,7 +62,7 @@ struct ServerMetrics {
 class Server {
  public:
   /// `context` and `backend` must outlive the server.
-  Server(boost::asio::io_context& context, ServerOptions options, Backend& backend);
+  Server(boost::asio::io_context& context, Clocks clocks, ServerOptions options, Backend& backend);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
   /// Closes all connections. The backend is not called afterwards.

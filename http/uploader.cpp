@@ -57,12 +57,15 @@ bool is_link(std::string_view text) {
 /// Makes one connection per attempt. A proxy forwards http requests, and opens a tunnel for https.
 class Uploader::Transfer {
  public:
-  Transfer(asio::io_context& context, UploadOptions options, Completion completion)
-      : options_(std::move(options)),
+  Transfer(asio::io_context& context, Clocks clocks, UploadOptions options, Completion completion)
+      : clocks_(clocks),
+        options_(std::move(options)),
         completion_(std::move(completion)),
         random_(options_.jitter_seed),
         connection_(asio::ip::tcp::socket(context)),
-        pause_(context) {}
+        pause_(context) {
+    connection_.time_left = [this] { return stalled_at_ - clocks_.now(); };
+  }
 
   /// `self` keeps the members alive.
   asio::awaitable<void> send_all([[maybe_unused]] std::shared_ptr<Transfer> self,
@@ -72,7 +75,7 @@ class Uploader::Transfer {
       if (!tls) given_up_ = tls.error();
       tls_ = tls.value_or(nullptr);
     }
-    unreachable_at_ = Clock::now() + options_.unreachable_limit;
+    unreachable_at_ = clocks_.now() + options_.unreachable_limit;
     for (Upload& file : files) {
       if (is_cancelled()) break;
       if (file.make && outcome_.links.empty()) continue;
@@ -80,7 +83,7 @@ class Uploader::Transfer {
         file.content = file.make(outcome_);
         // A server that failed on a large file may still take a report.
         given_up_.clear();
-        unreachable_at_ = Clock::now() + options_.unreachable_limit;
+        unreachable_at_ = clocks_.now() + options_.unreachable_limit;
       }
       const Attempt last = co_await send_with_retries(file);
       if (last.kind == Attempt::kStored) {
@@ -100,10 +103,8 @@ class Uploader::Transfer {
   }
 
  private:
-  using Clock = Connection::Clock;
-
   [[nodiscard]] bool is_cancelled() const { return completion_ == nullptr; }
-  void note_progress() { connection_.give_up_at = Clock::now() + options_.stall_limit; }
+  void note_progress() { stalled_at_ = clocks_.now() + options_.stall_limit; }
 
   asio::awaitable<Attempt> send_with_retries(const Upload& upload) {
     furthest_ = 0;
@@ -115,16 +116,16 @@ class Uploader::Transfer {
       const Attempt last = co_await attempt(upload);
       connection_.close();
       if (last.kind <= Attempt::kRefused || is_cancelled()) co_return last;
-      auto end = connection_.give_up_at;
-      if (reason.empty() || Clock::now() < end) reason = last.text;
+      auto end = stalled_at_;
+      if (reason.empty() || clocks_.now() < end) reason = last.text;
       if (last.kind == Attempt::kUnreachable) end = std::min(end, unreachable_at_);
-      if (last.kind == Attempt::kHopeless) end = Clock::now();
+      if (last.kind == Attempt::kHopeless) end = clocks_.now();
       // Half of the pause is random, so that nodes that failed together do not return together.
       const UploadOptions::Time jitter(
           std::uniform_int_distribution<std::int64_t>(0, pause.count() / 2)(random_));
-      pause_.expires_at(std::min(end, Clock::now() + pause / 2 + jitter));
+      pause_.expires_at(std::min(end, clocks_.now() + pause / 2 + jitter));
       co_await pause_.async_wait(kAwait);
-      if (Clock::now() >= end) given_up_ = reason;
+      if (clocks_.now() >= end) given_up_ = reason;
     }
     co_return Attempt{Attempt::kHopeless, given_up_};
   }
@@ -175,7 +176,7 @@ class Uploader::Transfer {
     const auto error = co_await connection_.connect(*addresses, options_.connect_limit);
     if (is_cancelled()) co_return Attempt{};
     if (!error) {
-      unreachable_at_ = Clock::time_point::max();
+      unreachable_at_ = Clocks::Instant::max();
       co_return std::nullopt;
     }
     Attempt failed = failure("cannot be reached", error);
@@ -264,16 +265,18 @@ class Uploader::Transfer {
     return value.empty() ? "" : "Proxy-Authorization: " + value + "\r\n";
   }
 
+  const Clocks clocks_;
   const UploadOptions options_;
   Completion completion_;  // Null after cancel()
   UploadOutcome outcome_;
   TlsContext tls_;  // Null for http
   std::minstd_rand random_;
   Connection connection_;
-  asio::steady_timer pause_;          // Between two attempts
-  Clock::time_point unreachable_at_;  // When to give up if no attempt has connected
-  std::uint64_t furthest_ = 0;        // The most bytes of the file that an attempt has sent
-  std::string given_up_;              // Why there will be no further attempt
+  asio::steady_timer pause_;        // Between two attempts
+  Clocks::Instant unreachable_at_;  // When to give up if no attempt has connected
+  Clocks::Instant stalled_at_;      // When to give up without further progress
+  std::uint64_t furthest_ = 0;      // The most bytes of the file that an attempt has sent
+  std::string given_up_;            // Why there will be no further attempt
 };
 
 std::expected<UploadOptions, std::string> upload_options(const std::string& url,
@@ -286,9 +289,10 @@ std::expected<UploadOptions, std::string> upload_options(const std::string& url,
   return UploadOptions{*parsed, ca_file, *proxy, jitter_seed};
 }
 
-Uploader::Uploader(asio::io_context& context, UploadOptions options, std::vector<Upload> files,
-                   Completion completion)
-    : transfer_(std::make_shared<Transfer>(context, std::move(options), std::move(completion))) {
+Uploader::Uploader(asio::io_context& context, Clocks clocks, UploadOptions options,
+                   std::vector<Upload> files, Completion completion)
+    : transfer_(
+          std::make_shared<Transfer>(context, clocks, std::move(options), std::move(completion))) {
   asio::co_spawn(context, transfer_->send_all(transfer_, std::move(files)), asio::detached);
 }
 

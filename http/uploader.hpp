@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "http/body.hpp"
+#include "http/numbers.hpp"
 #include "http/url.hpp"
 
 namespace boost::asio {
@@ -72,8 +73,8 @@ class Uploader {
   using Completion = std::move_only_function<void(UploadOutcome)>;
 
   /// Starts to send. `completion` may destroy the uploader. `context` must outlive it.
-  Uploader(boost::asio::io_context& context, UploadOptions options, std::vector<Upload> files,
-           Completion completion);
+  Uploader(boost::asio::io_context& context, Clocks clocks, UploadOptions options,
+           std::vector<Upload> files, Completion completion);
   Uploader(const Uploader&) = delete;
   Uploader& operator=(const Uploader&) = delete;
   /// Gives up. No function of the caller is called afterwards.

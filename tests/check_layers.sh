@@ -36,11 +36,10 @@ for folder in host options net report training node commands; do
   fi
 done
 forbid 'only daemon/ may read a clock, ask for randomness, or log' \
-  '(steady_clock|system_clock|high_resolution_clock)::now|random_device|spdlog' membership sgd
-forbid 'only daemon/ may ask for randomness or log' 'random_device|spdlog' http
+  '([Cc]lock|clock_type)::now|random_device|spdlog' membership sgd http
 # What waits, expires or is measured must not follow an operator who sets the clock: only dates for people do.
 if found=$(lines_of daemon http membership sgd | grep -E 'system_clock::now|CLOCK_REALTIME|gettimeofday' |
-  grep -vE '^(http/text|daemon/(host/logging|host/messages|node/(node|node_events|node_status)))\.cpp:'); then
+  grep -vE '^daemon/(host/clocks\.hpp|node/node\.cpp):'); then
   printf 'the wall clock is read where no date is shown:\n%s\n' "$found"
   broken=1
 fi

@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
@@ -184,9 +185,9 @@ class Watch {
       const auto answer = node_.get_json(target_of(options_.command));
       if (!answer) return std::unexpected(answer.error());
       if (options_.command == kMembersCommand) {
-        for (const auto& line : changes_.lines(*answer, http::wall_now())) print_line(line);
+        for (const auto& line : changes_.lines(*answer, wall_now())) print_line(line);
       } else {
-        print_line(http::status_line(*answer, http::wall_now()));
+        print_line(http::status_line(*answer, wall_now()));
       }
     }
     std::fflush(stdout);

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
@@ -106,7 +107,7 @@ int upload(RunDirectory& run, const Options& options) {
                        return (run.*text)();
                      }});
   }
-  const http::Uploader sender(context, std::move(*where), std::move(files),
+  const http::Uploader sender(context, kClocks, std::move(*where), std::move(files),
                               [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
   for (const auto& [name, link] : outcome.links) say(stdout, "{}  {}\n", name, link);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
@@ -234,9 +235,8 @@ class RunWatch {
   /// Nodes that serve their result may be forgotten ones, of another run than the user means.
   void show_old_run(const json::value& status, const json::array& rows) const {
     if (word(status, {"node", "state"}) != "finished" || rows.empty()) return;
-    const double ago =
-        http::age_of(part(status, {"run", "started_at"}), http::wall_now()).value_or(0) -
-        number(rows.back(), {"t_seconds"}).value_or(0);
+    const double ago = http::age_of(part(status, {"run", "started_at"}), wall_now()).value_or(0) -
+                       number(rows.back(), {"t_seconds"}).value_or(0);
     const std::chrono::duration<double> watched = Clock::now() - started_;
     if (ago < watched.count() + 1) return;
     say(stdout,

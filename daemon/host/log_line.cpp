@@ -45,12 +45,8 @@ void append_value(std::string& line, const LogValue& value, bool is_json) {
 
 }  // namespace
 
-std::string utc_text(std::chrono::system_clock::time_point time) {
-  return http::iso_8601(std::chrono::floor<std::chrono::milliseconds>(time));
-}
-
 std::string text_line(const LogRecord& record) {
-  std::string line = fmt::format("{} event={}", utc_text(record.time), record.event);
+  std::string line = fmt::format("{} event={}", http::iso_8601(record.time), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(" {}=", field.key);
     append_value(line, field.value, /*is_json=*/false);
@@ -59,8 +55,9 @@ std::string text_line(const LogRecord& record) {
 }
 
 std::string json_line(const LogRecord& record) {
-  std::string line = fmt::format(R"({{"time":"{}","level":{},"event":"{}")", utc_text(record.time),
-                                 static_cast<unsigned>(record.level), record.event);
+  std::string line =
+      fmt::format(R"({{"time":"{}","level":{},"event":"{}")", http::iso_8601(record.time),
+                  static_cast<unsigned>(record.level), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);
     append_value(line, field.value, /*is_json=*/true);

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <concepts>
 #include <cstdint>
 #include <filesystem>
@@ -9,6 +8,8 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+
+#include "http/numbers.hpp"
 
 namespace hogwild::daemon {
 
@@ -71,7 +72,7 @@ struct LogField {
 
 /// What is logged: `event` in snake_case, as a verb of the past or a claim (`member_joined`).
 struct LogRecord {
-  std::chrono::system_clock::time_point time;
+  http::WallTime time;
   LogLevel level = LogLevel::kMinimal;
   std::string_view event;
   std::span<const LogField> fields;
@@ -87,8 +88,5 @@ struct LogRecord {
 /// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`, without a newline;
 /// always valid JSON: numbers that are not finite are null, bytes that are not UTF-8 are U+FFFD.
 [[nodiscard]] std::string json_line(const LogRecord& record);
-
-/// UTC, ISO 8601, milliseconds.
-[[nodiscard]] std::string utc_text(std::chrono::system_clock::time_point time);
 
 }  // namespace hogwild::daemon

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <utility>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/log_file.hpp"
 
@@ -135,7 +136,7 @@ void Logging::log(spdlog::async_logger& to, LogLevel level, bool is_warning, std
     dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // a counter, orders nothing
     return;
   }
-  const LogRecord record{std::chrono::system_clock::now(), level, event, fields};
+  const LogRecord record{wall_now(), level, event, fields};
   const auto line = format_ == LogFormat::kJson ? json_line(record) : text_line(record);
   queued_lines_.fetch_add(1, std::memory_order_relaxed);  // read by the thread that drains
   to.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);

@@ -1,13 +1,13 @@
 #include "daemon/host/messages.hpp"
 
-#include <chrono>
+#include "daemon/host/clocks.hpp"
 
 namespace hogwild::daemon {
 
 void say_event(std::FILE* to, LogLevel level, std::string_view event,
                std::initializer_list<LogField> fields) {
   say(to, "{}\n",
-      json_line({.time = std::chrono::system_clock::now(),
+      json_line({.time = wall_now(),
                  .level = level,
                  .event = event,
                  .fields = {fields.begin(), fields.size()}}));

@@ -8,6 +8,7 @@
 #include <functional>
 #include <iterator>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/node/node.hpp"
@@ -88,7 +89,7 @@ constexpr std::size_t kFewestIdDigits = 8;
 NodeBackend::NodeBackend(Node& node)
     : node_(node),
       base_(node.base_),
-      server_(base_.context,
+      server_(base_.context, kClocks,
               {base_.options.http_cert, base_.options.http_key, membership::to_string(base_.id)},
               *this) {}
 

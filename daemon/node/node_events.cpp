@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
@@ -31,8 +32,7 @@ void Node::on_member_event(const membership::MemberEvent& event) {
                    {"incarnation", event.member.incarnation},
                    {"gossip", membership::to_string(event.member.profile.gossip)},
                    {"evidence", event.evidence}});
-  results_.note_change(
-      {utc_text(std::chrono::system_clock::now()), member, std::string(name), event.evidence});
+  results_.note_change({http::iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->tell_member(event, name);
   peers_.save();
   if (event.type == Type::kNameConflict) {

@@ -7,6 +7,7 @@
 #include <set>
 #include <string_view>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/version.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
@@ -71,10 +72,7 @@ void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
 }
 
 http::WallTime wall_time(membership::Instant then) {
-  const auto ago = std::chrono::steady_clock::now() - then;
-  return std::chrono::time_point_cast<std::chrono::milliseconds>(
-      std::chrono::system_clock::now() -
-      std::chrono::duration_cast<std::chrono::system_clock::duration>(ago));
+  return wall_now() - round<std::chrono::milliseconds>(std::chrono::steady_clock::now() - then);
 }
 
 }  // namespace
@@ -373,7 +371,7 @@ http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = base_.members();
   http::MemberList list;
   for (const membership::Member& member : table.all()) list.members.push_back(row_of(member));
-  list.now = http::wall_now();
+  list.now = wall_now();
   std::ranges::sort(list.members, {}, &http::MemberStatus::id);
   std::ranges::stable_sort(list.members, is_listed_before, &http::MemberStatus::name);
   list.digest = hex(table.view_digest());

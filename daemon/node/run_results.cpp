@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <tuple>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/output_file.hpp"
@@ -212,7 +213,7 @@ void RunResults::upload() {
   const auto page = [this, report](const auto& sofar) { return page_text(report(sofar)); };
   files.push_back({.name = "report.html", .make = page});
   files.push_back({.name = "report.json", .make = report});
-  uploader_.emplace(node_.context, std::move(*options), std::move(files),
+  uploader_.emplace(node_.context, kClocks, std::move(*options), std::move(files),
                     [this](http::UploadOutcome outcome) { uploads_done(std::move(outcome)); });
 }
 

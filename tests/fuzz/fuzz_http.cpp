@@ -46,7 +46,7 @@ void connect(const std::string& text) {
   FakeBackend backend;
   boost::asio::io_context context;
   // A stream would not end.
-  Server server(context, {.streams_max = 0, .linger_limit = {}}, backend);
+  Server server(context, kTestClocks, {.streams_max = 0, .linger_limit = {}}, backend);
   server.set_access({std::string(kToken), {"node-1"}});
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) != 0) std::abort();

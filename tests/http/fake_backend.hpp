@@ -10,6 +10,10 @@
 
 namespace hogwild::http {
 
+/// Sockets need real time. The date is always the same.
+inline constexpr Clocks kTestClocks{[] { return std::chrono::steady_clock::now(); },
+                                    [] { return WallTime(); }};
+
 /// A node made of values: shows what a test puts in, remembers what was asked of it.
 class FakeBackend : public Backend {
  public:
