@@ -2,12 +2,15 @@
 
 #include <boost/beast/http/message.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "http/body.hpp"
+#include "http/numbers.hpp"
 
 namespace hogwild::http {
 
@@ -27,6 +30,18 @@ struct Response : boost::beast::http::response_header<> {
 
   Body body;
 };
+
+inline constexpr std::uint32_t kHeaderBytesMax = 8 * 1024;
+/// The most bytes that the body of `request` may have. Looks only at its header.
+[[nodiscard]] std::size_t body_bytes_max(const Request& request);
+/// The answer to a request that Beast refuses. `request` is the part that was read.
+[[nodiscard]] Response unreadable(const boost::system::error_code& error, const Request& request);
+/// The checks of a header that Beast leaves to its user. Returns the error answer, or nothing.
+[[nodiscard]] std::optional<Response> check_header(const Request& request,
+                                                   std::uint64_t content_length);
+
+/// Adds Date and Connection to `response`, and returns its bytes before the body.
+[[nodiscard]] std::string head_of(Response& response, bool keep_alive, WallTime now);
 
 /// An application/problem+json answer (RFC 9457). With 503 it asks the client to retry.
 [[nodiscard]] Response problem(unsigned status, std::string_view detail);

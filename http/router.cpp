@@ -416,10 +416,4 @@ Routed route(const Request& request, const Access& access, Backend& backend) {
   return {found->pattern, wrong ? std::move(*wrong) : found->handle(call)};
 }
 
-std::size_t body_bytes_max(const Request& request) {
-  const auto target =
-      request.method_string() == "POST" ? parse_target(request.target()) : std::nullopt;
-  return target && target->path == "/v1/predict" ? 1024 * 1024 : 64 * 1024;
-}
-
 }  // namespace hogwild::http

@@ -31,9 +31,6 @@ struct Routed {
 /// An answer to HEAD has the body of GET; the server leaves it out. A Deferred refers to `backend`.
 [[nodiscard]] Routed route(const Request& request, const Access& access, Backend& backend);
 
-/// The most bytes that the body of `request` may have. Looks only at its header.
-[[nodiscard]] std::size_t body_bytes_max(const Request& request);
-
 struct Call;
 
 /// One method of one path.
