@@ -60,7 +60,7 @@ class Backend {
   [[nodiscard]] virtual Health health() const = 0;
   /// Oldest first.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
-  [[nodiscard]] virtual Settings config() const = 0;
+  [[nodiscard]] virtual Config config() const = 0;
   /// Clients may download the files that it lists.
   [[nodiscard]] virtual ReportStatus report() const = 0;
 

@@ -7,7 +7,7 @@
 #include <boost/beast/http/error.hpp>
 #include <boost/json.hpp>
 
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 #include "http/numbers.hpp"
 #include "http/url.hpp"
 

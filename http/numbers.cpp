@@ -82,7 +82,7 @@ std::string rounded_text(std::optional<double> number) {
   if (!number || !std::isfinite(*number)) return "-";
   const double magnitude = std::abs(*number);
   return magnitude >= 1e5 && magnitude < 1e15 ? decimals(number, 0)
-                                              : fmt::format("{:.6g}", *number);
+                                              : fmt::format("{:.6g}", *number + 0.0);  // never -0
 }
 
 std::string decimals(std::optional<double> number, int digits, std::string_view unit) {
@@ -148,6 +148,15 @@ std::string http_date(WallTime time) { return utc_text(time, "%a, %d %b %Y %T GM
 std::string iso_8601(WallTime time) {
   const auto fraction = time - floor<std::chrono::seconds>(time);
   return fmt::format("{}.{:03}Z", utc_text(time, "%FT%T"), fraction.count());
+}
+
+std::optional<WallTime> parse_iso_8601(const std::string& text) {
+  std::tm parts{};
+  const char* const rest = ::strptime(text.c_str(), "%Y-%m-%dT%T.", &parts);
+  if (rest == nullptr) return std::nullopt;
+  return WallTime(std::chrono::seconds(::timegm(&parts))) +
+         std::chrono::milliseconds(
+             parse_whole(std::string_view(rest).substr(0, 3), 0, 999).value_or(0));
 }
 
 }  // namespace hogwild::http

@@ -78,5 +78,6 @@ struct Clocks {
 [[nodiscard]] std::string http_date(WallTime time);
 /// "2026-11-23T04:13:00.123Z".
 [[nodiscard]] std::string iso_8601(WallTime time);
+[[nodiscard]] std::optional<WallTime> parse_iso_8601(const std::string& text);
 
 }  // namespace hogwild::http

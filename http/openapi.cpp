@@ -4,7 +4,7 @@
 #include <boost/json.hpp>
 #include <utility>
 
-#include "http/described.hpp"
+#include "http/json.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -126,6 +126,47 @@ std::string_view about(std::string_view name) {
   return {};
 }
 
+/// The schema (JSON Schema 2020-12) of what json_of() gives for a T.
+template <typename T>
+json::object schema_of() {
+  if constexpr (std::same_as<T, bool>) {
+    return {{"type", "boolean"}};
+  } else if constexpr (std::unsigned_integral<T>) {
+    return {{"type", "integer"}, {"minimum", 0}};
+  } else if constexpr (std::integral<T>) {
+    return {{"type", "integer"}};
+  } else if constexpr (std::floating_point<T>) {
+    return {{"type", "number"}};
+  } else if constexpr (std::is_enum_v<T>) {
+    const auto names = names_of(T{});
+    return {{"type", "string"}, {"enum", json::array(names.begin(), names.end())}};
+  } else if constexpr (std::same_as<T, WallTime>) {
+    return {{"type", "string"}, {"format", "date-time"}};
+  } else if constexpr (Text<T>) {
+    return {{"type", "string"}};
+  } else if constexpr (Optional<T>) {
+    json::object schema = schema_of<typename T::value_type>();
+    schema["type"] = {schema["type"], "null"};
+    return schema;
+  } else if constexpr (Described<T>) {
+    json::object properties;
+    json::array required;
+    for_each_member<T>([&](auto member) {
+      using Member = std::remove_cvref_t<decltype(std::declval<T>().*member.pointer)>;
+      json::object schema = schema_of<Member>();
+      if (const auto text = about(member.name); !text.empty()) schema["description"] = text;
+      properties[member.name] = std::move(schema);
+      required.emplace_back(member.name);
+    });
+    return {{"type", "object"}, {"required", required}, {"properties", properties}};
+  } else if constexpr (Named<T>) {
+    return {{"type", "object"},
+            {"additionalProperties", schema_of<typename T::value_type::second_type>()}};
+  } else {
+    return {{"type", "array"}, {"items", schema_of<typename T::value_type>()}};
+  }
+}
+
 json::value reference_to(std::string_view schema) {
   return {{"$ref", "#/components/schemas/" + std::string(schema)}};
 }
@@ -181,18 +222,18 @@ json::object operation_of(const Route& route) {
 std::string openapi_document(std::span<const Route> routes) {
   json::value document = json::parse(kFrame);
   json::object& schemas = document.at("components").at("schemas").as_object();
-  schemas["Status"] = schema_of<NodeStatus>(about);
-  schemas["Members"] = schema_of<MemberList>(about);
-  schemas["History"] = schema_of<History>(about);
-  schemas["Deltas"] = schema_of<Deltas>(about);
-  schemas["Model"] = schema_of<ModelSummary>(about);
-  schemas["Logs"] = schema_of<Logs>(about);
-  schemas["Report"] = schema_of<ReportStatus>(about);
+  schemas["Status"] = schema_of<NodeStatus>();
+  schemas["Members"] = schema_of<MemberList>();
+  schemas["History"] = schema_of<History>();
+  schemas["Deltas"] = schema_of<Deltas>();
+  schemas["Model"] = schema_of<ModelSummary>();
+  schemas["Logs"] = schema_of<Logs>();
+  schemas["Report"] = schema_of<ReportStatus>();
   // The data of events, by their types: "status" has the schema Status.
-  schemas["member"] = schema_of<MemberStatus>(about);
-  schemas["coordinator"] = schema_of<Leaders>(about);
-  schemas["evaluation"] = schema_of<HistoryRow>(about);
-  schemas["finished"] = schema_of<Finished>(about);
+  schemas["member"] = schema_of<MemberStatus>();
+  schemas["coordinator"] = schema_of<Leaders>();
+  schemas["evaluation"] = schema_of<HistoryRow>();
+  schemas["finished"] = schema_of<Finished>();
   json::object paths;
   for (const Route& route : routes) {
     std::string method(route.method);

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "http/assets.hpp"
-#include "http/described.hpp"
+#include "http/json.hpp"
 #include "http/openapi.hpp"
 #include "http/status_text.hpp"
 #include "http/url.hpp"

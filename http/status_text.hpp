@@ -1,7 +1,7 @@
 #pragma once
 
-#include <boost/json/value.hpp>
 #include <string>
+#include <string_view>
 
 #include "http/status.hpp"
 
@@ -17,11 +17,25 @@ namespace hogwild::http {
 /// One line each, as they were logged.
 [[nodiscard]] std::string text_of(const Logs& logs);
 [[nodiscard]] std::string text_of(const ReportStatus& report);
-[[nodiscard]] std::string text_of(const Settings& settings);
-/// One value in a cell: lists joined by commas, objects as key=value. Null is an empty text.
-[[nodiscard]] std::string cell_of(const boost::json::value& value);
+[[nodiscard]] std::string text_of(const Config& config);
 
 /// Comma-separated with a header line; unknown is an empty field.
 [[nodiscard]] std::string history_csv(const History& history);
+
+/// Shown in place of an accuracy.
+inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
+/// What a model of this loss is judged by: "RMSE" or "accuracy".
+[[nodiscard]] constexpr std::string_view measure_of(std::string_view loss) {
+  return loss == "squared" || loss == "huber" ? "RMSE" : "accuracy";
+}
+
+/// A summary of 80 columns. `scheme` is that of the node's URL.
+[[nodiscard]] std::string status_summary(const NodeStatus& status,
+                                         std::string_view scheme = "http");
+/// One line of `key=value`, with the time first.
+[[nodiscard]] std::string status_line(const NodeStatus& status, WallTime now);
+/// One line for each member that is new, is in another state than `before`, or is gone.
+[[nodiscard]] std::string changes_text(const MemberList& before, const MemberList& list,
+                                       WallTime now);
 
 }  // namespace hogwild::http

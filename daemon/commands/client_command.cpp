@@ -19,8 +19,8 @@
 #include "daemon/host/messages.hpp"
 #include "daemon/options/option_table.hpp"
 #include "http/client.hpp"
-#include "http/client_text.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
+#include "http/status_text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -78,11 +78,12 @@ struct NodeClient {
     return std::move(answer->body);
   }
 
-  [[nodiscard]] std::expected<json::value, Failure> get_json(std::string target) const {
+  template <typename Value>
+  [[nodiscard]] std::expected<Value, Failure> get(std::string target) const {
     const auto body = ask(std::move(target), "application/json");
     if (!body) return std::unexpected(body.error());
-    json::value value = http::parse_json(*body);
-    if (value.is_object()) return value;
+    const json::value value = http::parse_json(*body);
+    if (value.is_object()) return http::from_json<Value>(value);
     return std::unexpected(
         Failure{options.nodes[0].text() + " answers, but not as a hogwild node"});
   }
@@ -102,7 +103,7 @@ std::string target_of(Command command) {
 /// What the command shows people of the node now.
 std::expected<std::string, Failure> screen(const NodeClient& node, Command command) {
   if (command == kMembersCommand) return node.ask(target_of(command), "text/plain");
-  const auto status = node.get_json(target_of(command));
+  const auto status = node.get<http::NodeStatus>(target_of(command));
   if (!status) return std::unexpected(status.error());
   return http::status_summary(*status, node.options.is_tls ? "https" : "http");
 }
@@ -181,14 +182,14 @@ class Watch {
       const auto body = node_.ask(target_of(options_.command), "application/json");
       if (!body) return std::unexpected(body.error());
       print_line(*body);
+    } else if (options_.command == kMembersCommand) {
+      const auto list = node_.get<http::MemberList>("/v1/members");
+      if (!list) return std::unexpected(list.error());
+      say(stdout, "{}", http::changes_text(std::exchange(members_, *list), *list, wall_now()));
     } else {
-      const auto answer = node_.get_json(target_of(options_.command));
-      if (!answer) return std::unexpected(answer.error());
-      if (options_.command == kMembersCommand) {
-        for (const auto& line : changes_.lines(*answer, wall_now())) print_line(line);
-      } else {
-        print_line(http::status_line(*answer, wall_now()));
-      }
+      const auto status = node_.get<http::NodeStatus>("/v1/status");
+      if (!status) return std::unexpected(status.error());
+      print_line(http::status_line(*status, wall_now()));
     }
     std::fflush(stdout);
     return {};
@@ -205,7 +206,7 @@ class Watch {
   const Options& options_;
   std::optional<TerminalSize> terminal_;
   std::string frame_;
-  http::MemberChanges changes_;
+  http::MemberList members_;  ///< of the last answer
   bool has_answered_ = false;
 };
 
@@ -215,9 +216,9 @@ class Watch {
 /// name it.
 std::optional<std::string> token_of_node(const Options& options) {
   if (!options.nodes[0].is_loopback()) return std::nullopt;
-  const auto config = NodeClient{options}.get_json("/v1/config");
+  const auto config = NodeClient{options}.get<http::Config>("/v1/config");
   if (!config) return std::nullopt;
-  const json::value& file = http::part(*config, {"settings", "http-token-file"});
+  const json::value& file = http::part(config->settings, "http-token-file");
   return file.is_string() ? own_token(std::string(file.get_string()), options.nodes[0].port)
                           : std::nullopt;
 }
@@ -241,7 +242,40 @@ int act(const NodeClient& node) {
   return kDone;
 }
 
+/// How likely a node is meant: by what it does, then by the start of its run.
+using Rank = std::pair<int, std::optional<http::WallTime>>;
+constexpr int kUnderWay = 3;
+
+Rank rank_of(const http::NodeStatus& status) {
+  using enum http::NodeState;
+  const http::NodeState state = status.node.state;
+  if (state == kTraining || state == kFollowing || state == kFinishing) return {kUnderWay, {}};
+  const bool is_over = state == kFinished || state == kFailed;
+  return {status.cluster.mode == "idle" ? 0 : is_over ? 1 : 2, status.run.started_at};
+}
+
 }  // namespace
+
+HostPort find_node() {
+  constexpr int kMostNodes = 100;            // of `hogwild local`, which use every second port
+  constexpr std::chrono::seconds kLimit{1};  // Another program may never answer.
+  http::ClientRequest request{{"127.0.0.1", kDefaultHttpPort}, "/v1/status"};
+  HostPort best = request.server;
+  Rank best_rank(-1, {});
+  std::optional<std::string> best_run;
+  for (int i = 0; i < kMostNodes && best_rank.first != kUnderWay; ++i, request.server.port += 2) {
+    const json::value answer = http::fetch_json(request, {.connect = kLimit, .exchange = kLimit});
+    if (!http::part(http::part(answer, "node"), "state").is_string()) continue;
+    const auto status = http::from_json<http::NodeStatus>(answer);
+    const Rank rank = rank_of(status);
+    // Nodes of one run differ by milliseconds in when it began.
+    if (rank <= best_rank || (rank.first == best_rank.first && status.run.id == best_run)) continue;
+    best = request.server;
+    best_rank = rank;
+    best_run = status.run.id;
+  }
+  return best;
+}
 
 int run_client(Options options) {
   if (options.nodes.empty()) options.nodes = {find_node()};

@@ -12,7 +12,7 @@
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/labels.hpp"
 #include "sgd/data/parallel.hpp"

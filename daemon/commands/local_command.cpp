@@ -26,6 +26,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
+#include "http/text.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/learn/sums_layout.hpp"

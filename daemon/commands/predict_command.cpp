@@ -18,7 +18,7 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/host/version.hpp"
 #include "daemon/report/measures_report.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/csr_file.hpp"
 #include "sgd/data/input.hpp"
@@ -55,7 +55,7 @@ void measure_classes(sgd::PredictionTally&& tally, const sgd::Predictor& predict
   say(stderr, "\n{}", measures_text(measures, labels, classes));
   report["labelled_rows"] = rows;
   report["accuracy"] = accuracy;
-  report["measures"] = measures_json(measures, labels);
+  report["measures"] = http::to_json(measures_report(measures, labels));
 }
 
 /// The same for predicted numbers.
@@ -63,7 +63,7 @@ void measure_numbers(const sgd::RegressionTally& tally, boost::json::object& rep
   const sgd::Measures measures{.rows = tally.rows(), .regression = tally.scores()};
   say(stderr, "{}", measures_text(measures, {}));
   report["labelled_rows"] = measures.rows;
-  report["measures"] = measures.rows > 0 ? measures_json(measures, {}) : boost::json::value();
+  report["measures"] = http::to_json(measures_report(measures, {}));
 }
 
 sgd::PredictionForm form_of(const Options& options) {

@@ -2,6 +2,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/json.hpp>
+#include <cmath>
 #include <optional>
 #include <random>
 
@@ -12,25 +13,26 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
-#include "http/client_text.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
+#include "http/status_text.hpp"
 #include "http/uploader.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
-using http::number;
+using http::decimals;
 using http::word;
 
 /// The report of a finished run, from its files.
 struct RunDirectory {
   std::filesystem::path path;
-  json::value report;  ///< An object.
+  json::value report;  ///< An object. It keeps the members that another version wrote.
 
   [[nodiscard]] std::string json_text() const { return http::json_text(report) + "\n"; }
   [[nodiscard]] std::string html_text() const {
-    return html_report(report, read_file(path / "val_stats.csv").value_or(""),
+    return html_report(http::from_json<NodeReport>(report),
+                       read_file(path / "val_stats.csv").value_or(""),
                        read_file(path / "train_stats.csv").value_or(""), present_files(path));
   }
 
@@ -40,7 +42,7 @@ struct RunDirectory {
     json::value& links = members["links"];
     if (!links.is_object()) links.emplace_object();
     for (const auto& [name, link] : sofar.links) links.get_object()[name] = link;
-    members["upload"] = json::object{{"to", url}, {"errors", json::value_from(sofar.errors)}};
+    members["upload"] = http::to_json(ReportedUpload{url, sofar.errors});
   }
 
   [[nodiscard]] std::expected<void, std::string> write() const {
@@ -58,30 +60,26 @@ std::uint64_t size_of(const std::filesystem::path& path) {
 }
 
 void show(const RunDirectory& run) {
-  const json::value& report = run.report;
-  const auto seconds = number(report, {"result", "elapsed_seconds"});
-  say(stdout, "run       {}, {} on {}, {} nodes\n", word(report, {"run", "id"}),
-      word(report, {"node", "state"}), word(report, {"node", "name"}),
-      http::elements(report, {"nodes"}).size());
-  const auto rmse = number(report, {"result", "measures", "rmse"});
+  const auto report = http::from_json<NodeReport>(run.report);
+  const ReportedResult& result = report.result;
+  say(stdout, "run       {}, {} on {}, {} nodes\n", report.run ? report.run->id : "-",
+      report.node.state, report.node.name, report.nodes.size());
   say(stdout, "result    {}, test loss {}, objective {}\n",
-      rmse ? "RMSE " + http::rounded_text(*rmse)
-      : http::part(report, {"run", "test_fingerprint"}).is_null()
-          ? fmt::format("{} {}", http::measure_of(http::word(report, {"settings", "loss"})),
-                        http::kNoTestData)
-          : "accuracy " + http::percent(report, {"result", "test_accuracy"}),
-      http::decimals(report, {"result", "test_loss"}, 5),
-      http::decimals(report, {"result", "objective"}, 5));
-  say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n",
-      word(report, {"result", "updates"}), http::decimals(report, {"result", "epochs"}, 2),
-      seconds ? http::short_duration(*seconds) : "-", word(report, {"result", "stop_reason"}));
-  say(stdout, "digest    {}\n", word(report, {"result", "state_digest"}));
+      report.rmse() ? "RMSE " + word(report.rmse())
+      : report.is_tested()
+          ? "accuracy " + http::percent_text(result.test_accuracy)
+          : fmt::format("{} {}", http::measure_of(report.setting("loss")), http::kNoTestData),
+      decimals(result.test_loss, 5), decimals(result.objective, 5));
+  say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", result.updates,
+      decimals(result.epochs, 2), http::short_duration(result.elapsed_seconds.value_or(NAN)),
+      word(result.stop_reason));
+  say(stdout, "digest    {}\n", word(result.state_digest));
   say(stdout, "files     {}\n", run.path.string());
   for (const auto& name : present_files(run.path)) {
-    const std::string link = word(report, {"links", name});
+    const std::string link = report.link_of(name);
     say(stdout, "  {:<18} {:>9}{}\n", name,
         http::short_number(static_cast<double>(size_of(run.path / name)), "B"),
-        link == "-" ? "" : "  " + link);
+        link.empty() ? "" : "  " + link);
   }
 }
 

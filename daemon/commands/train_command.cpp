@@ -31,7 +31,7 @@
 #include "daemon/training/local_trainer.hpp"
 #include "daemon/training/run_model.hpp"
 #include "daemon/training/search.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/learn/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -290,19 +290,12 @@ void print_evaluation(const Job& job, const Trained& now, bool is_first) {
                now.judged_field()});
   }
   if (job.shown != Shown::kText) return;
-  boost::json::object row = {
-      {"t_seconds", progress.train_s},
-      {"epoch", job.epochs_of(progress.updates)},
-      {"updates", progress.updates},
-      {"nonzeros_per_second", static_cast<double>(progress.nonzeros) / progress.train_s},
-      {"train_loss", progress.train_loss}};
-  if (const auto& test = now.test) {
-    row["test_loss"] = test->mean_loss;
-    row["test_accuracy"] = test->accuracy();
-    if (test->regression) row["test_rmse"] = test->regression->rmse;
-    if (test->f1) row["micro_f1"] = test->f1->micro;
-  }
-  say(stdout, "{}", evaluation_text(row, sgd::is_numeric(job.learn.loss), is_first));
+  http::HistoryRow row{progress.train_s, progress.updates,    progress.train_loss,
+                       now.test_loss(),  now.test_accuracy(), job.epochs_of(progress.updates)};
+  row.nonzeros_per_second = static_cast<double>(progress.nonzeros) / progress.train_s;
+  if (now.test && now.test->regression) row.test_rmse = now.test->regression->rmse;
+  const auto f1 = now.test && now.test->f1 ? std::optional(now.test->f1->micro) : std::nullopt;
+  say(stdout, "{}", evaluation_text(row, sgd::is_numeric(job.learn.loss), is_first, f1));
   std::fflush(stdout);
 }
 
@@ -476,9 +469,8 @@ boost::json::object report_of(const Job& job, const Trained& trained, const Resu
       {"objective", trained.objective},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},
-      {"measures", nullptr},
+      {"measures", http::to_json(measures_report(result.measures, train.labels.labels))},
   };
-  if (test) report["measures"] = measures_json(result.measures, train.labels.labels);
   if (trained.fit.regression) report["train_rmse"] = trained.fit.regression->rmse;
   if (train.labels.is_multilabel) {
     report["micro_f1"] = test ? test->f1->micro : sgd::kUnknown;

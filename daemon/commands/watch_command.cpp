@@ -18,17 +18,18 @@
 #include "daemon/host/messages.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "http/client.hpp"
-#include "http/client_text.hpp"
 #include "http/events.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
+#include "http/status_text.hpp"
 #include "sgd/model/main_effects.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
-using http::number;
-using http::part;
+using http::decimals;
+using http::from_json;
+using http::percent_text;
 using http::word;
 
 /// A node sends its status once per second.
@@ -38,88 +39,67 @@ constexpr std::chrono::seconds kLongestAbsence{60};
 
 // ── What is shown ──
 
-std::string nodes_of(const json::value& status, http::JsonKeys keys) {
-  return plural(static_cast<std::uint64_t>(number(status, keys).value_or(0)), "node");
-}
-
-void show_measures(const json::value& result) {
-  const auto balanced = number(result, {"balanced_accuracy"});
-  if (!balanced) return;
-  const auto area = number(result, {"roc_auc"});
-  say(stdout,
-      "measures   balanced accuracy {}{}\nbaseline   {} by always predicting the largest class\n",
-      http::percent(result, {"balanced_accuracy"}),
-      area ? ", ROC AUC " + http::decimals(area, 4) : "",
-      http::percent(result, {"majority_accuracy"}));
-}
-
-/// Members confirm that they hold the same model, bit for bit, before a run is over.
-void show_holders(const json::value& status) {
-  const std::string nodes = nodes_of(status, {"result", "nodes"});
-  std::string unreached;
-  for (const auto& name : http::elements(status, {"result", "unreached"})) {
-    unreached += (unreached.empty() ? "; not reached: " : ", ") + word(name, {});
+/// The figures that the model is judged by.
+void show_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
+  const http::TrainingInfo& training = status.training;
+  const std::string objective = decimals(result.objective, 5);
+  if (!training.test_loss) {
+    say(stdout, "\n{:11}{}   (objective {})\n", http::measure_of(word(status.run.loss)),
+        http::kNoTestData, objective);
+  } else if (result.rmse) {
+    say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
+        word(result.rmse), word(result.mae), decimals(result.r2, 4), word(result.mean_rmse),
+        objective);
+  } else {
+    say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
+        percent_text(training.test_accuracy), decimals(training.test_loss, 5), objective);
   }
-  say(stdout, "digest     {}, model {}{}{}\n", word(status, {"replica", "state_digest"}),
-      nodes == "1 node"   ? "on "
-      : unreached.empty() ? "identical on all "
-                          : "identical on ",
-      nodes, unreached);
+  if (result.balanced_accuracy) {
+    say(stdout, "measures   balanced accuracy {}{}\n", percent_text(result.balanced_accuracy),
+        result.roc_auc ? ", ROC AUC " + decimals(result.roc_auc, 4) : "");
+    say(stdout, "baseline   {} by always predicting the largest class\n",
+        percent_text(result.majority_accuracy));
+  }
+  if (result.advice) say(stdout, "advice     {}\n", *result.advice);
 }
 
 /// `from` is the node that reports it, `seconds` the time that training took.
-void show_result(const HostPort& from, const json::value& status, const json::value& report,
-                 std::optional<double> seconds) {
-  const std::string objective = http::decimals(status, {"result", "objective"}, 5);
-  if (part(status, {"training", "test_loss"}).is_null()) {
-    say(stdout, "\n{:11}{}   (objective {})\n", http::measure_of(word(status, {"run", "loss"})),
-        http::kNoTestData, objective);
-  } else if (const auto rmse = number(status, {"result", "rmse"})) {
-    say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-        http::rounded_text(*rmse), http::rounded_text(number(status, {"result", "mae"})),
-        http::decimals(status, {"result", "r2"}, 4),
-        http::rounded_text(number(status, {"result", "mean_rmse"})), objective);
-  } else {
-    say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
-        http::percent(status, {"training", "test_accuracy"}),
-        http::decimals(status, {"training", "test_loss"}, 5), objective);
-  }
-  show_measures(part(status, {"result"}));
-  if (part(status, {"result", "advice"}).is_string()) {
-    say(stdout, "advice     {}\n", word(status, {"result", "advice"}));
-  }
-  say(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n",
-      word(status, {"training", "updates_total"}), http::decimals(status, {"training", "epoch"}, 2),
-      http::decimals(seconds, 3), word(status, {"training", "stop_reason"}));
-  show_holders(status);
-  if (part(report, {"directory"}).is_string()) {
-    say(stdout, "files      {}{}\n", word(report, {"directory"}),
-        from.is_loopback() ? "" : " on " + word(status, {"node", "name"}));
+void show_result(const HostPort& from, const http::Finished& end, std::optional<double> seconds) {
+  const auto& [status, report] = end;
+  const http::TrainingInfo& training = status.training;
+  const auto result = status.result.value_or(http::ResultInfo());
+  show_quality(status, result);
+  say(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n", word(training.updates_total),
+      decimals(training.epoch, 2), decimals(seconds, 3), word(training.stop_reason));
+  // Members confirm that they hold the same model, bit for bit, before a run is over.
+  const bool is_whole = result.unreached.empty();
+  say(stdout, "digest     {}, model {} {}{}{}\n", word(status.replica.state_digest),
+      result.nodes == 1 ? "on"
+      : is_whole        ? "identical on all"
+                        : "identical on",
+      plural(result.nodes, "node"),
+      is_whole ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
+  if (report.directory) {
+    say(stdout, "files      {}{}\n", *report.directory,
+        from.is_loopback() ? "" : " on " + status.node.name);
   }
   std::vector<sgd::MainEffect> effects;
-  for (const auto& effect : http::elements(report, {"effects"})) {
-    effects.push_back({.name = word(effect, {"name"}),
-                       .label = word(effect, {"label"}),
-                       .effect = number(effect, {"effect"}).value_or(0)});
-  }
-  const auto accuracy = number(status, {"training", "test_accuracy"});
-  const auto majority = number(status, {"result", "majority_accuracy"});
-  const auto r2 = number(status, {"result", "r2"});
-  say(stdout, "{}",
-      sgd::effects_text(effects, r2                     ? 1 - *r2
-                                 : accuracy && majority ? (1 - *accuracy) / (1 - *majority)
-                                                        : 1));
-  for (const auto& file : http::elements(report, {"files"})) {
-    if (!part(file, {"link"}).is_string()) continue;
-    say(stdout, "link       {}  {}\n", word(file, {"name"}), word(file, {"link"}));
+  for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
+  const double errors_left = result.r2 ? 1 - *result.r2
+                             : training.test_accuracy && result.majority_accuracy
+                                 ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
+                                 : 1;
+  say(stdout, "{}", sgd::effects_text(effects, errors_left));
+  for (const http::ReportFile& file : report.files) {
+    if (file.link) say(stdout, "link       {}  {}\n", file.name, *file.link);
   }
 }
 
 /// Where a member's HTTP endpoint can be reached from here; nothing if it listens only on the
 /// loopback address of another machine.
-std::optional<HostPort> address_of(const json::value& member) {
-  auto http = http::parse_destination(word(member, {"http"}));
-  const auto gossip = http::parse_destination(word(member, {"gossip"}));
+std::optional<HostPort> address_of(const http::MemberStatus& member) {
+  auto http = http::parse_destination(member.http.value_or(""));
+  const auto gossip = http::parse_destination(member.gossip);
   if (!http || !gossip) return std::nullopt;
   if (http->is_any_address()) http->host = gossip->host;
   if (http->is_loopback() && !gossip->is_loopback()) return std::nullopt;
@@ -129,21 +109,15 @@ std::optional<HostPort> address_of(const json::value& member) {
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 /// What a terminal shows below the table while a node has that status.
-std::string live_text(const json::value& status) {
-  if (part(status, {"node", "waiting_for"}).is_string()) {
-    return word(status, {"node", "name"}) + " waits for " + word(status, {"node", "waiting_for"});
-  }
-  std::string text = word(status, {"node", "state"});
-  if (const auto epoch = number(status, {"training", "epoch"})) {
-    text += "  epoch " + http::decimals(epoch, 2);
-  }
-  if (const auto rate = number(status, {"training", "updates_per_second"}); rate > 0) {
-    text += "  " + http::short_number(*rate) + "/s";
-  }
-  text += "  " + nodes_of(status, {"cluster", "members", "alive"});
-  if (const auto eta = number(status, {"training", "eta_seconds"})) {
-    text += "  " + http::short_duration(*eta) + " left";
-  }
+std::string live_text(const http::NodeStatus& status) {
+  if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
+  const http::TrainingInfo& training = status.training;
+  std::string text = word(status.node.state);
+  if (training.epoch) text += "  epoch " + decimals(training.epoch, 2);
+  if (training.updates_per_second > 0)
+    text += "  " + http::short_number(*training.updates_per_second) + "/s";
+  text += "  " + plural(status.cluster.members.alive, "node");
+  if (training.eta_seconds) text += "  " + http::short_duration(*training.eta_seconds) + " left";
   return text;
 }
 
@@ -188,8 +162,9 @@ class RunWatch {
             .authorities = options_.ca_file};
   }
 
-  [[nodiscard]] json::value ask(const HostPort& node, std::string target) const {
-    return http::fetch_json(request(node, std::move(target)), {.exchange = kLongestSilence});
+  template <typename Value>
+  [[nodiscard]] Value ask(const HostPort& node, const char* target) const {
+    return from_json<Value>(http::fetch_json(request(node, target), {.exchange = kLongestSilence}));
   }
 
   /// Follows a node until the run is over or the node stops answering. Returns the reason.
@@ -202,7 +177,7 @@ class RunWatch {
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
       if (size) say(stdout, "\r\x1b[K");
       if (!std::exchange(has_answered_, true)) catch_up(node);
-      if (size && type == "status") live_ = live_text(event);
+      if (size && type == "status") live_ = live_text(from_json<http::NodeStatus>(event));
       if (type == "evaluation" && live_.contains(" waits for ")) live_ = "training";
       show_event(node, type, event);
       if (size && !has_ended_) {
@@ -223,22 +198,21 @@ class RunWatch {
   /// What happened before this node was followed.
   void catch_up(const HostPort& node) {
     const bool is_first = members_.empty();
-    const json::value members = ask(node, "/v1/members");
-    for (const auto& member : http::elements(members, {"members"})) {
+    for (const auto& member : ask<http::MemberList>(node, "/v1/members").members) {
       show_member(member, !is_first);
     }
-    const json::value history = ask(node, "/v1/training/history");
-    if (is_first) show_old_run(ask(node, "/v1/status"), http::elements(history, {"points"}));
-    for (const auto& row : http::elements(history, {"points"})) show_row(node, row);
+    const auto rows = ask<http::History>(node, "/v1/training/history").points;
+    if (is_first && !rows.empty())
+      show_old_run(ask<http::NodeStatus>(node, "/v1/status"), rows.back());
+    for (const auto& row : rows) show_row(node, row);
   }
 
   /// Nodes that serve their result may be forgotten ones, of another run than the user means.
-  void show_old_run(const json::value& status, const json::array& rows) const {
-    if (word(status, {"node", "state"}) != "finished" || rows.empty()) return;
-    const double ago = http::age_of(part(status, {"run", "started_at"}), wall_now()).value_or(0) -
-                       number(rows.back(), {"t_seconds"}).value_or(0);
-    const std::chrono::duration<double> watched = Clock::now() - started_;
-    if (ago < watched.count() + 1) return;
+  void show_old_run(const http::NodeStatus& status, const http::HistoryRow& last) const {
+    if (status.node.state != http::NodeState::kFinished || !status.run.started_at) return;
+    using Seconds = std::chrono::duration<double>;
+    const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
+    if (ago < Seconds(Clock::now() - started_).count() + 1) return;
     say(stdout,
         "This run ended {} ago; its nodes serve the result until hogwild leave HOST:PORT ends "
         "them\n\n",
@@ -246,62 +220,63 @@ class RunWatch {
   }
 
   void show_event(const HostPort& node, std::string_view type, const json::value& event) {
-    if (type == "evaluation") return show_row(node, event);
-    if (type == "member") return show_member(event, true);
-    if (type == "finished") return show_end(node, part(event, {"status"}), part(event, {"report"}));
-    if (type != "status") return;
-    has_run_ = part(event, {"run", "id"}).is_string();
-    if (word(event, {"node", "state"}) == "finished") {
-      const json::value report = ask(node, "/v1/report");
-      if (part(report, {"complete"}) == json::value(true)) show_end(node, event, report);
+    if (type == "evaluation") show_row(node, from_json<http::HistoryRow>(event));
+    if (type == "member") show_member(from_json<http::MemberStatus>(event), true);
+    if (type == "finished") show_end(node, from_json<http::Finished>(event));
+    if (type == "status") show_status(node, from_json<http::NodeStatus>(event));
+  }
+
+  void show_status(const HostPort& node, const http::NodeStatus& status) {
+    has_run_ = status.run.id.has_value();
+    if (status.node.state == http::NodeState::kFinished) {
+      const auto report = ask<http::ReportStatus>(node, "/v1/report");
+      if (report.complete) show_end(node, {status, report});
       return;
     }
     if (!live_.empty()) return;
     // Shows a wait only if two statuses in a row have it.
-    const std::string waits = word(event, {"node", "waiting_for"});
+    const auto& waits = status.node.waiting_for;
     const bool lasts = waits == std::exchange(waits_, waits);
-    if (!lasts || waits == "-" || waits == shown_waits_) return;
-    shown_waits_ = waits;
-    say(stdout, "{} waits for {}\n", word(event, {"node", "name"}), waits);
+    if (!lasts || !waits || waits == std::exchange(shown_waits_, *waits)) return;
+    say(stdout, "{}\n", live_text(status));
   }
 
-  void show_row(const HostPort& node, const json::value& row) {
-    const double updates = number(row, {"updates"}).value_or(0);
-    if (updates <= shown_updates_) return;
+  void show_row(const HostPort& node, const http::HistoryRow& row) {
+    if (row.updates <= shown_updates_) return;
     const bool is_first = shown_updates_ == 0;
     const bool is_numeric =
-        number(row, {"test_rmse"}) ||
-        (is_first && !number(row, {"test_loss"}) &&
-         http::measure_of(word(ask(node, "/v1/status"), {"run", "loss"})) == "RMSE");
+        row.test_rmse ||
+        (is_first && !row.test_loss &&
+         http::measure_of(word(ask<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
     if (options_.log.level > 0) say(stdout, "{}", evaluation_text(row, is_numeric, is_first));
-    shown_updates_ = updates;
-    seconds_ = number(row, {"t_seconds"});
+    shown_updates_ = row.updates;
+    seconds_ = row.t_seconds;
   }
 
-  void show_member(const json::value& member, bool is_news) {
-    const std::string state = word(member, {"state"});
-    const bool is_live = state == "alive" || state == "suspect";
+  void show_member(const http::MemberStatus& member, bool is_news) {
+    using enum http::MemberState;
+    const bool is_live = member.state == kAlive || member.state == kSuspect;
     const auto address = address_of(member);
     if (is_live && address && std::ranges::find(nodes_, *address) == nodes_.end()) {
       nodes_.push_back(*address);
     }
-    const auto [known, is_new] = members_.try_emplace(word(member, {"id"}), is_live);
+    const auto [known, is_new] = members_.try_emplace(member.id, is_live);
     const bool was_live = std::exchange(known->second, is_live);
     if (!is_news || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // all join before it begins
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
-    say(stdout, "{} {}; {} {}\n", word(member, {"name"}),
-        is_live           ? (is_new ? "joined" : "is back")
-        : state == "dead" ? "died"
-                          : "left",
+    say(stdout, "{} {}; {} {}\n", member.name,
+        is_live                 ? (is_new ? "joined" : "is back")
+        : member.state == kDead ? "died"
+                                : "left",
         plural(static_cast<std::uint64_t>(live), "node"),
         is_live     ? "now"
         : live == 1 ? "goes on"
                     : "go on");
   }
 
-  void show_end(const HostPort& node, const json::value& status, const json::value& report) {
-    show_result(node, status, report, seconds_);
+  void show_end(const HostPort& node, const http::Finished& end) {
+    show_result(node, end, seconds_);
     has_ended_ = true;
   }
 
@@ -312,10 +287,10 @@ class RunWatch {
   bool has_run_ = false;
   bool has_answered_ = false;  ///< the node that is followed
   bool has_ended_ = false;
-  double shown_updates_ = 0;
+  std::uint64_t shown_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row
   std::string live_;               ///< the line below the table
-  std::string waits_;
+  std::optional<std::string> waits_;
   std::string shown_waits_;
 };
 

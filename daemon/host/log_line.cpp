@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 
 namespace hogwild::daemon {
 namespace {

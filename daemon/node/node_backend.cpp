@@ -13,8 +13,9 @@
 #include "daemon/host/http_token.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/report/run_report.hpp"
 #include "daemon/training/run_model.hpp"
-#include "http/described.hpp"
+#include "http/json.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -136,9 +137,9 @@ void NodeBackend::set_access() {
 
 http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {base_.log.lines(query)}; }
 
-http::Settings NodeBackend::config() const {
+http::Config NodeBackend::config() const {
   const NodeOptions& options = base_.options;
-  http::Settings settings;
+  http::Config settings;
   const auto source = [&](const std::string& name) -> std::string {
     const auto given = options.given.find(name);
     if (given == options.given.end()) return "default";
@@ -147,7 +148,7 @@ http::Settings NodeBackend::config() const {
                                                    : "file";
   };
   const auto add = [&](const std::string& name, const auto& value) {
-    settings.push_back({name, boost::json::value_from(value), source(name)});
+    settings.add(name, boost::json::value_from(value), source(name));
   };
   const auto add_text = [&](const std::string& name, const std::string& text) {
     add(name, text.empty() ? std::nullopt : std::optional(text));
@@ -184,9 +185,8 @@ http::Settings NodeBackend::config() const {
   const sgd::RunInfo* info = base_.run().info();
   // Before there is a run: what this node would bring to one that it begins.
   auto of_run = run_settings(info == nullptr ? base_.run().options().settings : info->settings);
-  for (http::Setting& setting : of_run) {
-    if (info == nullptr) setting.source = source(setting.name);
-    settings.push_back(std::move(setting));
+  for (const auto& [name, value] : of_run) {
+    settings.add(name, value, info == nullptr ? source(name) : "cluster");
   }
   return settings;
 }

@@ -60,7 +60,7 @@ class NodeBackend final : public http::Backend {
   void metrics(http::Exposition& out) const override;
   [[nodiscard]] http::Health health() const override;
   [[nodiscard]] http::Logs logs(const http::LogQuery& query) const override;
-  [[nodiscard]] http::Settings config() const override;
+  [[nodiscard]] http::Config config() const override;
   [[nodiscard]] http::ReportStatus report() const override;
   void export_model(http::ModelFormat format,
                     std::move_only_function<void(http::ModelBytes)> completion) override;

@@ -11,7 +11,7 @@
 #include "daemon/host/version.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
-#include "daemon/report/run_files.hpp"
+#include "daemon/report/run_report.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/json.hpp>
 #include <cmath>
 #include <cstdio>
 #include <tuple>
@@ -13,11 +12,10 @@
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/output_file.hpp"
-#include "daemon/host/version.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/training/run_model.hpp"
 #include "daemon/training/training_data.hpp"
-#include "http/client_text.hpp"
+#include "http/status_text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -38,47 +36,33 @@ std::expected<void, std::string> save_model(const std::filesystem::path& path,
 
 }  // namespace
 
-std::string RunResults::report_text(std::string_view state, std::optional<sgd::Links> links) const {
-  const sgd::Run& run = node_.run();
-  RunReportFacts facts;
-  facts.node_name = node_.options.name;
-  facts.node_state = state;
-  facts.version = version();
-  facts.run = run.info();
-  if (run.joined() != nullptr && run.joined()->resumed) facts.resumed = &*run.joined()->resumed;
-  if (run.replica() != nullptr) {
-    facts.updates = run.replica()->sums().examples();
-    facts.digest = run.replica()->digest();
-    const sgd::BlockTally& tally = run.replica()->tally();
-    if (tally.blocks_an_epoch() > 0) facts.tally = &tally;
+NodeReport RunResults::report(std::string state, std::optional<sgd::Links> links) const {
+  NodeReport report = report_on(node_.run());
+  report.node = {node_.options.name, std::move(state)};
+  report.result.nonzero_weights = nonzero_weights_;
+  for (const sgd::PeerId peer : node_.run().unreached()) {
+    report.result.unreached.push_back(node_.core->name_of(peer));
   }
-  if (run.final_record()) facts.final_record = &*run.final_record();
-  facts.nonzero_weights = nonzero_weights_;
-  for (const sgd::PeerId peer : run.unreached())
-    facts.unreached.push_back(node_.core->name_of(peer));
   for (const membership::Member& member : node_.members().all()) {
-    facts.nodes.push_back({membership::to_string(member.profile.id), member.profile.name,
-                           std::string(membership::to_string(member.state)),
-                           membership::to_string(member.profile.gossip)});
+    report.add({membership::to_string(member.profile.id), member.profile.name,
+                std::string(membership::to_string(member.state)),
+                membership::to_string(member.profile.gossip)});
   }
-  facts.changes = changes_;
-  facts.links = std::move(links);
-  if (uploader_) facts.upload_to = node_.options.upload;
-  facts.upload_errors = upload_errors_;
-  return report_json(facts);
+  report.members = changes_;
+  report.links = std::move(links);
+  if (uploader_) report.upload = {node_.options.upload, upload_errors_};
+  return report;
 }
 
 /// report.html beside a report.json of that content.
-std::string RunResults::page_text(std::string_view report) const {
+std::string RunResults::page_text(const NodeReport& report) const {
   const auto& history = node_.run().history();
   auto files = present_files(*out_);
   for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
     // They get their names when the node ends; in a directory that is used again they have them.
     if (std::ranges::find(files, log) == files.end()) files.emplace_back(log);
   }
-  boost::system::error_code error;  // the page then has the curves alone
-  return html_report(boost::json::parse(report, error), val_stats_csv(history),
-                     train_stats_csv(history), files);
+  return html_report(report, val_stats_csv(history), train_stats_csv(history), files);
 }
 
 std::expected<void, std::string> RunResults::open() {
@@ -206,13 +190,16 @@ void RunResults::upload() {
                    {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
                    {"files", names + "report.html, report.json"},
                    {"bytes", bytes}});
-  const auto report = [this](const http::UploadOutcome& sofar) {
+  const auto report_of = [this](const http::UploadOutcome& sofar) {
     upload_errors_ = sofar.errors;
-    return report_text("finished", sofar.links);
+    return report("finished", sofar.links);
   };
-  const auto page = [this, report](const auto& sofar) { return page_text(report(sofar)); };
+  const auto page = [this, report_of](const auto& sofar) { return page_text(report_of(sofar)); };
+  const auto json = [report_of](const auto& sofar) {
+    return http::json_of(report_of(sofar)) + '\n';
+  };
   files.push_back({.name = "report.html", .make = page});
-  files.push_back({.name = "report.json", .make = report});
+  files.push_back({.name = "report.json", .make = json});
   uploader_.emplace(node_.context, kClocks, std::move(*options), std::move(files),
                     [this](http::UploadOutcome outcome) { uploads_done(std::move(outcome)); });
 }
@@ -253,9 +240,9 @@ void RunResults::write_report(std::string_view state) {
     write("val_stats.csv", val_stats_csv(node_.run().history()));
     write("train_stats.csv", train_stats_csv(node_.run().history()));
   }
-  const std::string report = report_text(state, node_.run().links());
-  write("report.json", report);
-  write("report.html", page_text(report));
+  const NodeReport content = report(std::string(state), node_.run().links());
+  write("report.json", http::json_of(content) + '\n');
+  write("report.html", page_text(content));
 }
 
 void RunResults::print_result() {

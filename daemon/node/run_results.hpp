@@ -13,6 +13,7 @@
 #include "daemon/node/checkpoints.hpp"
 #include "daemon/node/node_base.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/report/run_report.hpp"
 #include "http/uploader.hpp"
 #include "sgd/model/main_effects.hpp"
 
@@ -60,9 +61,8 @@ class RunResults {
   void uploads_done(http::UploadOutcome outcome);
   void write_report(std::string_view state);
   void print_result();
-  [[nodiscard]] std::string report_text(std::string_view state,
-                                        std::optional<sgd::Links> links) const;
-  [[nodiscard]] std::string page_text(std::string_view report) const;
+  [[nodiscard]] NodeReport report(std::string state, std::optional<sgd::Links> links) const;
+  [[nodiscard]] std::string page_text(const NodeReport& report) const;
 
   NodeBase& node_;
   Checkpoints& checkpoints_;

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "daemon/report/svg_chart.hpp"
-#include "http/client_text.hpp"
-#include "http/json_text.hpp"
+#include "http/json.hpp"
+#include "http/status_text.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::daemon {
@@ -21,9 +21,8 @@ namespace {
 
 namespace json = boost::json;
 using http::decimals;
-using http::number;
-using http::part;
-using http::percent;
+using http::percent_text;
+using http::phrase;
 using http::word;
 
 constexpr std::size_t kMostRows = 500;  // of a table; the other files have them all
@@ -88,74 +87,72 @@ Rows read_csv(std::string_view text) {
   return rows;
 }
 
+std::string tile(std::string_view name, std::string_view value, std::string_view note = "") {
+  return fmt::format(
+      "<div><span class=\"soft\">{}</span><b>{}</b><span class=\"soft\">{}</span></div>\n", name,
+      html_text(value), html_text(note));
+}
+
 /// The first part of the page: the quality of the model, its time and its nodes.
-std::string tiles(const json::value& report, const Rows& test) {
-  const auto tile = [](std::string_view name, std::string_view value, const std::string& note) {
-    return fmt::format(
-        "<div><span class=\"soft\">{}</span><b>{}</b><span class=\"soft\">{}</span></div>\n", name,
-        html_text(value), html_text(note));
-  };
-  const double updates = number(report, {"result", "updates"}).value_or(0);
+std::string tiles(const NodeReport& report, const Rows& test) {
+  const ReportedResult& result = report.result;
+  const auto measures = result.measures.value_or(MeasuresReport());
   // A node that left before the end has no result, but what was measured until then.
-  const bool has_left = part(report, {"result", "elapsed_seconds"}).is_null() && !test.empty();
-  const double seconds =
-      has_left ? test.back()[kSeconds] : number(report, {"result", "elapsed_seconds"}).value_or(0);
-  const auto row = number(report, {"result", "best_row"});
-  const double rows = number(report, {"run", "rows"}).value_or(0);
-  const bool is_saved_row = row && *row >= 0 && *row < static_cast<double>(test.size()) && rows > 0;
-  const json::array& nodes = http::elements(report, {"nodes"});
-  const auto dead = static_cast<std::size_t>(std::ranges::count_if(
-      nodes, [](const json::value& node) { return word(node, {"state"}) == "dead"; }));
-  const std::string majority = percent(report, {"result", "measures", "majority_accuracy"});
-  const auto rmse = number(report, {"result", "measures", "rmse"});
-  const bool is_tested = part(report, {"run", "test_fingerprint"}).is_string();
-  return "<div class=\"tiles\">\n" +
-         (!is_tested
-              ? tile(fmt::format("Test {}", http::measure_of(word(report, {"settings", "loss"}))),
-                     "-", std::string(http::kNoTestData))
-          : rmse ? tile("Test RMSE", http::rounded_text(*rmse),
-                        "always predicting the mean: " +
-                            word(report, {"result", "measures", "mean_rmse"}) +
-                            "; MAE of the model: " + word(report, {"result", "measures", "mae"}))
-                 : tile("Test accuracy",
-                        has_left ? decimals(100 * test.back()[kAccuracy], 2) + " %"
-                                 : percent(report, {"result", "test_accuracy"}),
-                        has_left          ? "when it was measured last"
-                        : majority == "-" ? ""
-                                          : "always predicting the largest class: " + majority)) +
-         tile(rmse ? "Explained variance" : "Test loss",
-              rmse       ? percent(report, {"result", "measures", "r2"})
-              : has_left ? decimals(test.back()[kLoss], 5)
-                         : decimals(report, {"result", "test_loss"}, 5),
-              is_saved_row ? fmt::format("the saved model, from epoch {:.1f}",
-                                         test[static_cast<std::size_t>(*row)][kUpdates] / rows)
-                           : "") +
-         tile("Speed", seconds > 0 ? http::short_number(updates / seconds) + " rows/s" : "-",
-              http::short_number(updates) + " rows in " + http::short_duration(seconds)) +
-         tile("Nodes", fmt::format("{} of {}", nodes.size() - dead, nodes.size()),
-              has_left ? "this one left before the end" : "") +
-         "</div>\n";
+  const bool has_left = !result.elapsed_seconds && !test.empty();
+  std::string text = "<div class=\"tiles\">\n";
+  if (!report.is_tested()) {
+    text +=
+        tile(phrase("Test {}", http::measure_of(report.setting("loss"))), "-", http::kNoTestData);
+  } else if (measures.rmse) {
+    text += tile("Test RMSE", word(measures.rmse),
+                 phrase("always predicting the mean: {}; MAE of the model: {}", measures.mean_rmse,
+                        measures.mae));
+  } else if (has_left) {
+    text +=
+        tile("Test accuracy", percent_text(test.back()[kAccuracy]), "when it was measured last");
+  } else {
+    text += tile("Test accuracy", percent_text(result.test_accuracy),
+                 measures.majority_accuracy ? "always predicting the largest class: " +
+                                                  percent_text(measures.majority_accuracy)
+                                            : "");
+  }
+  std::string saved;
+  if (result.best_row && *result.best_row < test.size() && report.run && report.run->rows > 0) {
+    const double epoch = test[*result.best_row][kUpdates] / static_cast<double>(report.run->rows);
+    saved = "the saved model, from epoch " + decimals(epoch, 1);
+  }
+  text +=
+      measures.rmse
+          ? tile("Explained variance", percent_text(measures.r2), saved)
+          : tile("Test loss", decimals(has_left ? test.back()[kLoss] : result.test_loss, 5), saved);
+  const auto updates = static_cast<double>(result.updates);
+  const double seconds = has_left ? test.back()[kSeconds] : result.elapsed_seconds.value_or(0);
+  text += tile("Speed", seconds > 0 ? http::short_number(updates / seconds) + " rows/s" : "-",
+               http::short_number(updates) + " rows in " + http::short_duration(seconds));
+  const auto dead = std::ranges::count(report.nodes, "dead", &ReportedNode::state);
+  text += tile("Nodes", phrase("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
+               has_left ? "this one left before the end" : "");
+  return text + "</div>\n";
 }
 
 /// Joins and deaths, in the words of the page.
-std::vector<ChartEvent> member_events(const json::value& report) {
+std::vector<ChartEvent> member_events(const NodeReport& report) {
   std::vector<ChartEvent> events;
-  for (const auto& change : http::elements(report, {"members"})) {
-    const std::string event = word(change, {"event"});
+  for (const MemberChange& change : report.members) {
+    const std::string& event = change.event;
     const std::string verb = event == "member_joined"     ? "joined"
                              : event == "member_returned" ? "came back"
                              : event == "member_failed"   ? "died"
                              : event == "member_left"     ? "left"
                                                           : "";
-    const auto seconds = number(change, {"t_seconds"});
-    if (!seconds || verb.empty() || events.size() == kMostRows) continue;
-    events.push_back({*seconds, word(change, {"name"}) + " " + verb, verb == "died"});
+    if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMostRows) continue;
+    events.push_back({change.t_seconds, change.name + " " + verb, verb == "died"});
   }
   return events;
 }
 
-std::string charts(const json::value& report, const Rows& test, Rows train) {
-  if (word(report, {"settings", "loss"}) == "squared") {  // which is half the mean square
+std::string charts(const NodeReport& report, const Rows& test, Rows train) {
+  if (report.setting("loss") == "squared") {  // which is half the mean square
     for (auto& row : train) row[kRmse] = std::sqrt(2 * row[kLoss]);
   }
   const auto curves = [&](Column y, double factor) {
@@ -167,15 +164,13 @@ std::string charts(const json::value& report, const Rows& test, Rows train) {
       series[0].points.emplace_back(row[kSeconds], factor * row[y]);
     }
     for (const auto& row : test) series[1].points.emplace_back(row[kSeconds], factor * row[y]);
-    const double saved = number(report, {"result", "best_row"}).value_or(-1);
-    if (saved >= 0 && saved < static_cast<double>(test.size())) {
-      series[2].points.push_back(series[1].points[static_cast<std::size_t>(saved)]);
-    }
+    const std::size_t saved = report.result.best_row.value_or(test.size());
+    if (saved < test.size()) series[2].points.push_back(series[1].points[saved]);
     return series;
   };
   const auto events = member_events(report);
   const std::string text =
-      number(report, {"result", "measures", "rmse"})
+      report.rmse()
           ? svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1), false, events})
           : svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
                 svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
@@ -199,14 +194,16 @@ std::string frame(const std::string& head, const std::vector<std::string>& rows)
   return text + "</tbody></table></div>\n";
 }
 
-/// A table of the elements of an array, by these of their members.
-std::string table(const json::array& all, std::initializer_list<std::string_view> columns) {
+/// A table with a column for each member of `Row`, except the one named `hidden`.
+template <typename Row>
+std::string table(const std::vector<Row>& all, std::string_view hidden = "") {
   std::string head;
   std::vector<std::string> rows(std::min(all.size(), kMostRows));
-  for (const auto column : columns) {
-    head += heading("col", column);
-    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += cell(word(all[i], {column}));
-  }
+  http::for_each_member<Row>([&](auto member) {
+    if (member.name == hidden) return;
+    head += heading("col", member.name);
+    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += cell(word(all[i].*member.pointer));
+  });
   const std::size_t more = all.size() - rows.size();
   return frame(head, rows) +
          (more == 0 ? ""
@@ -218,52 +215,48 @@ std::string values(std::string_view title, const json::value& from) {
   if (!from.is_object()) return {};
   std::vector<std::string> rows;
   for (const auto& [key, value] : from.get_object()) {
-    if (value.is_primitive()) rows.push_back(heading("row", key) + cell(word(value, {})));
+    if (value.is_primitive()) rows.push_back(heading("row", key) + cell(word(value)));
   }
   return fmt::format("<h2>{}</h2>\n{}", title, frame("", rows));
 }
 
-/// True and predicted labels, if the report has them.
-std::string confusion(const json::value& report) {
-  const json::array& counts = http::elements(report, {"result", "measures", "confusion"});
-  const json::array& labels = http::elements(report, {"result", "measures", "labels"});
-  if (counts.empty() || counts.size() != labels.size()) return {};
+/// Each label's measures and the confusions on the test rows.
+std::string by_label(const MeasuresReport& measures) {
+  if (!measures.labels || measures.labels->empty()) return {};
+  const std::vector<LabelReport>& labels = *measures.labels;
+  const std::string text = "<h2>Test rows by label</h2>\n" + table(labels);
+  if (!measures.confusion || measures.confusion->size() != labels.size()) return text;
   std::string head = heading("col", "true \\ predicted");
   std::vector<std::string> rows;
   for (std::size_t i = 0; i < labels.size(); ++i) {
-    head += heading("col", word(labels[i], {"label"}));
-    rows.push_back(heading("row", word(labels[i], {"label"})));
-    for (const auto& count : http::elements(counts[i], {})) rows.back() += cell(word(count, {}));
+    head += heading("col", word(labels[i].label));
+    rows.push_back(heading("row", word(labels[i].label)));
+    for (const std::uint64_t count : (*measures.confusion)[i]) rows.back() += cell(word(count));
   }
-  return frame(head, rows);
+  return text + frame(head, rows);
 }
 
-/// The figures of each lambda, if there were several.
-std::string candidates(const json::value& report) {
-  const json::array& all = http::elements(report, {"result", "candidates"});
-  if (all.empty()) return {};
-  return "<h2>The choice of lambda</h2>\n" +
-         table(all, {"lambda", "test_loss",
-                     number(report, {"result", "measures", "rmse"}) ? "test_rmse" : "test_accuracy",
-                     "best"});
-}
-
-/// Each label's measures and the confusions on the test rows.
-std::string by_label(const json::value& report) {
-  const json::array& labels = http::elements(report, {"result", "measures", "labels"});
-  if (labels.empty()) return {};
-  return "<h2>Test rows by label</h2>\n" +
-         table(labels, {"label", "rows", "predicted", "precision", "recall", "f1"}) +
-         confusion(report);
+std::string details(const NodeReport& report) {
+  const ReportedResult& result = report.result;
+  std::string text = "<details><summary>Details</summary>\n";
+  if (result.candidates && !result.candidates->empty()) {
+    text += "<h2>The choice of lambda</h2>\n" +
+            table(*result.candidates, report.rmse() ? "test_accuracy" : "test_rmse");
+  }
+  if (result.measures) text += by_label(*result.measures);
+  return text + values("Result", http::to_json(result)) +
+         values("Measures", http::to_json(result.measures)) +
+         values("Sampling", http::to_json(result.sampling)) + values("Settings", report.settings) +
+         "<h2>Changes of the nodes</h2>\n" + table(report.members, "t_seconds") + "</details>\n";
 }
 
 /// The files beside this one, and where they were uploaded to.
-std::string file_list(const json::value& report, std::span<const std::string> files) {
+std::string file_list(const NodeReport& report, std::span<const std::string> files) {
   std::string text = "<h2>Files</h2>\n<ul>\n";
   for (const std::string& name : files) {
     if (name == "report.html") continue;  // this one
     text += fmt::format("<li><a href=\"{0}\">{0}</a>", html_text(name));
-    const std::string link = word(report, {"links", name});
+    const std::string link = report.link_of(name);
     if (http::UrlParts(link).is_web())
       text += fmt::format(", <a href=\"{0}\">{0}</a>", html_text(link));
     text += "</li>\n";
@@ -275,45 +268,32 @@ std::string file_list(const json::value& report, std::span<const std::string> fi
 
 }  // namespace
 
-std::string html_report(const json::value& report, std::string_view val_stats,
+std::string html_report(const NodeReport& report, std::string_view val_stats,
                         std::string_view train_stats, std::span<const std::string> files) {
-  const std::string accuracy = percent(report, {"result", "test_accuracy"});
-  const auto rmse = number(report, {"result", "measures", "rmse"});
-  const Rows test = read_csv(val_stats);
+  const ReportedResult& result = report.result;
+  const std::string id = report.run ? report.run->id : "-";
+  std::string title = report.node.state == "finished" ? "Finished" : "Not finished";
+  if (report.rmse()) {
+    title += ": RMSE " + word(report.rmse());
+  } else if (std::isfinite(result.test_accuracy)) {
+    title += ": " + percent_text(result.test_accuracy) + " accuracy";
+  }
   std::string text = fmt::format(
       "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
-      "<title>Run {0}</title>\n<style>{1}</style>\n</head>\n<body>\n<h1>{2}{3}</h1>\n",
-      html_text(word(report, {"run", "id"})), kStyle,
-      word(report, {"node", "state"}) == "finished" ? "Finished" : "Not finished",
-      rmse              ? ": RMSE " + http::rounded_text(*rmse)
-      : accuracy == "-" ? ""
-                        : ": " + accuracy + " accuracy");
-  text += fmt::format(
-      "<p class=\"soft\">run {}, seen from {}; stop reason: {}; {} loss, lambda {}</p>\n",
-      html_text(word(report, {"run", "id"})), html_text(word(report, {"node", "name"})),
-      html_text(word(report, {"result", "stop_reason"})),
-      html_text(word(report, {"settings", "loss"})),
-      html_text(word(report, {"settings", "lambda"})));
-  if (part(report, {"result", "partial"}) == json::value(true)) {
+      "<title>Run {}</title>\n<style>{}</style>\n</head>\n<body>\n<h1>{}</h1>\n"
+      "<p class=\"soft\">{}</p>\n",
+      html_text(id), kStyle, title,
+      html_text(phrase("run {}, seen from {}; stop reason: {}; {} loss, lambda {}", id,
+                       report.node.name, result.stop_reason, report.setting("loss"),
+                       report.setting("lambda"))));
+  if (result.partial)
     text += "<p><strong>Partial: not every node confirmed this model.</strong></p>\n";
-  }
-  if (part(report, {"result", "advice"}).is_string()) {
-    text += "<p><strong>Note: " + html_text(word(report, {"result", "advice"})) + "</strong></p>\n";
-  }
-  text += tiles(report, test) + charts(report, test, read_csv(train_stats));
-  text +=
-      "<h2>Nodes</h2>\n" + table(http::elements(report, {"nodes"}), {"name", "state", "gossip"});
-  text += file_list(report, files) + "<details><summary>Details</summary>\n";
-  text += candidates(report) + by_label(report);
-  text += values("Result", part(report, {"result"}));
-  text += values("Measures", part(report, {"result", "measures"}));
-  text += values("Sampling", part(report, {"result", "sampling"}));
-  text += values("Settings", part(report, {"settings"}));
-  text += "<h2>Changes of the nodes</h2>\n" +
-          table(http::elements(report, {"members"}), {"time", "name", "event", "evidence"}) +
-          "</details>\n";
-  return text + "</body>\n</html>\n";
+  if (result.advice) text += "<p><strong>Note: " + html_text(*result.advice) + "</strong></p>\n";
+  const Rows test = read_csv(val_stats);
+  return text + tiles(report, test) + charts(report, test, read_csv(train_stats)) +
+         "<h2>Nodes</h2>\n" + table(report.nodes, "id") + file_list(report, files) +
+         details(report) + "</body>\n</html>\n";
 }
 
 }  // namespace hogwild::daemon

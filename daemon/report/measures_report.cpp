@@ -3,17 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
 #include <cmath>
 
-#include "http/json_text.hpp"
-#include "http/text.hpp"
 #include "sgd/data/labels.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-namespace json = boost::json;
 
 /// Classes whose tables are printed; more do not fit a screen.
 constexpr std::size_t kMostPrinted = 12;
@@ -21,12 +16,6 @@ constexpr std::size_t kMostPrinted = 12;
 constexpr std::size_t kMostListed = 1000;
 /// Fewest letters of a label in a table.
 constexpr std::size_t kLabelWidth = 9;
-
-/// A label as JSON has numbers: whole ones without a point.
-json::value label_value(float label) {
-  const auto whole = static_cast<std::int64_t>(label);
-  return static_cast<float>(whole) == label ? json::value(whole) : json::value(label);
-}
 
 /// The label of each entry of Measures::labels: first the model's, then labels only the rows have.
 std::vector<float> all_labels(const sgd::Measures& measures, std::span<const float> of_model) {
@@ -78,54 +67,48 @@ std::string confusion_table(const sgd::Measures& measures, std::span<const std::
 
 }  // namespace
 
-json::object measures_json(const sgd::Measures& measures, std::span<const float> of_model) {
+std::optional<MeasuresReport> measures_report(const sgd::Measures& measures,
+                                              std::span<const float> of_model) {
+  if (measures.rows == 0) return std::nullopt;
+  MeasuresReport report;
+  report.rows = measures.rows;
   if (measures.is_numeric()) {
-    return {{"rows", measures.rows},
-            {"rmse", measures.regression.rmse},
-            {"mae", measures.regression.mae},
-            {"r2", measures.regression.r2},
-            {"mean_rmse", measures.regression.mean_rmse}};
+    report.rmse = measures.regression.rmse;
+    report.mae = measures.regression.mae;
+    report.r2 = measures.regression.r2;
+    report.mean_rmse = measures.regression.mean_rmse;
+    return report;
   }
   const std::vector<float> labels = all_labels(measures, of_model);
-  json::object object;
-  object["rows"] = measures.rows;
-  if (!measures.is_multilabel) {
-    object["majority_accuracy"] = measures.majority_accuracy();
-    object["balanced_accuracy"] = measures.balanced_accuracy();
-  }
-  if (measures.is_binary()) {
-    const sgd::LabelCounts& positive = measures.labels[1];
-    object["positive"] = label_value(labels[1]);
-    object["precision"] = sgd::precision_of(positive);
-    object["recall"] = sgd::recall_of(positive);
-    object["f1"] = sgd::f1_of(positive);
-    object["roc_auc"] = measures.roc_auc;
-  }
-  object["log_loss"] = measures.log_loss;
-  object["macro_precision"] = measures.macro_precision();
-  object["macro_recall"] = measures.macro_recall();
-  object["macro_f1"] = measures.macro_f1();
-  object["micro_f1"] = sgd::f1_of(measures.labels).micro;
-  json::array each;
+  auto& each = report.labels.emplace();
   for (std::size_t i = 0; i < std::min(measures.labels.size(), kMostListed); ++i) {
     const sgd::LabelCounts& counts = measures.labels[i];
-    each.push_back(json::object{{"label", label_value(labels[i])},
-                                {"rows", counts.actual},
-                                {"predicted", counts.predicted},
-                                {"precision", sgd::precision_of(counts)},
-                                {"recall", sgd::recall_of(counts)},
-                                {"f1", sgd::f1_of(counts)}});
+    each.push_back({labels[i], counts.actual, counts.predicted, sgd::precision_of(counts),
+                    sgd::recall_of(counts), sgd::f1_of(counts)});
   }
-  object["labels"] = std::move(each);
-  if (!measures.confusion.empty()) {
-    json::array table;
-    for (std::size_t i = 0; i < labels.size(); ++i) {
-      const auto row = std::span(measures.confusion).subspan(i * labels.size(), labels.size());
-      table.push_back(json::array(row.begin(), row.end()));
-    }
-    object["confusion"] = std::move(table);
+  if (!measures.is_multilabel) {
+    report.majority_accuracy = measures.majority_accuracy();
+    report.balanced_accuracy = measures.balanced_accuracy();
   }
-  return object;
+  if (measures.is_binary()) {
+    report.positive = each[1].label;
+    report.precision = each[1].precision;
+    report.recall = each[1].recall;
+    report.f1 = each[1].f1;
+    report.roc_auc = measures.roc_auc;
+  }
+  report.log_loss = measures.log_loss;
+  report.macro_precision = measures.macro_precision();
+  report.macro_recall = measures.macro_recall();
+  report.macro_f1 = measures.macro_f1();
+  report.micro_f1 = sgd::f1_of(measures.labels).micro;
+  if (measures.confusion.empty()) return report;
+  report.confusion.emplace();
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    const auto row = std::span(measures.confusion).subspan(i * labels.size(), labels.size());
+    report.confusion->emplace_back(row.begin(), row.end());
+  }
+  return report;
 }
 
 std::string measures_text(const sgd::Measures& measures, std::span<const float> of_model,
@@ -159,24 +142,20 @@ std::string measures_text(const sgd::Measures& measures, std::span<const float> 
   return text + "\n";
 }
 
-std::string evaluation_text(const json::value& row, bool is_numeric, bool is_first) {
+std::string evaluation_text(const http::HistoryRow& row, bool is_numeric, bool is_first,
+                            std::optional<double> micro_f1) {
   using http::decimals;
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
-  std::string_view judged_by = "accuracy";
-  std::string judged = http::percent_text(http::number(row, {"test_accuracy"}), "%");
-  if (is_numeric) {
-    judged_by = "test_rmse";
-    if (const auto rmse = http::number(row, {"test_rmse"})) judged = http::rounded_text(*rmse);
-  } else if (const auto f1 = http::number(row, {"micro_f1"})) {
-    judged_by = "micro_f1";
-    judged = decimals(f1, 4);
-  }
+  const auto [judged_by, judged] =
+      is_numeric ? std::pair("test_rmse", http::rounded_text(row.test_rmse))
+      : micro_f1 ? std::pair("micro_f1", decimals(micro_f1, 4))
+                 : std::pair("accuracy", http::percent_text(row.test_accuracy, "%"));
   const std::string heading = fmt::format(kLine, "time_s", "epoch", "updates", "Mnnz/s",
                                           "train_loss", "test_loss", judged_by);
   return (is_first ? heading : "") +
-         fmt::format(kLine, decimals(row, {"t_seconds"}, 4), decimals(row, {"epoch"}, 2),
-                     http::word(row, {"updates"}), decimals(row, {"nonzeros_per_second"}, 1, 1e-6),
-                     decimals(row, {"train_loss"}, 5), decimals(row, {"test_loss"}, 5), judged);
+         fmt::format(kLine, decimals(row.t_seconds, 4), decimals(row.epoch, 2), row.updates,
+                     decimals(row.nonzeros_per_second.value_or(NAN) * 1e-6, 1),
+                     decimals(row.train_loss, 5), decimals(row.test_loss, 5), judged);
 }
 
 }  // namespace hogwild::daemon

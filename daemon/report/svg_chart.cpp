@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "http/numbers.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -141,7 +142,7 @@ std::string html_text(std::string_view text) {
   constexpr std::string_view kSpecial = "&<>\"'";
   constexpr std::string_view kEntities[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&#39;"};
   std::string out;
-  for (const char& c : text) {
+  for (const char& c : http::printable(text)) {
     out += kSpecial.contains(c) ? kEntities[kSpecial.find(c)] : std::string_view(&c, 1);
   }
   return out;

@@ -29,7 +29,7 @@ struct Chart {
   std::vector<ChartEvent> events{};  ///< by rising x; those outside the curves are left out
 };
 
-/// `text` with what HTML gives a meaning written as entities.
+/// `text` made printable(), with entities for the characters that have a meaning in HTML.
 [[nodiscard]] std::string html_text(std::string_view text);
 
 /// The numbers for an axis from `least` to `most`, about `count` of them: multiples of 1, 2 or 5

@@ -4,10 +4,10 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "http/client_text.hpp"
-#include "http/described.hpp"
 #include "http/events.hpp"
+#include "http/json.hpp"
 #include "http/router.hpp"
+#include "http/status_text.hpp"
 #include "tests/http/fake_backend.hpp"
 
 namespace hogwild::http {
@@ -67,12 +67,12 @@ void fill(FakeBackend& node) {
                        {"2f", "c", 0, 0, 0, 0, 0, 0, 0, {}, {}}};
   node.model_value = {"d1", 10, 20, 15, 1.25};
   node.logs_value = {{7, WallTime{}, 2, "event=member_joined name=b"}, {8, WallTime{}, 0, "end"}};
-  node.config_value = {{"lambda", 1e-4, "flag"},
-                       {"threads", std::int64_t{2}, "default"},
-                       {"join", boost::json::array{"a:1", "b:2"}, "environment"},
-                       {"bias", false, "default"},
-                       {"test", {}, "default"},
-                       {"loss", "hinge", "cluster"}};
+  node.config_value.add("lambda", 1e-4, "flag");
+  node.config_value.add("threads", 2, "default");
+  node.config_value.add("join", boost::json::array{"a:1", "b:2"}, "environment");
+  node.config_value.add("bias", false, "default");
+  node.config_value.add("test", nullptr, "default");
+  node.config_value.add("loss", "hinge", "cluster");
   node.report_value = {true,
                        "out",
                        {{"report.json", 5, "http://x/y", {}}, {"all_logs.txt", 6, {}, "refused"}},
@@ -99,7 +99,8 @@ void fill_oddly(FakeBackend& node) {
   node.deltas_value = {{odd, odd, 1, 2, 3, 4, 5, 6, 7, {{odd, 8}}, 1e-5}};
   node.model_value.norm = 100000.5;
   node.logs_value = {{UINT64_MAX, WallTime{}, 3, odd}};
-  node.config_value = {{"reason", odd.c_str(), odd}, {"rate", 2.0, "file"}};
+  node.config_value.add("reason", odd.c_str(), odd);
+  node.config_value.add("rate", 2.0, "file");
   node.report_value = {false, odd, {{odd, UINT64_MAX, odd, odd}}};
 }
 
@@ -137,7 +138,7 @@ std::string all_of(const std::string& name, FakeBackend& node) {
   text += body_of(node, "/v1/training/history?format=csv");
   begin("events");
   add_events(text, node);
-  const auto status = boost::json::parse(body_of(node, "/v1/status"));
+  const auto status = from_json<NodeStatus>(parse_json(body_of(node, "/v1/status")));
   const WallTime now{std::chrono::milliseconds(1'795'410'800'000)};
   begin("on a terminal");
   text += status_summary(status) + status_line(status, now) + '\n';
@@ -165,31 +166,46 @@ BOOST_AUTO_TEST_CASE(they_are_those_that_scripts_know) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(clients_read_what_nodes_write) {
+  FakeBackend node;
+  fill(node);
+  const auto check = []<typename Value>(const Value& value) {
+    BOOST_TEST(json_of(from_json<Value>(parse_json(json_of(value)))) == json_of(value));
+    BOOST_TEST(json_text(to_json(value)) == json_of(value));
+  };
+  check(Finished{node.status(), node.report()});
+  check(node.members());
+  check(node.history());
+  check(node.deltas());
+  check(node.config());
+}
+
 // A node of another version may answer with other members.
 BOOST_AUTO_TEST_CASE(what_an_answer_lacks_is_unknown) {
-  for (const char* const text : {"{}", "null", R"({"node":3,"cluster":[],"run":{"id":true}})"}) {
-    const auto answer = parse_json(text);
-    BOOST_TEST(status_summary(answer).contains("node      -, -, up -"));
-    BOOST_TEST(status_line(answer, {}).contains("state=- alive=- epoch=-"));
-    BOOST_TEST(MemberChanges().lines(answer, {}).empty());
+  for (const char* const text : {"{}", "null", R"({"node":3,"cluster":[],"run":{"id":true}})",
+                                 R"({"node":{"state":"new","new":1},"training":{"epoch":"1"}})"}) {
+    const auto status = from_json<NodeStatus>(parse_json(text));
+    BOOST_TEST(status_summary(status).contains("node      -, -, up -"));
+    BOOST_TEST(status_line(status, {}).contains("state=- alive=0 epoch=-"));
+    BOOST_TEST(from_json<MemberList>(parse_json(text)).members.empty());
   }
   const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
-  BOOST_TEST(status_summary(untested).contains("see --test"));
+  BOOST_TEST(status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
 }
 
 BOOST_AUTO_TEST_CASE(each_change_of_a_member_is_shown_once) {
-  MemberChanges changes;
-  const auto lines = [&](std::vector<MemberStatus> members) {
-    const auto all = changes.lines(parse_json(json_of(MemberList{members, {}})), {});
-    return fmt::to_string(fmt::join(all, "\n"));
+  MemberList last;
+  const auto lines = [&](const std::vector<MemberStatus>& members) {
+    const MemberList before = std::exchange(last, {members, {}});
+    return changes_text(before, last, {});
   };
   MemberStatus member{"1f", "a", MemberState::kAlive, "h:1", {}, 0, {}, {}};
   const std::string time = "1970-01-01T00:00:00.000Z ";
-  BOOST_TEST(lines({member}) == time + "name=a state=alive gossip=h:1 id=1f");
+  BOOST_TEST(lines({member}) == time + "name=a state=alive gossip=h:1 id=1f\n");
   BOOST_TEST(lines({member}) == "");
   member.state = MemberState::kDead;
-  BOOST_TEST(lines({member}) == time + "name=a state=dead was=alive gossip=h:1 id=1f");
-  BOOST_TEST(lines({}) == time + "state=forgotten was=dead id=1f");
+  BOOST_TEST(lines({member}) == time + "name=a state=dead was=alive gossip=h:1 id=1f\n");
+  BOOST_TEST(lines({}) == time + "state=forgotten was=dead id=1f\n");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

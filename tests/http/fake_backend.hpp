@@ -28,7 +28,7 @@ class FakeBackend : public Backend {
     calls.push_back(fmt::format("logs {} {} {}", query.level, query.limit, query.since));
     return {logs_value};
   }
-  Settings config() const override { return config_value; }
+  Config config() const override { return config_value; }
   ReportStatus report() const override { return report_value; }
 
   void export_model(ModelFormat format,
@@ -65,7 +65,7 @@ class FakeBackend : public Backend {
   ModelSummary model_value;
   Health health_value;
   std::vector<LogLine> logs_value;
-  std::vector<Setting> config_value;
+  Config config_value;
   ReportStatus report_value;
   ModelBytes model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <random>
 
-#include "http/json_text.hpp"
+#include "http/json.hpp"
 #include "http/numbers.hpp"
 
 namespace hogwild::http {

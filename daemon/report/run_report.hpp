@@ -1,0 +1,141 @@
+#pragma once
+
+#include <boost/describe/class.hpp>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/report/measures_report.hpp"
+#include "sgd/replica/records.hpp"
+#include "sgd/replica/run.hpp"
+
+/// The content of report.json, described as the status is (http/status.hpp). A figure that is not
+/// finite is unknown.
+namespace hogwild::daemon {
+
+/// sgd::advice_of() for a run that is over.
+[[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
+                                                    const sgd::FinalRecord& record);
+
+/// The settings of a run, by the names of their flags. Times have their unit, and a setting that is
+/// not set is null. The seed is text, because it may have more digits than JSON readers keep.
+[[nodiscard]] boost::json::object run_settings(const sgd::RunSettings& settings);
+
+/// The order of nodes in all lists: "node-2" comes before "node-10".
+[[nodiscard]] bool is_listed_before(const std::string& name, const std::string& other);
+
+/// A member as report.json lists it.
+struct ReportedNode {
+  std::string id;
+  std::string name;
+  std::string state;
+  std::string gossip;
+};
+BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip))
+
+/// A change of the membership: RFC 3339 time, name, what happened, why.
+struct MemberChange {
+  std::string time;
+  std::string name;
+  std::string event;
+  std::string evidence;
+  double t_seconds = sgd::kUnknown;  ///< as in val_stats.csv; unknown before the run
+};
+BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
+
+struct ReportedRun {
+  std::string id;
+  std::uint64_t rows = 0;
+  std::uint64_t features = 0;
+  std::uint64_t labels = 0;
+  bool multilabel = false;
+  std::string train_fingerprint;
+  std::optional<std::string> test_fingerprint;  ///< Empty without test data.
+  double row_scale = 0;
+  std::optional<std::string> resumed_from{};
+  std::optional<std::uint64_t> resumed_updates{};
+};
+BOOST_DESCRIBE_STRUCT(ReportedRun, (),
+                      (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
+                       row_scale, resumed_from, resumed_updates))
+
+/// One of several values of lambda.
+struct ReportedCandidate {
+  double lambda = 0;
+  double test_loss = 0;
+  double test_accuracy = 0;
+  double test_rmse = 0;
+  bool best = false;
+};
+BOOST_DESCRIBE_STRUCT(ReportedCandidate, (), (lambda, test_loss, test_accuracy, test_rmse, best))
+
+struct ReportedResult {
+  std::optional<std::string> state_digest;
+  std::uint64_t updates = 0;
+  double epochs = sgd::kUnknown;
+  double test_accuracy = sgd::kUnknown;
+  double test_loss = sgd::kUnknown;
+  http::Omissible<double> micro_f1, macro_f1;  ///< With several labels per row.
+  std::optional<MeasuresReport> measures;
+  http::Omissible<double> lambda;  ///< The best one, if there are several.
+  http::Omissible<std::vector<ReportedCandidate>> candidates;
+  double objective = sgd::kUnknown;
+  std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
+  std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
+  std::optional<std::string> stop_reason;
+  std::optional<std::uint64_t> best_row;  ///< The row of val_stats.csv that is the model.
+  std::optional<std::string> advice;
+  std::optional<http::SamplingInfo> sampling;
+  bool partial = false;
+  std::vector<std::string> unreached;
+};
+BOOST_DESCRIBE_STRUCT(ReportedResult, (),
+                      (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
+                       measures, lambda, candidates, objective, nonzero_weights, elapsed_seconds,
+                       stop_reason, best_row, advice, sampling, partial, unreached))
+
+/// The node that wrote the report.
+struct ReportingNode {
+  std::string name;
+  std::string state;  ///< finished, left, failed
+};
+BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state))
+
+struct ReportedUpload {
+  std::string to;
+  std::map<std::string, std::string> errors;  ///< By the name of the file.
+};
+BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
+
+struct NodeReport {
+  ReportingNode node;
+  std::string version;
+  std::optional<ReportedRun> run;  ///< Empty if there never was one.
+  boost::json::value settings;     ///< See run_settings().
+  ReportedResult result;
+  std::vector<ReportedNode> nodes;
+  std::vector<MemberChange> members;
+  std::optional<sgd::Links> links;
+  std::optional<ReportedUpload> upload;  ///< Empty if this node sent nothing.
+
+  /// Keeps the order of is_listed_before().
+  void add(ReportedNode member);
+  /// Empty if the file `name` was not uploaded.
+  [[nodiscard]] std::string link_of(std::string_view name) const;
+  [[nodiscard]] std::string setting(std::string_view name) const {
+    return http::word(http::part(settings, name));
+  }
+  [[nodiscard]] bool is_tested() const { return run && run->test_fingerprint; }
+  [[nodiscard]] std::optional<double> rmse() const {
+    return result.measures ? result.measures->rmse : std::nullopt;
+  }
+};
+BOOST_DESCRIBE_STRUCT(NodeReport, (),
+                      (node, version, run, settings, result, nodes, members, links, upload))
+
+/// The parts of a report that `run` knows: all but the nodes, the files and the upload.
+[[nodiscard]] NodeReport report_on(const sgd::Run& run);
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,223 @@
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/describe/members.hpp>
+#include <boost/json.hpp>
+#include <boost/json/visit.hpp>
+#include <boost/mp11/algorithm.hpp>
+#include <concepts>
+#include <limits>
+#include <optional>
+#include <ranges>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+#include "http/numbers.hpp"
+#include "http/text.hpp"
+
+/// JSON of structs, written and read by their descriptions (BOOST_DESCRIBE_STRUCT).
+namespace hogwild::http {
+
+template <typename T>
+concept Described = boost::describe::has_describe_members<T>::value;
+template <typename T>
+concept Optional = requires(T value) {
+  value.has_value();
+};
+template <typename T>
+concept Text = std::convertible_to<T, std::string_view>;
+/// A list of names with their values: an object in JSON.
+template <typename T>
+concept Named = std::same_as<T, boost::json::object> || requires(T value) {
+  value.begin()->first;
+};
+template <typename T>
+concept List = std::ranges::range<T> && !Text<T> && !Named<T>;
+
+/// A member that JSON leaves out if it is empty. An empty std::optional is null instead.
+template <typename T>
+struct Omissible : std::optional<T> {
+  using std::optional<T>::optional;
+};
+template <typename T>
+bool is_omitted(const T&) {
+  return false;
+}
+template <typename T>
+bool is_omitted(const Omissible<T>& member) {
+  return !member;
+}
+
+/// Calls `visit` with the description (name, pointer) of each member of T, inherited ones first.
+template <Described T>
+void for_each_member(auto visit) {
+  using namespace boost::describe;
+  boost::mp11::mp_for_each<describe_members<T, mod_public | mod_inherited>>(visit);
+}
+/// Calls `visit` with the name and the value of each member that JSON has.
+template <Described T>
+void for_each_member(const T& value, auto visit) {
+  for_each_member<T>([&](auto member) {
+    if (!is_omitted(value.*member.pointer)) visit(member.name, value.*member.pointer);
+  });
+}
+
+// ── Writing ──
+
+/// Appends `text` as a JSON string. Replaces bytes that are not UTF-8.
+void append_quoted(std::string& out, std::string_view text);
+
+/// Appends `value` as JSON, straight into text: a tree of values first would cost three times as
+/// much.
+template <typename T>
+void append_json(std::string& out, const T& value) {
+  const auto append_all = [&out](char open, const auto& elements, char close, auto append) {
+    out += open;
+    const std::size_t begin = out.size();
+    for (const auto& element : elements) {
+      if (out.size() > begin) out += ',';
+      append(element);
+    }
+    out += close;
+  };
+  if constexpr (std::is_null_pointer_v<T>) {
+    out += "null";
+  } else if constexpr (std::same_as<T, bool>) {
+    out += value ? "true" : "false";
+  } else if constexpr (std::is_enum_v<T>) {
+    append_json(out, name_of(value));
+  } else if constexpr (std::same_as<T, WallTime>) {
+    append_json(out, iso_8601(value));
+  } else if constexpr (Text<T>) {
+    append_quoted(out, value);
+  } else if constexpr (std::integral<T>) {
+    out += std::to_string(value);
+  } else if constexpr (std::floating_point<T>) {
+    out += number_text(value);
+  } else if constexpr (Optional<T>) {
+    value ? append_json(out, *value) : append_json(out, nullptr);
+  } else if constexpr (std::same_as<T, boost::json::value>) {
+    boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
+  } else if constexpr (Described<T>) {
+    char before = '{';
+    for_each_member(value, [&](const char* name, const auto& member) {
+      out.append(1, before).append(1, '"').append(name).append("\":");
+      append_json(out, member);
+      before = ',';
+    });
+    out += '}';
+  } else if constexpr (Named<T>) {
+    append_all('{', value, '}', [&out](const auto& named) {
+      const auto& [name, element] = named;
+      append_quoted(out, name);
+      out += ':';
+      append_json(out, element);
+    });
+  } else {
+    append_all('[', value, ']', [&out](const auto& element) { append_json(out, element); });
+  }
+}
+
+/// `value` as JSON, in one line without its end. Numbers are as number_text() writes them.
+template <typename T>
+[[nodiscard]] std::string json_of(const T& value) {
+  std::string out;
+  append_json(out, value);
+  return out;
+}
+
+/// json_of() for a tree of values.
+[[nodiscard]] std::string json_text(const boost::json::value& value);
+
+/// `value` as a tree, for code that walks over all members.
+template <typename T>
+[[nodiscard]] boost::json::value to_json(const T& value) {
+  if constexpr (std::is_enum_v<T>) {
+    return to_json(name_of(value));
+  } else if constexpr (std::same_as<T, WallTime>) {
+    return to_json(iso_8601(value));
+  } else if constexpr (Optional<T>) {
+    return value ? to_json(*value) : boost::json::value();
+  } else if constexpr (Described<T>) {
+    boost::json::object object;
+    for_each_member(value,
+                    [&](const char* name, const auto& each) { object[name] = to_json(each); });
+    return object;
+  } else if constexpr (Named<T>) {
+    boost::json::object object;
+    for (const auto& [name, element] : value) object[name] = to_json(element);
+    return object;
+  } else if constexpr (List<T>) {
+    boost::json::array array;
+    for (const auto& element : value) array.push_back(to_json(element));
+    return array;
+  } else {
+    return boost::json::value_from(value);
+  }
+}
+
+// ── Reading ──
+
+/// Returns null if `text` is not JSON.
+[[nodiscard]] boost::json::value parse_json(std::string_view text);
+/// The member `name` of an object. Null if there is none.
+[[nodiscard]] const boost::json::value& part(const boost::json::value& from, std::string_view name);
+
+/// Reads what json_of() wrote, to show it to people. All strings become printable().
+///
+/// The writer may be an older or newer program. Unknown members are skipped. A value that is
+/// missing or has another type becomes an empty optional, "-", NaN, or else zero.
+template <typename T>
+[[nodiscard]] T from_json(const boost::json::value& from) {
+  T value{};
+  if constexpr (std::same_as<T, boost::json::value>) {
+    value = from;
+  } else if constexpr (std::same_as<T, bool>) {
+    value = from.is_bool() && from.get_bool();
+  } else if constexpr (std::is_enum_v<T>) {
+    const auto names = names_of(value);
+    value = static_cast<T>(std::ranges::find(names, from_json<std::string>(from)) - names.begin());
+  } else if constexpr (std::same_as<T, WallTime>) {
+    value = parse_iso_8601(from_json<std::string>(from)).value_or(value);
+  } else if constexpr (Text<T>) {
+    value = from.is_string() ? printable(from.get_string()) : "-";
+  } else if constexpr (std::is_arithmetic_v<T>) {
+    boost::system::error_code error;
+    value = from.to_number<T>(error);
+    if (error) value = std::numeric_limits<T>::quiet_NaN();  // 0 for integers
+  } else if constexpr (Optional<T>) {
+    if (!from.is_null()) value = from_json<typename T::value_type>(from);
+  } else if constexpr (Described<T>) {
+    for_each_member<T>([&](auto member) {
+      auto& each = value.*member.pointer;
+      each = from_json<std::remove_cvref_t<decltype(each)>>(part(from, member.name));
+    });
+  } else if constexpr (Named<T>) {
+    if (!from.is_object()) return value;
+    for (const auto& [name, each] : from.get_object()) {
+      value.insert(value.end(),
+                   {printable(name), from_json<typename T::value_type::second_type>(each)});
+    }
+  } else if (from.is_array()) {
+    for (const auto& each : from.get_array())
+      value.push_back(from_json<typename T::value_type>(each));
+  }
+  return value;
+}
+
+// ── For people ──
+
+/// A printable() string, a rounded number, "yes" or "no". "-" for anything else.
+[[nodiscard]] std::string word(const boost::json::value& value);
+[[nodiscard]] std::string word(const auto& value) { return word(to_json(value)); }
+
+/// Puts the word() of each value into `form`.
+[[nodiscard]] std::string phrase(std::string_view form, const auto&... values) {
+  return fmt::format(fmt::runtime(form), word(values)...);
+}
+
+}  // namespace hogwild::http
