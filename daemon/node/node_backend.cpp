@@ -12,6 +12,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/node/node.hpp"
+#include "daemon/options/option_table.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "daemon/training/run_model.hpp"
@@ -138,57 +139,10 @@ void NodeBackend::set_access() {
 http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {base_.log.lines(query)}; }
 
 http::Config NodeBackend::config() const {
-  const NodeOptions& options = base_.options;
-  http::Config settings;
-  const auto source = [&](const std::string& name) -> std::string {
-    const auto given = options.given.find(name);
-    if (given == options.given.end()) return "default";
-    return given->second.starts_with("--")         ? "flag"
-           : given->second.starts_with("HOGWILD_") ? "environment"
-                                                   : "file";
-  };
-  const auto add = [&](const std::string& name, const auto& value) {
-    settings.add(name, boost::json::value_from(value), source(name));
-  };
-  const auto add_text = [&](const std::string& name, const std::string& text) {
-    add(name, text.empty() ? std::nullopt : std::optional(text));
-  };
-  std::vector<std::string> seeds;
-  for (const HostPort& seed : options.join) seeds.push_back(seed.text());
-  add("name", options.name);
-  add("gossip", options.gossip.text());
-  add("http", options.http.text());
-  add("join", seeds);
-  add_text("advertise", options.advertise ? options.advertise->text() : "");
-  add("cluster", options.cluster);
-  add_text("key-file", options.key_file);
-  add("insecure", options.insecure);
-  add_text("join-timeout", options.join_timeout ? http::duration_text(*options.join_timeout) : "");
-  add("threads", options.learn.threads);
-  add("instructions", sgd::to_string(options.learn.instructions));
-  add("bandwidth", http::bandwidth_text(options.bandwidth_bits_per_second));
-  add("rate", options.rate);
-  add_text("out", options.out);
-  add_text("state", options.state);
-  add("checkpoint-interval", http::duration_text(options.checkpoint_interval));
-  add_text("upload", options.upload.empty() ? "none" : options.upload);
-  add_text("ca-file", options.ca_file);
-  add_text("http-token-file", options.http_token_file);
-  add("http-host", options.http_hosts);
-  add_text("http-cert", options.http_cert);
-  add_text("http-key", options.http_key);
-  add("metrics-per-peer", options.metrics_per_peer);
-  add_text("on-finish", options.on_finish == OnFinish::kServe ? "serve" : "exit");
-  add("log-level", static_cast<int>(base_.log.level()));
-  add_text("log-format", options.log.format == LogFormat::kJson ? "json" : "text");
-  add_text("log-file", options.log.file);
-  const sgd::RunInfo* info = base_.run().info();
-  // Before there is a run: what this node would bring to one that it begins.
-  auto of_run = run_settings(info == nullptr ? base_.run().options().settings : info->settings);
-  for (const auto& [name, value] : of_run) {
-    settings.add(name, value, info == nullptr ? source(name) : "cluster");
-  }
-  return settings;
+  const sgd::Run& run = base_.run();
+  const bool has_run = run.info() != nullptr;
+  return config_of(base_.options,
+                   run_settings(has_run ? run.info()->settings : run.options().settings), has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {
@@ -411,6 +365,7 @@ http::Done NodeBackend::request_join(const HostPort& peer) {
 }
 
 http::Done NodeBackend::set_log_level(int level) {
+  base_.options.log.level = level;
   base_.log.set_level(static_cast<LogLevel>(level));
   return {};
 }

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "daemon/options/option_table.hpp"
+#include "http/json.hpp"
 #include "http/status.hpp"
 #include "http/url.hpp"
 #include "sgd/learn/rule.hpp"
@@ -86,7 +87,7 @@ inline Read<UpdatesOrTime> read_interval(const OptionSpec& option, std::string_v
 }
 
 /// `drop=.1,dup=.05,reorder=.1,seed=7`, or some of these parts in any order.
-inline Read<FaultSpec> read_fault(std::string_view text) {
+inline Read<FaultSpec> read_fault(const OptionSpec&, std::string_view text) {
   FaultSpec fault;
   for (bool is_more = true; is_more;) {
     is_more = text.contains(',');
@@ -136,8 +137,6 @@ Read<T> read_value(const OptionSpec& option, std::string_view text) {
                     "a time with its unit, such as 5ms, 60s or 2m");
   } else if constexpr (std::same_as<T, UpdatesOrTime>) {
     return read_interval(option, text);
-  } else if constexpr (std::same_as<T, FaultSpec>) {
-    return read_fault(text);
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
   } else {
@@ -166,26 +165,69 @@ Read<void> set_option(const OptionSpec& option, std::string_view text, Options& 
   return {};
 }
 
+/// The opposite of a reader: a value as JSON. Times and rates keep their units.
+template <typename T>
+boost::json::value shown_as_json(const OptionSpec& option, const T& value) {
+  using boost::json::string;
+  if constexpr (http::Optional<T>) {
+    return value ? shown_as_json(option, *value) : nullptr;
+  } else if constexpr (std::same_as<T, sgd::InstructionPath>) {
+    return string(sgd::to_string(value));
+  } else if constexpr (std::is_enum_v<T>) {
+    return string(kWords<T>[static_cast<std::size_t>(value)]);
+  } else if constexpr (std::same_as<T, Duration>) {
+    return string(http::duration_text(value));
+  } else if constexpr (requires { value.text(); }) {
+    return string(value.text());
+  } else if constexpr (std::convertible_to<T, std::string>) {
+    const std::string text = value.empty() ? std::string(option.standard) : std::string(value);
+    return text.empty() ? boost::json::value() : string(text);
+  } else if constexpr (http::List<T>) {
+    boost::json::array list;
+    for (const auto& each : value) list.push_back(shown_as_json(option, each));
+    return list;
+  } else {
+    if (option.value != "RATE") return value;
+    return string(http::bandwidth_text(static_cast<std::uint64_t>(value)));
+  }
+}
+
 template <auto... kPath>
 using MemberAt = std::remove_cvref_t<decltype((std::declval<Options&>().*....*kPath))>;
 
-/// The target of an option with the reader kRead: a member, or a list of such values.
+/// For decltype: the type itself, or the one in an optional.
+template <typename T>
+T value_in(T);
+template <typename T>
+T value_in(std::optional<T>);
+
+/// The target of an option that /v1/config leaves out, with the reader kRead: a member, or a list
+/// of such values.
 template <auto kRead, auto... kPath>
-constexpr OptionTarget read_by() {
+constexpr OptionTarget hidden() {
   using Value = std::remove_cvref_t<decltype(*kRead({}, {}))>;
   return {.set = set_option<kRead, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
+}
+
+/// The same for an option that is shown, if nodes have it.
+template <auto kRead, auto... kPath>
+constexpr OptionTarget read_by() {
+  OptionTarget target = hidden<kRead, kPath...>();
+  if constexpr (requires(const NodeOptions& node) { (node.*....*kPath); }) {
+    target.show = [](const OptionSpec& option, const NodeOptions& node) {
+      return shown_as_json(option, (node.*....*kPath));
+    };
+  }
+  return target;
 }
 
 /// The target of an option whose reader follows from the type of the member.
 template <auto... kPath>
 constexpr OptionTarget into() {
-  using Member = MemberAt<kPath...>;
-  if constexpr (requires(Member member) { member.has_value(); }) {
-    using Value = typename Member::value_type;
-    return {.set = set_option<read_value<Value>, kPath...>, .choices = kWords<Value>};
-  } else {
-    return {.set = set_option<read_value<Member>, kPath...>, .choices = kWords<Member>};
-  }
+  using Value = decltype(value_in(std::declval<MemberAt<kPath...>>()));
+  OptionTarget target = read_by<read_value<Value>, kPath...>();
+  target.choices = kWords<Value>;
+  return target;
 }
 
 // Readers of options whose type is not enough.

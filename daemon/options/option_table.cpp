@@ -24,7 +24,7 @@ constexpr double kAnyUnsigned = 1.8446744073709552e19;
 
 // clang-format off
 /// Name, value, commands, default as it is typed or else in words; meaning; where it goes, its
-/// range, and the commands that need it.
+/// range, and the commands that need it. Names of columns are hidden: strangers may read /v1/config.
 constexpr OptionSpec kTable[] = {
     // What is learned, from what.
     {"train", "DATA", kLearning, {}, "none",
@@ -43,11 +43,11 @@ constexpr OptionSpec kTable[] = {
      into<&Options::learn, &LearnOptions::from>()},
     {"label", "COLUMN", kLearning | kDataConvertCommand, {}, "the column named label",
      "The column of a CSV table to predict: numbers, or names of classes.",
-     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
+     hidden<read_value<std::string>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kLearning | kDataConvertCommand, {}, "found out from their values",
      "What columns of CSV are: numeric, date, categorical, text, ignored, or weight (how much each "
      "row counts).",
-     read_by<read_column, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
+     hidden<read_column, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
     {"fit", "FILE", kDataConvertCommand, {}, "not written",
      "Write the recipe to this file. It keeps how columns and words became features. Use it with "
      "--recipe on test data and new data.",
@@ -331,7 +331,7 @@ constexpr OptionSpec kTable[] = {
     {"fault", "SPEC", kNodes, {}, "none",
      "For tests: drop, duplicate and reorder incoming datagrams "
      "(drop=.1,dup=.05,reorder=.1,seed=7).",
-     into<&Options::fault>()},
+     hidden<read_fault, &Options::fault>()},
     {"add-to", "FILE", kKeygenCommand, {}, "none",
      "Step 1 of a change of keys: add a new key, which only decrypts. Copy the file to all "
      "nodes before the next step.",
@@ -464,6 +464,26 @@ std::string environment_key(std::string_view option_name) {
   std::string key = "HOGWILD_";
   for (const char c : option_name) key += c == '-' ? '_' : static_cast<char>(std::toupper(c));
   return key;
+}
+
+http::Config config_of(const NodeOptions& options, const boost::json::object& of_run,
+                       bool has_run) {
+  const auto source_of = [&](std::string_view name) {
+    const auto given = options.given.find(name);
+    if (given == options.given.end()) return "default";
+    if (given->second == environment_key(name)) return "environment";
+    return given->second.starts_with("--") ? "flag" : "file";
+  };
+  http::Config config;
+  for (const OptionSpec& option : kTable) {
+    const auto show = option.target.show;
+    if (show == nullptr || !option.belongs_to(kNodeCommand) || of_run.contains(option.name))
+      continue;
+    config.add(option.name, show(option, options), source_of(option.name));
+  }
+  for (const auto& [name, value] : of_run)
+    config.add(name, value, has_run ? "cluster" : source_of(name));
+  return config;
 }
 
 std::string range_text(const OptionSpec& option) {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "daemon/options/options.hpp"
+#include "http/status.hpp"
 
 namespace hogwild::daemon {
 
@@ -28,6 +29,8 @@ struct OptionTarget {
   OptionSetter set = nullptr;                      ///< never null in the tables
   std::span<const std::string_view> choices = {};  ///< empty: any text that `set` takes
   bool repeatable = false;
+  /// The value for /v1/config. Null: the option is not shown.
+  boost::json::value (*show)(const OptionSpec&, const NodeOptions&) = nullptr;
 };
 
 /// One option: all that --help prints, that values are checked against, and where they go.
@@ -65,6 +68,10 @@ struct CommandSpec {
 [[nodiscard]] const OptionSpec* find_option(std::string_view name);
 /// `HOGWILD_MAX_TIME` of `max-time`.
 [[nodiscard]] std::string environment_key(std::string_view option_name);
+/// The options of a node that is running, and after them the settings of its run. Those have the
+/// source "cluster" if `has_run`; else they are what the node would bring to a run.
+[[nodiscard]] http::Config config_of(const NodeOptions& options, const boost::json::object& of_run,
+                                     bool has_run);
 /// `0 to 1000`, `1ms to 1h`: the range as in --help and errors. Empty without one.
 [[nodiscard]] std::string range_text(const OptionSpec& option);
 /// `async or idle`; empty if any text may be given.
