@@ -94,47 +94,23 @@ void print_line(std::string_view text) {
   if (!text.ends_with('\n')) say(stdout, "\n");
 }
 
-// ── Once ──
+// ── What shows something ──
 
-std::string target_of(Command command) {
-  return command == kMembersCommand ? "/v1/members" : "/v1/status";
-}
-
-/// What the command shows people of the node now.
-std::expected<std::string, Failure> screen(const NodeClient& node, Command command) {
-  if (command == kMembersCommand) return node.ask(target_of(command), "text/plain");
-  const auto status = node.get<http::NodeStatus>(target_of(command));
-  if (!status) return std::unexpected(status.error());
-  return http::status_summary(*status, node.options.is_tls ? "https" : "http");
-}
-
-int show_once(const NodeClient& node) {
-  const Options& options = node.options;
-  std::expected<std::string, Failure> text;
-  if (options.format == OutputFormat::kJson) {
-    text = node.ask(target_of(options.command), "application/json");
-  } else if (const auto terminal = terminal_size(STDOUT_FILENO)) {
-    text = screen(node, options.command);
-    if (text) *text = http::clipped(*text, terminal->columns, text->size());
-  } else {
-    text = node.ask(target_of(options.command), "text/plain");
-  }
-  if (!text) return complain(words_of(options.command), text.error().text, text.error().exit_code);
-  print_line(*text);
-  return kDone;
-}
-
-// ── Again and again ──
-
-/// Asks a node again and again. Redraws a terminal, and appends lines to anything else.
-class Watch {
+/// Shows the status or the members of a node. With --watch it redraws a terminal, and appends lines
+/// to anything else.
+class NodeView {
  public:
-  explicit Watch(const NodeClient& node)
-      : node_(node), options_(node.options), terminal_(terminal_size(STDOUT_FILENO)) {}
+  explicit NodeView(const NodeClient& node) : node_(node), options_(node.options) {}
 
-  int run() {
-    const bool is_redrawn = terminal_ && options_.format == OutputFormat::kText;
-    if (is_redrawn) {
+  int show_once() {
+    const auto text = next_text();
+    if (!text) return fail(text.error());
+    print_line(is_screen_ ? http::clipped(*text, size().columns, text->size()) : *text);
+    return kDone;
+  }
+
+  int watch() {
+    if (is_screen_) {
       say(stdout, "\x1b[2J");
       // The prompt comes below what was drawn.
       static_cast<void>(std::signal(SIGINT, [](int) {
@@ -142,61 +118,54 @@ class Watch {
         ::_exit(kInterrupted);
       }));
     }
-    auto heard = Clock::now();
-    for (;; std::this_thread::sleep_for(options_.interval)) {
-      const auto shown = is_redrawn ? draw() : append();
-      if (std::ferror(stdout) != 0) {
-        if (errno == EPIPE) end_of_pipe();
-        return complain(words_of(options_.command), "cannot write to standard output", kFailed);
-      }
-      if (shown) {
-        has_answered_ = true;
+    std::optional<Clock::time_point> heard;
+    for (std::string frame;; std::this_thread::sleep_for(options_.interval)) {
+      const auto text = next_text();
+      if (text) {
         heard = Clock::now();
-        continue;
-      }
-      const Failure& failure = shown.error();
-      if (has_answered_ && failure.is_gone) return node_has_ended(is_redrawn);
-      if (!has_answered_ || Clock::now() - heard > kLongestSilence) {
-        return complain(words_of(options_.command), failure.text, failure.exit_code);
-      }
-      if (is_redrawn) {
-        redraw(frame_ + "\n" + failure.text + "; trying again\n", terminal_.value());
+        frame = *text;
+        is_screen_ ? redraw(frame, size()) : say(stdout, "{}", frame);
+      } else if (heard && text.error().is_gone) {
+        return node_has_ended();
+      } else if (!heard || Clock::now() - *heard > kLongestSilence) {
+        return fail(text.error());
+      } else if (is_screen_) {
+        redraw(frame + "\n" + text.error().text + "; trying again\n", size());
       } else {
-        complain(words_of(options_.command), failure.text + "; trying again", kDone);
+        fail({text.error().text + "; trying again", kDone});
       }
+      if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) continue;
+      if (errno == EPIPE) end_of_pipe();
+      return fail({"cannot write to standard output"});
     }
   }
 
  private:
-  std::expected<void, Failure> draw() {
-    terminal_ = terminal_size(STDOUT_FILENO).value_or(TerminalSize{});
-    auto text = screen(node_, options_.command);
-    if (!text) return std::unexpected(text.error());
-    frame_ = std::move(*text);
-    redraw(frame_, *terminal_);
-    return {};
-  }
+  static TerminalSize size() { return terminal_size(STDOUT_FILENO).value_or(TerminalSize()); }
 
-  std::expected<void, Failure> append() {
-    if (options_.format == OutputFormat::kJson) {
-      const auto body = node_.ask(target_of(options_.command), "application/json");
-      if (!body) return std::unexpected(body.error());
-      print_line(*body);
-    } else if (options_.command == kMembersCommand) {
-      const auto list = node_.get<http::MemberList>("/v1/members");
-      if (!list) return std::unexpected(list.error());
-      say(stdout, "{}", http::changes_text(std::exchange(members_, *list), *list, wall_now()));
-    } else {
-      const auto status = node_.get<http::NodeStatus>("/v1/status");
+  /// Whole lines.
+  std::expected<std::string, Failure> next_text() {
+    const bool is_status = options_.command == kStatusCommand;
+    const char* const target = is_status ? "/v1/status" : "/v1/members";
+    if (options_.format == OutputFormat::kJson) return node_.ask(target, "application/json");
+    if (is_status && (is_screen_ || options_.watch)) {
+      const auto status = node_.get<http::NodeStatus>(target);
       if (!status) return std::unexpected(status.error());
-      print_line(http::status_line(*status, wall_now()));
+      return is_screen_ ? http::status_summary(*status, options_.is_tls ? "https" : "http")
+                        : http::status_line(*status, wall_now()) + '\n';
     }
-    std::fflush(stdout);
-    return {};
+    if (is_screen_ || !options_.watch) return node_.ask(target, "text/plain");
+    const auto list = node_.get<http::MemberList>(target);
+    if (!list) return std::unexpected(list.error());
+    return http::changes_text(std::exchange(members_, *list), *list, wall_now());
   }
 
-  [[nodiscard]] int node_has_ended(bool is_redrawn) const {
-    if (is_redrawn) say(stdout, "\n");
+  int fail(const Failure& failure) const {
+    return complain(words_of(options_.command), failure.text, failure.exit_code);
+  }
+
+  [[nodiscard]] int node_has_ended() const {
+    if (is_screen_) say(stdout, "\n");
     std::fflush(stdout);
     say(stderr, "hogwild {}: {} has ended\n", words_of(options_.command), options_.nodes[0].text());
     return kDone;
@@ -204,10 +173,8 @@ class Watch {
 
   const NodeClient& node_;
   const Options& options_;
-  std::optional<TerminalSize> terminal_;
-  std::string frame_;
+  const bool is_screen_ = options_.format == OutputFormat::kText && terminal_size(STDOUT_FILENO);
   http::MemberList members_;  ///< of the last answer
-  bool has_answered_ = false;
 };
 
 // ── What changes something ──
@@ -293,7 +260,7 @@ int run_client(Options options) {
   if (is_change && !token) token = token_of_node(options);
   const NodeClient node{options, std::move(token)};
   if (is_change) return act(node);
-  return options.watch ? Watch(node).run() : show_once(node);
+  return options.watch ? NodeView(node).watch() : NodeView(node).show_once();
 }
 
 }  // namespace hogwild::daemon
