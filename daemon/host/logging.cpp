@@ -4,10 +4,12 @@
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/base_sink.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <utility>
 
@@ -43,6 +45,37 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
 
 }  // namespace
 
+/// The lines of /v1/logs. It has a lock of its own, so that readers never wait for a disk.
+class LogRing {
+ public:
+  void push(http::WallTime time, LogLevel level, std::string_view text) {
+    const std::scoped_lock lock(mutex_);
+    auto& lines = levels_[static_cast<std::size_t>(level)];
+    if (lines.size() == Logging::kRingLinesPerLevel) lines.pop_front();
+    lines.push_back({++last_sequence_, time, static_cast<int>(level), std::string(text)});
+  }
+
+  std::vector<http::LogLine> lines(const http::LogQuery& query) {
+    std::vector<http::LogLine> found;
+    const std::scoped_lock lock(mutex_);
+    for (const auto& lines : std::span(levels_).first(static_cast<std::size_t>(query.level) + 1)) {
+      // The newest `limit` of all levels are among the newest `limit` of each.
+      for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
+        if (lines[i].sequence > query.since) found.push_back(lines[i]);
+      }
+    }
+    std::ranges::sort(found, std::greater(), &http::LogLine::sequence);
+    found.resize(std::min(found.size(), query.limit));
+    std::ranges::reverse(found);
+    return found;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::uint64_t last_sequence_ = 0;
+  std::array<std::deque<http::LogLine>, kLogLevelCount> levels_;
+};
+
 /// Where lines go. spdlog's thread holds the lock of its base while it writes one.
 class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
@@ -68,7 +101,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
   // Any thread, relaxed: a line more or less at the switch is harmless
   std::atomic<LogLevel> level;
   // Any thread, locked inside
-  LogRing ring{Logging::kRingLinesPerLevel};
+  LogRing ring;
   // With the lock
   Console console;
   std::string prefix;  ///< these two as in LogOptions
@@ -90,7 +123,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
     }
     if (is_for_files) {
       all.append(line_level, text);
-      ring.push(message.time, line_level, std::string(text));
+      ring.push(floor<std::chrono::milliseconds>(message.time), line_level, text);
     }
     ++handled_;
     has_handled_.notify_all();

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "daemon/host/log_line.hpp"
-#include "daemon/host/log_ring.hpp"
+#include "http/status.hpp"
 
 namespace spdlog {
 class async_logger;
@@ -57,6 +57,8 @@ class Logging {
   [[nodiscard]] LogLevel level() const;
   void set_level(LogLevel level);
 
+  /// The latest lines, oldest first. Memory holds kRingLinesPerLevel of each level, so frequent
+  /// lines do not displace rare ones.
   [[nodiscard]] std::vector<http::LogLine> lines(const http::LogQuery& query) const;
 
   /// From now on both files of a run are written in `directory`, under temporary names, beginning

@@ -91,12 +91,11 @@ void RunData::tell_progress(Instant start) {
   node_.after(kLoadNews, [this, start] {
     if (loading_since_ != start) return;
     const double seconds = std::chrono::duration<double>(NodeBase::Clock::now() - start).count();
-    const LoadCounts counts = load_counts(progress_, seconds);
     node_.log.event(LogLevel::kEvaluations, "data_loading",
-                    {{"bytes", counts.bytes},
-                     {"total_bytes", counts.total_bytes},
-                     {"percent", percent_loaded(counts)},
-                     {"rows", counts.rows},
+                    {{"bytes", progress_.bytes.load()},
+                     {"total_bytes", progress_.total_bytes.load()},
+                     {"percent", percent_loaded(progress_)},
+                     {"rows", progress_.rows.load()},
                      {"seconds", seconds}});
     tell_progress(start);
   });

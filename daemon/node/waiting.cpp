@@ -75,7 +75,7 @@ std::optional<std::string> Waiting::text() const {
     return "the members of the run";
   }
   if (data_.is_loading()) {
-    const std::string percent = percent_loaded(load_counts(data_.progress(), 0));
+    const std::string percent = percent_loaded(data_.progress());
     return percent.empty() ? "its data" : "its data, of which " + percent + " % are read";
   }
   if (is_joining()) {
