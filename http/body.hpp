@@ -2,6 +2,7 @@
 
 #include <filesystem>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -26,5 +27,16 @@ inline constexpr std::string_view kBinaryType = "application/octet-stream";
   if (name.ends_with(".html")) return kHtmlType;
   return name.ends_with(".bin") ? kBinaryType : kTextType;
 }
+
+/// A file that the build put into the program (http/page/embed.py makes the list).
+struct EmbeddedFile {
+  std::string_view name;
+  std::string_view type;    ///< The value of Content-Type.
+  std::string_view digest;  ///< Of its bytes, in hex.
+  std::string_view plain;
+  std::string_view packed;  ///< With gzip.
+};
+
+[[nodiscard]] std::span<const EmbeddedFile> embedded_files();
 
 }  // namespace hogwild::http

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/beast/core/file_posix.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
@@ -9,7 +10,9 @@
 #include <chrono>
 #include <cstdint>
 #include <expected>
+#include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,6 +22,17 @@
 #include "http/numbers.hpp"
 
 namespace hogwild::http {
+
+/// For TLS 1.2 and later. Errors are sentences that name the file.
+using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
+
+/// For a client that trusts the authorities in the PEM file `authorities`, or if that is empty,
+/// those of the system (or of SSL_CERT_FILE, SSL_CERT_DIR).
+[[nodiscard]] std::expected<TlsContext, std::string> client_tls(
+    const std::filesystem::path& authorities);
+/// For a server with this certificate, its chain behind it, and its key, both PEM.
+[[nodiscard]] std::expected<TlsContext, std::string> server_tls(
+    const std::filesystem::path& certificate, const std::filesystem::path& key);
 
 /// A TCP connection, with or without TLS, for the server, the client and the uploader.
 ///

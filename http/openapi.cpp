@@ -1,10 +1,11 @@
-#include "http/openapi.hpp"
+// The OpenAPI document: paths from the routes, and schemas from the descriptions of the answers.
 
 #include <algorithm>
 #include <boost/json.hpp>
 #include <utility>
 
 #include "http/json.hpp"
+#include "http/router.hpp"
 
 namespace hogwild::http {
 namespace {

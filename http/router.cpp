@@ -9,9 +9,7 @@
 #include <optional>
 #include <utility>
 
-#include "http/assets.hpp"
 #include "http/json.hpp"
-#include "http/openapi.hpp"
 #include "http/status_text.hpp"
 #include "http/url.hpp"
 

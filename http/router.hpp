@@ -3,6 +3,7 @@
 #include <array>
 #include <cstddef>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -46,5 +47,8 @@ struct Route {
   /// Changes need the token, and may have their parameters in a JSON body.
   [[nodiscard]] bool is_change() const { return answer.empty(); }
 };
+
+/// An OpenAPI 3.1 document of `routes`, with a schema for each JSON answer.
+[[nodiscard]] std::string openapi_document(std::span<const Route> routes);
 
 }  // namespace hogwild::http

@@ -15,7 +15,6 @@
 #include "http/connection.hpp"
 #include "http/lookup.hpp"
 #include "http/text.hpp"
-#include "http/tls.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -163,7 +163,7 @@ class LocalSwarm {
   }
 
  private:
-  struct Node {
+  struct Child {
     pid_t id = 0;
     Ports ports{};
   };
@@ -394,7 +394,7 @@ class LocalSwarm {
 
   [[nodiscard]] int watch() const {
     std::vector<HostPort> endpoints;
-    for (const Node& node : nodes_) {
+    for (const Child& node : nodes_) {
       if (node.ports.http != 0) endpoints.push_back({"127.0.0.1", node.ports.http});
     }
     return watch_own_nodes(options_, endpoints);
@@ -405,8 +405,8 @@ class LocalSwarm {
   /// Until all have ended, or a signal asks for the end.
   int follow() {
     int watched = -1;
-    int failure = kDone;         // of the first node that failed
-    const Node* done = nullptr;  // a node that has a result
+    int failure = kDone;          // of the first node that failed
+    const Child* done = nullptr;  // a node that has a result
     for (std::size_t left = nodes_.size(); left > 0 || watched < 0;) {
       std::fflush(stdout);
       const auto ended = children_.wait(left > 0 ? std::nullopt : std::optional(kLongestResult));
@@ -419,7 +419,7 @@ class LocalSwarm {
         continue;
       }
       --left;
-      const auto node = std::ranges::find(nodes_, ended->id, &Node::id);
+      const auto node = std::ranges::find(nodes_, ended->id, &Child::id);
       if (ended->exit_code == kDone) {
         done = &*node;
         continue;
@@ -454,7 +454,7 @@ class LocalSwarm {
 
   Options options_;
   bool is_demo_;
-  std::vector<Node> nodes_;
+  std::vector<Child> nodes_;
   unsigned cpus_ = 0;  ///< to be shared out; 0: each node has as many threads as were asked for
   Children children_;
   pid_t watcher_ = 0;

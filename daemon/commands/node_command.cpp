@@ -27,7 +27,7 @@
 #include "daemon/training/checkpoint_file.hpp"
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
-#include "http/tls.hpp"
+#include "http/connection.hpp"
 
 namespace hogwild::daemon {
 namespace {

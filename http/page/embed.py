@@ -1,7 +1,7 @@
 """Puts files into the program: embed.py OUTPUT.cpp FILE...
 
 Writes OUTPUT.cpp, which includes each file byte for byte (.incbin) as it is and packed with gzip, and lists them for
-http/assets.hpp. The packed forms are written beside OUTPUT.cpp. The tag of a file is made of its bytes alone, so that
+http/body.hpp. The packed forms are written beside OUTPUT.cpp. The tag of a file is made of its bytes alone, so that
 two builds of the same files agree.
 """
 
@@ -14,7 +14,7 @@ TYPES = {".css": "text/css; charset=utf-8", ".html": "text/html; charset=utf-8",
          ".json": "application/json", ".svg": "image/svg+xml"}
 
 HEAD = '''// Made by embed.py.
-#include "http/assets.hpp"
+#include "http/body.hpp"
 
 namespace hogwild::http {
 namespace {
