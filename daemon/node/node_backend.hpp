@@ -109,9 +109,9 @@ class NodeBackend final : public http::Backend {
   mutable std::map<std::uint64_t, sgd::OriginId> origins_;
   /// Of the test rows with this fingerprint: what status() shows of them.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
-  std::size_t told_points_ = 0;                           ///< of the history
-  std::pair<std::uint64_t, std::uint64_t> told_leaders_;  ///< short ids: evaluator, coordinator
-  std::shared_ptr<ReadyModel> ready_model_;               ///< what predictions are made with
+  std::size_t told_points_ = 0;                       ///< of the history
+  std::pair<sgd::PeerId, sgd::PeerId> told_leaders_;  ///< evaluator, coordinator
+  std::shared_ptr<ReadyModel> ready_model_;           ///< what predictions are made with
   /// Each job holds a copy, so use_count() is one more than the number of jobs.
   using Ticket = std::shared_ptr<std::monostate>;
   Ticket exports_ = std::make_shared<std::monostate>();

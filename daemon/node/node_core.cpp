@@ -59,7 +59,7 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
     : self_(options.self.id.short_id()),
       channel_(options.cluster, self_, options.keys),
       swim_(options.swim, options.self, options.random_seed, now),
-      run_(with_name_key(options.run, options.self.name), options.self.id.short_id(),
+      run_(with_name_key(options.run, options.self.name), sgd::PeerId(self_),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
       rate_(options.most_bytes_per_second, now),
       hints_(kMostHintsPerSecond, kMostHintsPerSecond) {}
@@ -100,7 +100,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
     peer.receipt = {counts.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.arrivals.heard(counts.receipt);
   }
-  call_run(now, out, &sgd::Run::on_datagram, sender, payload);
+  call_run(now, out, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
 }
 
 Bytes NodeCore::on_stream_request(Endpoint from, std::span<const std::byte> request, Instant now,
@@ -113,7 +113,7 @@ Bytes NodeCore::on_stream_request(Endpoint from, std::span<const std::byte> requ
   const Channel channel = opened->envelope.channel;
   Bytes reply;
   if (channel == Channel::kReplication) {
-    reply = run_.on_request(opened->envelope.sender, opened->payload, now);
+    reply = run_.on_request(sgd::PeerId(opened->envelope.sender), opened->payload, now);
   } else {
     membership::Outbox wanted;
     reply = swim_.on_stream_request(from, opened->envelope.sender, opened->payload, now, wanted);
@@ -271,7 +271,7 @@ void NodeCore::route(membership::Outbox& wanted, Instant now, NodeOutbox& out) {
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
     if (member.is_self || !(member.is_live() || member.is_lost)) continue;
-    members.push_back({member.short_id(), member.profile.start_time_unix_ms,
+    members.push_back({sgd::PeerId(member.short_id()), member.profile.start_time_unix_ms,
                        key_of(member.profile.name), member.is_lost});
   }
   call_run(now, out, &sgd::Run::set_members, members);
@@ -286,13 +286,14 @@ void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
       rate_.repaired(datagram.bytes.size());
     }
     PeerCounts counts{.sent = 1, .receipt = {}};
-    if (const auto peer = peers_.find(datagram.to); peer != peers_.end()) {
+    if (const auto peer = peers_.find(datagram.to.bits); peer != peers_.end()) {
       counts.sent += static_cast<std::uint32_t>(peer->second.datagrams_sent_total);
       counts.receipt = peer->second.receipt;
     }
     const auto bytes = std::as_bytes(std::span(&counts, 1));
     datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
-    send_to_peer(datagram.to, wrap(Channel::kReplication, datagram.to, datagram.bytes, out), out);
+    send_to_peer(datagram.to, wrap(Channel::kReplication, datagram.to.bits, datagram.bytes, out),
+                 out);
   }
   // What goes to many is sealed once: the same bytes to each.
   if (!wanted.broadcast_to.empty()) {
@@ -307,11 +308,11 @@ void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
     }
   }
   for (const sgd::PeerRequest& request : wanted.requests) {
-    const membership::Member* member = swim_.members().find(request.to);
+    const membership::Member* member = swim_.members().find(request.to.bits);
     // Without an address, the request fails like one without an answer.
     const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
-    open_stream(to, request.to, Channel::kReplication, request.token, request.bytes, kPieceTimeout,
-                out);
+    open_stream(to, request.to.bits, Channel::kReplication, request.token, request.bytes,
+                kPieceTimeout, out);
   }
   for (sgd::Arrival& piece : wanted.pieces) out.pieces.push_back(std::move(piece));
   for (sgd::RunEvent& event : wanted.events) out.run_events.push_back(std::move(event));
@@ -353,17 +354,17 @@ void NodeCore::send(Endpoint to, Channel channel, Wrapped datagrams, NodeOutbox&
   rate_.sent(datagrams.size);
 }
 
-void NodeCore::send_to_peer(std::uint64_t peer, Wrapped datagrams, NodeOutbox& out) {
-  const membership::Member* receiver = swim_.members().find(peer);
+void NodeCore::send_to_peer(sgd::PeerId peer, Wrapped datagrams, NodeOutbox& out) {
+  const membership::Member* receiver = swim_.members().find(peer.bits);
   const Endpoint to = receiver == nullptr ? Endpoint{} : data_endpoint_of(*receiver);
   if (datagrams.size == 0 || to.port == 0) return;
-  if (peers_.size() >= kMostPeers && !peers_.contains(peer)) {
+  if (peers_.size() >= kMostPeers && !peers_.contains(peer.bits)) {
     std::erase_if(peers_, [&](const auto& entry) {
       const membership::Member* member = swim_.members().find(entry.first);
       return member == nullptr || !member->is_live();
     });
   }
-  PeerTraffic& traffic = peers_[peer];
+  PeerTraffic& traffic = peers_[peer.bits];
   const std::size_t count = (datagrams.size + datagrams.segment - 1) / datagrams.segment;
   traffic.datagrams_sent_total += count;
   traffic.bytes_sent_total += datagrams.size;
@@ -428,9 +429,9 @@ double NodeCore::lookahead(Instant now) const {
   return sgd::lookahead_with_latency(lookahead, *middle / 2, interval_s);
 }
 
-std::string NodeCore::name_of(std::uint64_t short_id) const {
-  const membership::Member* member = swim_.members().find(short_id);
-  return member == nullptr ? membership::short_id_to_string(short_id) : member->profile.name;
+std::string NodeCore::name_of(sgd::PeerId peer) const {
+  const membership::Member* member = swim_.members().find(peer.bits);
+  return member == nullptr ? membership::short_id_to_string(peer.bits) : member->profile.name;
 }
 
 }  // namespace hogwild::daemon

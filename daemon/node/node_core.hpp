@@ -187,7 +187,7 @@ class NodeCore {
   [[nodiscard]] const std::vector<RefusedBy>& refused_by() const { return refused_by_; }
   [[nodiscard]] const std::map<std::uint64_t, PeerTraffic>& peer_traffic() const { return peers_; }
   /// The name of the member, or its short id in hex if it is unknown.
-  [[nodiscard]] std::string name_of(std::uint64_t short_id) const;
+  [[nodiscard]] std::string name_of(sgd::PeerId peer) const;
 
  private:
   /// Calls `swim.step(arguments..., now, outbox)`, and sends what it wants.
@@ -206,7 +206,7 @@ class NodeCore {
   /// Several, in as few parts as their sizes allow.
   [[nodiscard]] std::vector<Wrapped> wrap_all(const sgd::DatagramBatch& payloads, NodeOutbox& out);
   void send(Endpoint to, Channel channel, Wrapped datagrams, NodeOutbox& out);
-  void send_to_peer(std::uint64_t peer, Wrapped datagrams, NodeOutbox& out);
+  void send_to_peer(sgd::PeerId peer, Wrapped datagrams, NodeOutbox& out);
   void adapt_rate(Instant now);
   void open_stream(Endpoint to, std::uint64_t addressee, Channel channel, std::uint64_t token,
                    std::span<const std::byte> request, std::chrono::nanoseconds timeout,

@@ -199,13 +199,13 @@ http::ClusterInfo NodeBackend::cluster() const {
     if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
   }
   if (const sgd::PeerId nominee = run.nominee(); nominee != 0) {
-    const membership::Member* member = core.swim().members().find(nominee);
+    const membership::Member* member = core.swim().members().find(nominee.bits);
     if (member != nullptr) {
       cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
     }
   }
   if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !lacks_quorum(run)) {
-    if (const auto* member = core.swim().members().find(rounds->coordinator())) {
+    if (const auto* member = core.swim().members().find(rounds->coordinator().bits)) {
       cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
                              rounds->border().term, wall_time(rounds->coordinator_since()),
                              rounds->coordinator_reason()};
@@ -343,7 +343,7 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
     for (const std::uint16_t key : meta->keys) row.keys.push_back(key_id_text(key));
   }
   for (const membership::Accusation& accusation : member.suspected_by) {
-    row.suspected_by.push_back(base_.core->name_of(accusation.accuser));
+    row.suspected_by.push_back(base_.core->name_of(sgd::PeerId(accusation.accuser)));
   }
   row.incarnation = member.incarnation;
   if (const auto rtt = member.rtt.smoothed()) row.rtt_seconds = duration<double>(*rtt).count();
@@ -354,14 +354,15 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
     row.evidence = found->second.evidence;
   }
   const sgd::Run& run = base_.run();
-  if (run.rounds() != nullptr && run.rounds()->coordinator() == member.short_id()) {
+  const sgd::PeerId id(member.short_id());
+  if (run.rounds() != nullptr && run.rounds()->coordinator() == id) {
     row.roles.emplace_back("coordinator");
   }
-  if (run.nominee() == member.short_id()) row.roles.emplace_back("evaluator");
+  if (run.nominee() == id) row.roles.emplace_back("evaluator");
   if (!run.is_training()) return row;
   if (member.is_self) {
     row.updates_per_second = run.own_rate();
-  } else if (const sgd::Status* said = run.peers().status_of(member.short_id())) {
+  } else if (const sgd::Status* said = run.peers().status_of(id)) {
     row.updates_per_second = static_cast<double>(said->rate);
   }
   return row;
@@ -398,14 +399,16 @@ http::Deltas NodeBackend::deltas() const {
     http::DeltaPeer peer;
     peer.id = member == nullptr ? membership::short_id_to_string(id)
                                 : membership::to_string(member->profile.id);
-    peer.name = base_.core->name_of(id);
+    peer.name = base_.core->name_of(sgd::PeerId(id));
     peer.datagrams_sent_total = traffic.datagrams_sent_total;
     peer.datagrams_received_total = traffic.datagrams_received_total;
     peer.bytes_sent_total = traffic.bytes_sent_total;
     peer.bytes_received_total = traffic.bytes_received_total;
     const sgd::Run& run = base_.run();
-    peer.rejected_total = labelled(run.peers().rejections_of(id), /*with_zeros=*/false);
-    if (const sgd::Status* said = run.peers().status_of(id)) origins_[id] = said->origin;
+    peer.rejected_total =
+        labelled(run.peers().rejections_of(sgd::PeerId(id)), /*with_zeros=*/false);
+    if (const sgd::Status* said = run.peers().status_of(sgd::PeerId(id)))
+      origins_[id] = said->origin;
     if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
       const sgd::ReplicaCounters counters = run.replica()->counters_of(origin->second);
       peer.lost_total = counters.lost_total;

@@ -14,7 +14,7 @@ namespace hogwild::daemon {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr sgd::PeerId kAlone = 1;
+constexpr std::uint64_t kAlone = 1;
 /// The interval at which interruptions are noticed.
 constexpr std::chrono::duration<double> kLook(0.05);
 

@@ -246,7 +246,7 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   if (!has_parts_of(with_parts)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
-  info->id = own_.draw_id();
+  info->id = RunId(own_.draw_id());
   std::ranges::sort(founders);
   info->founders = std::move(founders);
   return std::move(*info);

@@ -10,8 +10,8 @@ namespace {
 std::expected<DeltaHeader, Rejection> read_header(ByteReader& reader) {
   static_cast<void>(reader.u8());
   DeltaHeader header;
-  header.run = reader.u64();
-  header.origin = reader.u64();
+  header.run = RunId(reader.u64());
+  header.origin = OriginId(reader.u64());
   header.seq = reader.counted();
   if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
   if (header.run == 0 || header.origin == 0 || header.seq == 0 || header.seq >= (1ULL << 48U)) {
@@ -97,8 +97,8 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
   const std::size_t begin = out.size();
   ByteWriter writer(out);
   writer.u8(static_cast<std::uint8_t>(MessageType::kDelta));
-  writer.u64(header.run);
-  writer.u64(header.origin);
+  writer.u64(header.run.bits);
+  writer.u64(header.origin.bits);
   writer.varint(header.seq);
   std::uint64_t next = 0;
   std::size_t count = 0;

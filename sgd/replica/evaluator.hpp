@@ -93,7 +93,7 @@ class Evaluator {
   double next_mark_ = 0;
   Instant next_at_{};
   std::uint64_t next_updates_ = 0;
-  std::uint64_t last_number_ = info_.id;  ///< so a late report of another run fits no request
+  std::uint64_t last_number_ = info_.id.bits;  ///< so a late report of another run fits no request
   std::optional<Current> current_;
   std::vector<HistoryPoint> history_;
   std::vector<std::int64_t> scalars_;  ///< counters at the newest row

@@ -22,7 +22,7 @@ RoundOptions round_options(const RunOptions& options, const Interval& interval) 
 JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Instant now)
     : own(own_member),
       info(std::move(run)),
-      replica(info.id, own.draw_id(), info.layout(), own.options.retained_bytes,
+      replica(info.id, OriginId(own.draw_id()), info.layout(), own.options.retained_bytes,
               info.settings.is_by_rounds() ? ApplyMode::kByRound : ApplyMode::kAtOnce,
               BlockTally(info.block_count())),
       evaluator(info, now),

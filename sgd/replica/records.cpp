@@ -27,8 +27,8 @@ bool fits(const Measures& measures, const RunInfo& info) {
 }  // namespace
 
 std::uint64_t FinalRecord::id() const {
-  const std::uint64_t hash =
-      mix64(run ^ mix64(finisher ^ mix64(applied_hash ^ mix64(digest ^ mix64(kept_digest)))));
+  const std::uint64_t hash = mix64(
+      run.bits ^ mix64(finisher.bits ^ mix64(applied_hash ^ mix64(digest ^ mix64(kept_digest)))));
   return hash == 0 ? 1 : hash;
 }
 

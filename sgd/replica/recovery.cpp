@@ -174,7 +174,7 @@ bool Recovery::take(const RunState& state, PeerId donor, Instant now, RunOutbox&
   if (const std::uint64_t lost = replica.own_missing(); lost > 0) {
     out.events.push_back(
         {RunEventType::kWorkLost, 0, std::to_string(lost) + " datagrams that no node has kept"});
-    replica.start_over(run_.own.draw_id());
+    replica.start_over(OriginId(run_.own.draw_id()));
   }
   if (run_.rounds) run_.rounds->follow(*state.border, now);
   return true;

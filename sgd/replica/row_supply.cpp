@@ -54,7 +54,7 @@ void RowSupply::start(Instant now) {
 
 // Names make equal runs equal: they are known before a run, and the same in the next one.
 std::uint64_t RowSupply::key_of(PeerId peer) const {
-  if (!run_.info.settings.is_by_rounds()) return peer;
+  if (!run_.info.settings.is_by_rounds()) return peer.bits;
   if (peer == run_.own.id) return run_.own.options.name_key;
   const Peer* found = run_.own.peers.find(peer);
   return found == nullptr ? 0 : found->name_key;

@@ -16,7 +16,7 @@ constexpr std::size_t kReplyHead = 25;  // bytes before the piece
 /// Members that begin within this time get the image that was made for the first one.
 constexpr std::chrono::seconds kShared{1};
 /// A member that still reads asks again within this time.
-constexpr std::chrono::seconds kLongestPause{10};
+constexpr std::chrono::seconds kLongestIdle{10};
 /// A fetch begins anew after this many replies in a row with another id.
 constexpr std::uint32_t kMostDisagreed = 8;
 /// The largest size that a member may announce for data.
@@ -40,7 +40,7 @@ void code(Codec& codec, PieceRequest& request) {
 // ── Giving ──
 
 bool Donor::Offer::is_read(Instant now) const {
-  return !readers.empty() && now - read_at < kLongestPause;
+  return !readers.empty() && now - read_at < kLongestIdle;
 }
 
 void Donor::offer(RunId run, Content content, OfferedData data) {

@@ -55,7 +55,7 @@ struct Newcomer {
   }
   void hear_all() {
     std::vector<MemberView> members;
-    for (const auto& [id, status] : statuses) members.push_back({.id = id, .start_time = id});
+    for (const auto& [id, status] : statuses) members.push_back({.id = id, .start_time = id.bits});
     own.peers.set(members, now);
     for (const auto& [id, status] : statuses) {
       if (status) own.peers.hear(id, *status, now);

@@ -6,6 +6,7 @@
 
 #include "sgd/replica/ending.hpp"
 #include "sgd/replica/round_work.hpp"
+#include "tests/print_ids.hpp"
 
 namespace hogwild::sgd {
 
@@ -38,7 +39,7 @@ struct Cluster {
   }
   void meet(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
-    for (const PeerId id : others) members.push_back({.id = id, .start_time = id});
+    for (const PeerId id : others) members.push_back({.id = id, .start_time = id.bits});
     own.peers.set(members, now);
     for (const PeerId id : others) say(id, [](Status&) {});
   }
@@ -46,7 +47,7 @@ struct Cluster {
   void say(PeerId from, auto&& change) {
     Status status;
     status.run = kRun;
-    status.origin = 10 * from;
+    status.origin = OriginId(10 * from.bits);
     status.number = ++number;
     status.phase = Phase::kTraining;
     status.has_train = status.has_test = status.is_loaded = true;
@@ -71,7 +72,7 @@ struct Cluster {
   }
 
   Instant now{1h};
-  LocalMember own{.id = kSelf, .start_time = kSelf, .options = {}};
+  LocalMember own{.id = kSelf, .start_time = kSelf.bits, .options = {}};
   JoinedRun run;
   RowSupply supply{run};
   Monitor monitor{run};
@@ -90,18 +91,18 @@ BOOST_FIXTURE_TEST_CASE(members_that_answer_and_are_heard_are_asked_first, Clust
   say(1, [](Status&) {});
   say(2, [](Status&) {});
   own.peers.note_answer(1, false, now);
-  for (int i = 0; i < 20; ++i) BOOST_TEST(own.peers.choose({1, 2, 3}, random) == 2U);
-  BOOST_TEST(own.peers.choose({1, 3}, random) == 3U);  // not heard lately, but not failing
-  BOOST_TEST(own.peers.choose({1}, random) == 1U);
-  BOOST_TEST(own.peers.choose({}, random) == 0U);
+  for (int i = 0; i < 20; ++i) BOOST_TEST(own.peers.choose({1, 2, 3}, random) == 2);
+  BOOST_TEST(own.peers.choose({1, 3}, random) == 3);  // not heard lately, but not failing
+  BOOST_TEST(own.peers.choose({1}, random) == 1);
+  BOOST_TEST(own.peers.choose({}, random) == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(the_first_member_that_can_is_nominated, Cluster) {
   meet({3, 7, 12});
-  BOOST_TEST(run.ranking().nominee() == 3U);
+  BOOST_TEST(run.ranking().nominee() == 3);
   BOOST_TEST(run.ranking().ahead() == 2);
   say(3, [](Status& status) { status.has_test = false; });
-  BOOST_TEST(run.ranking().nominee() == 7U);
+  BOOST_TEST(run.ranking().nominee() == 7);
   say(7, [](Status& status) { status.phase = Phase::kJoining; });
   BOOST_TEST(run.ranking().nominee() == kSelf);
   BOOST_TEST(run.ranking().ahead() == 0);
@@ -110,9 +111,9 @@ BOOST_FIXTURE_TEST_CASE(the_first_member_that_can_is_nominated, Cluster) {
 BOOST_FIXTURE_TEST_CASE(a_member_that_lacks_much_of_the_work_does_not_end_the_run, Cluster) {
   meet({3, 12});
   say(12, [](Status& status) { status.examples = 100'000; });
-  BOOST_TEST(run.ranking().nominee() == 3U);
+  BOOST_TEST(run.ranking().nominee() == 3);
   run.phase = Phase::kStopped;
-  BOOST_TEST(run.ranking().nominee() == 12U);
+  BOOST_TEST(run.ranking().nominee() == 12);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_measures_a_row_only_if_the_nominee_does_not, Cluster) {
@@ -144,9 +145,9 @@ BOOST_FIXTURE_TEST_CASE(a_member_measures_a_row_only_if_the_nominee_does_not, Cl
 BOOST_FIXTURE_TEST_CASE(a_row_is_dropped_if_another_one_arrived_while_it_was_measured, Cluster) {
   train(30, 1, 500);
   monitor.on_tick(now, out);
-  const std::uint64_t number = out.events.at(0).evaluation->number;
+  const std::uint64_t asked = out.events.at(0).evaluation->number;
   monitor.copy_rows(0, {{.updates = 900}}, now, out);
-  monitor.row_measured(run.evaluator.complete({.number = number}).value(), now, out);
+  monitor.row_measured(run.evaluator.complete({.number = asked}).value(), now, out);
   BOOST_TEST(run.evaluator.history().size() == 1U);
 }
 

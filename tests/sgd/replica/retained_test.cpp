@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(what_is_kept_is_found_until_it_is_released) {
 BOOST_AUTO_TEST_CASE(the_oldest_go_first_when_the_bound_is_reached) {
   Retained ring(3 * (300 + kMore) + 100);
   const Bytes datagram(300, std::byte{7});
-  for (std::uint64_t seq = 1; seq <= 5; ++seq) ring.keep(seq % 2, seq, datagram);
+  for (std::uint64_t seq = 1; seq <= 5; ++seq) ring.keep(OriginId(seq % 2), seq, datagram);
   BOOST_TEST(ring.bytes() == 3 * (300 + kMore));
   BOOST_TEST(ring.find(0, 2).empty());
   BOOST_TEST(!ring.find(1, 3).empty());

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "tests/print_ids.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(run)
@@ -384,7 +386,7 @@ BOOST_AUTO_TEST_CASE(what_a_member_says_of_origins_that_are_not_is_forgotten) {
   node.begin();
   node.publish(kLiarsOrigin, 1, 1);
   Status status = node.in_run();
-  for (OriginId origin = 1'000; origin < 9'000; ++origin)
+  for (OriginId origin = 1'000; origin < 9'000; ++origin.bits)
     status.coverage.push_back({origin, 1, {}});
   node.say(status);
   BOOST_TEST(node.origins() == Replica::kMostOrigins);

@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
+#include "tests/print_ids.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 
 namespace hogwild::sgd {
@@ -157,11 +158,11 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_cost_one_image) {
   const Bytes first = ask(1, 0, 0, start);
   std::uint64_t id = 0;
   std::memcpy(&id, first.data() + 1, sizeof id);
-  for (PeerId peer = 2; peer <= 50; ++peer) BOOST_TEST((ask(peer, 0, 0, start + 1s) == first));
+  for (PeerId peer = 2; peer <= 50; ++peer.bits) BOOST_TEST((ask(peer, 0, 0, start + 1s) == first));
   BOOST_TEST(made == 1);
   BOOST_TEST(ask(60, 0, 0, start + 2s).size() == 1U);  // not now
   BOOST_TEST(donor.is_read(start + 2s));
-  for (PeerId peer = 1; peer <= 50; ++peer) {
+  for (PeerId peer = 1; peer <= 50; ++peer.bits) {
     BOOST_TEST(ask(peer, id, 100, start + 2s).size() == first.size());
     BOOST_TEST(ask(peer, id, 200, start + 2s).size() == first.size() - 50);
   }

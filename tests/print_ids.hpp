@@ -1,0 +1,15 @@
+#pragma once
+
+#include <ostream>
+
+#include "sgd/replica/ids.hpp"
+
+namespace hogwild::sgd {
+
+/// For the messages of Boost.Test.
+template <typename Kind>
+std::ostream& operator<<(std::ostream& out, Id<Kind> id) {
+  return out << id.bits;
+}
+
+}  // namespace hogwild::sgd
