@@ -33,7 +33,7 @@ using http::percent_text;
 using http::word;
 
 /// A node sends its status once per second.
-constexpr std::chrono::seconds kLongestSilence{5};
+constexpr std::chrono::seconds kLongestWithoutEvent{5};
 /// How long all nodes may be out of reach, but not gone.
 constexpr std::chrono::seconds kLongestAbsence{60};
 
@@ -164,7 +164,8 @@ class RunWatch {
 
   template <typename Value>
   [[nodiscard]] Value ask(const HostPort& node, const char* target) const {
-    return from_json<Value>(http::fetch_json(request(node, target), {.exchange = kLongestSilence}));
+    return from_json<Value>(
+        http::fetch_json(request(node, target), {.exchange = kLongestWithoutEvent}));
   }
 
   /// Follows a node until the run is over or the node stops answering. Returns the reason.
@@ -188,7 +189,7 @@ class RunWatch {
     auto wanted = request(node, "/v1/events");
     wanted.accept = "text/event-stream";
     const auto answer = http::fetch(
-        wanted, {.exchange = kLongestSilence},
+        wanted, {.exchange = kLongestWithoutEvent},
         [&](std::string_view piece) { return events.read(piece, handle) && !has_ended_; });
     if (!answer) return answer.error();
     if (answer->status != 200) return {node.text() + ": " + http::problem_detail(*answer)};

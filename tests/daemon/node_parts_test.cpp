@@ -1,0 +1,138 @@
+// The parts of a node, each alone on a NodeBase whose core has no other member.
+#include <boost/test/unit_test.hpp>
+#include <chrono>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "daemon/node/checkpoints.hpp"
+#include "daemon/node/key_watch.hpp"
+#include "daemon/node/node_training.hpp"
+#include "daemon/node/run_options.hpp"
+#include "daemon/node/run_results.hpp"
+#include "daemon/node/waiting.hpp"
+#include "daemon/training/checkpoint_file.hpp"
+#include "tests/temporary_directory.hpp"
+
+namespace hogwild::daemon {
+
+BOOST_AUTO_TEST_SUITE(node_parts)
+
+namespace {
+
+using namespace std::chrono_literals;
+
+struct Alone : TemporaryDirectory {
+  Alone() {
+    const std::vector<std::string> line = {"node", "--gossip=127.0.0.1:0", "--train",
+                                           write("rows.svm", "+1 1:1\n-1 2:1\n")};
+    base.options = parse_options(line, {}, /*cpus=*/1).value();
+    base.options.state = base.options.out = path();
+  }
+  /// Makes the core, with the options as they are now.
+  void start() {
+    NodeCoreOptions core;
+    core.self.id = base.id;
+    core.self.name = "alone";
+    core.self.gossip = Endpoint::v4({127, 0, 0, 1}, 7420);
+    core.run = run_options(base.options, "", /*seed=*/1);
+    base.core = std::make_unique<NodeCore>(std::move(core), now());
+  }
+  /// Takes turns until `holds()`.
+  void run_until(const std::function<bool()>& holds) {
+    const auto work = boost::asio::make_work_guard(base.context);
+    for (const Instant end = now() + 10s; !holds(); base.context.run_one_for(1ms)) {
+      BOOST_TEST_REQUIRE((now() < end));
+      base.context.restart();
+      base.core->on_tick(now(), base.outbox);
+    }
+  }
+  void create_run() {
+    start();
+    data.load(base.run().options().settings);
+    run_until([&] { return base.run().info() != nullptr; });
+    base.rule = std::make_shared<const sgd::Rule>(base.run().info()->rule());
+  }
+  static Instant now() { return NodeBase::Clock::now(); }
+
+  std::unique_ptr<Logging> log = Logging::open({.file = path() / "log"}).value();
+  NodeBase base{{}, *log, ServiceManager("", {}), membership::NodeId::from_words(1, 2)};
+  RunData data{base, nullptr};
+};
+
+}  // namespace
+
+BOOST_FIXTURE_TEST_CASE(a_node_with_bad_data_leaves_with_code_3, Alone) {
+  write("rows.svm", "+1 1:1\n-1 two\n");
+  start();
+  data.load({});
+  run_until([&] { return !data.is_loading(); });
+  BOOST_TEST(base.is_leaving);
+  BOOST_TEST(base.exit_code == 3);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, Alone) {
+  base.options.expect = 3;
+  start();
+  const Waiting waiting(base, data);
+  data.load({});
+  BOOST_TEST(waiting.text().value().starts_with("its data"));
+  run_until([&] { return !data.is_loading(); });
+  BOOST_TEST(waiting.text().value() == "2 more nodes (1 of 3, see --expect)");
+}
+
+BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_of_it_is_published, Alone) {
+  base.options.stop.updates = 1'000;
+  create_run();
+  NodePorts ports(base);
+  ports.open();
+  NodeTraining training(base, ports);
+  training.start(data.of_run()->train->rows);
+  run_until([&] {
+    training.step(now());
+    if (base.run().stop_order()) training.stop();
+    return !base.run().is_training();
+  });
+  BOOST_TEST(training.updates() == 1'000U);
+  BOOST_TEST(base.run().replica()->sums().examples() == 1'000U);
+}
+
+BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_checkpoint, Alone) {
+  base.options.checkpoint_interval = 1h;
+  create_run();
+  Checkpoints checkpoints(base);
+  checkpoints.begin();
+  run_until([&] { return checkpoints.counters().written_total == 1; });
+  const auto saved =
+      sgd::decode<sgd::Snapshot>(read_checkpoint(checkpoint_path(path())).value()->content);
+  BOOST_CHECK(saved.value().info.id == base.run().info()->id);
+  BOOST_TEST(!checkpoints.saves_last());
+  checkpoints.forget();
+  run_until([&] { return !checkpoints.saves_last(); });
+  BOOST_TEST(!std::filesystem::exists(checkpoint_path(path())));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_node_that_leaves_early_writes_a_report_and_no_model, Alone) {
+  create_run();
+  Checkpoints checkpoints(base);
+  RunResults results(base, checkpoints, [] {});
+  BOOST_TEST(results.open().has_value());
+  results.close();
+  BOOST_TEST(content_of(path() / "report.json").contains("\"left\""));
+  BOOST_TEST(!std::filesystem::exists(path() / "model.bin"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_broken_key_file_leaves_the_keys_as_they_are, Alone) {
+  base.options.key_file = path() / "key";
+  std::vector<KeyRing> rings;
+  KeyWatch watch(base, [&](KeyRing keys) { rings.push_back(std::move(keys)); });
+  BOOST_TEST(rotate_key_file(base.options.key_file, RotationStep::kAdd).has_value());
+  watch.reload();
+  write("key", "no key\n");
+  watch.reload();
+  BOOST_TEST(rings.size() == 1U);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::daemon
