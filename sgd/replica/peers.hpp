@@ -106,6 +106,10 @@ class Peers {
   }
   /// Members of the run that fell silent, see MemberView::is_lost.
   [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }
+  /// Adds a member that fell silent before this one joined, unless it is alive here.
+  void add_lost(PeerId id) {
+    if (!contains(id)) lost_.insert(id);
+  }
   /// Whether a lost member may still return. It then needs the newer deltas.
   [[nodiscard]] bool may_come_back() const { return may_come_back_; }
 

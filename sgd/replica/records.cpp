@@ -114,7 +114,9 @@ static void code(Codec& codec, RunState& state, const RunInfo& info) {
   codec.fixed(state.elapsed_s);
   code(codec, state.image, info);
   codec.list(state.history, kMostHistoryPoints, info.candidate_count());
-  codec.flags(state.kept, state.stop, state.final_record, state.border);
+  bool has_lost = !state.lost.empty();
+  codec.flags(state.kept, state.stop, state.final_record, state.border, has_lost);
+  if (has_lost) codec.array(state.lost, Replica::kMostOrigins);
   if (state.kept) code(codec, *state.kept, info);
   if (state.stop) code(codec, *state.stop);
   if (state.final_record) code(codec, *state.final_record, info);

@@ -60,6 +60,7 @@ struct RunState {
   std::optional<StopOrder> stop;
   std::optional<FinalRecord> final_record;  ///< not on disk: a finished run is not resumed
   std::optional<Border> border;             ///< by rounds: the committed one, whose state this is
+  std::vector<PeerId> lost;  ///< see Peers::lost(). Not on disk: restarted nodes have new ids
 };
 
 struct Snapshot {

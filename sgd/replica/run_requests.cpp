@@ -151,6 +151,8 @@ std::optional<Bytes> Run::make_content(const PieceRequest& asked, Instant now) {
     return std::nullopt;
   RunState state = this->state(now, /*with_kept=*/is_model);
   state.final_record = record;
+  state.lost.assign(own_.peers.lost().begin(), own_.peers.lost().end());
+  state.lost.resize(std::min(state.lost.size(), Replica::kMostOrigins));
   Bytes snapshot = encode_snapshot(run_->info, state);
   ++snapshots_.sent_total;
   snapshots_.bytes_total += snapshot.size();
