@@ -3,6 +3,8 @@
     ## The name of a case
     --- a.csv                    a file: the lines up to the next line that begins with ---, $ or ##
     --- b.csv escaped            the same, joined without line ends; \\r, \\n and \\xNN stand for bytes
+    --- c.csv each               a table of lines `CONTENT → TEXT`: the next command runs for each CONTENT, which is
+                                 escaped; → in its output stands for the TEXT
     $ hogwild data info a.csv    a shell command in the directory of these files
     a.csv: no rows               what it prints on standard output and standard error; … stands for any text
     [3]                          its exit code, where it is not 0
@@ -50,12 +52,21 @@ def check(test, command, lines):
 
 def as_test(text):
     def test(self):
+        table = None
         for head, lines in steps_of(text):
-            if head.startswith("$ "):
+            name, *form = head.split()[1:]
+            if form == ["each"]:
+                table = name, [line.split(" → ") for line in lines if line]
+            elif head.startswith("--- "):
+                self.write(name, content_of(lines, form))
+            elif table is None:
                 check(self, head[2:], lines)
             else:
-                name, *form = head.split()[1:]
-                self.write(name, content_of(lines, form))
+                for content, result in table[1]:
+                    self.write(table[0], content_of([content], ["escaped"]))
+                    with self.subTest(content):
+                        check(self, head[2:], [line.replace("→", result) for line in lines])
+                table = None
 
     return test
 
