@@ -317,7 +317,7 @@ std::expected<Trained, DataFailure> train_and_evaluate(const Job& job, LocalTrai
     }
     now.losses.add(now.progress.train_loss, now.test_loss());
     print_evaluation(job, now, is_first);
-    if (now.progress.has_fault) {
+    if (now.progress.has_overflowed) {
       return failure(kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
                                           "after {} updates); scale the columns to a similar size",
                                           job.learn.train, job.data.train->scale.largest_norm,

@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <fstream>
 #include <iterator>
+#include <system_error>
 
 #include "daemon/host/output_file.hpp"
 #include "sgd/data/block_hash.hpp"
@@ -16,13 +18,8 @@ namespace {
 constexpr std::string_view kMagic = "hwckpt4\n";
 /// All versions of the format begin with it.
 constexpr std::string_view kAnyMagic = "hwckpt";
+constexpr std::size_t kHashed = 2 * sizeof(std::uint64_t);  ///< from this byte on
 constexpr std::size_t kHead = 3 * sizeof(std::uint64_t);
-
-void append_word(std::string& text, std::uint64_t word) {
-  char bytes[sizeof word];
-  std::memcpy(bytes, &word, sizeof word);  // every supported machine is little-endian
-  text.append(bytes, sizeof word);
-}
 
 std::uint64_t word_at(std::string_view text, std::size_t at) {
   std::uint64_t word = 0;
@@ -31,7 +28,7 @@ std::uint64_t word_at(std::string_view text, std::size_t at) {
 }
 
 std::uint64_t hash_of(std::string_view text) {
-  return sgd::hash_bytes(std::as_bytes(std::span(text)), 1);
+  return sgd::hash_bytes(std::as_bytes(std::span(text)).subspan(kHashed), 1);
 }
 
 }  // namespace
@@ -43,17 +40,15 @@ std::filesystem::path checkpoint_path(const std::filesystem::path& state_directo
 std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::path& path,
                                                          std::string_view cluster,
                                                          std::span<const std::byte> content) {
-  std::string rest;
-  rest.reserve(sizeof(std::uint64_t) + cluster.size() + content.size());
-  append_word(rest, cluster.size());
-  rest += cluster;
-  rest.append(reinterpret_cast<const char*>(content.data()), content.size());
   std::string text(kMagic);
-  append_word(text, hash_of(rest));
-  text += rest;
-  if (auto written = write_file(path, text); !written) {
-    return std::unexpected(written.error());
-  }
+  text.resize(kHead);
+  text.append(cluster).append(reinterpret_cast<const char*>(content.data()), content.size());
+  const auto put_word = [&text](std::size_t at, std::uint64_t word) {
+    std::memcpy(text.data() + at, &word, sizeof word);  // every supported machine is little-endian
+  };
+  put_word(kHashed, cluster.size());
+  put_word(kMagic.size(), hash_of(text));
+  if (auto written = write_file(path, text); !written) return std::unexpected(written.error());
   return text.size();
 }
 
@@ -77,15 +72,12 @@ std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
   }
   if (!text.starts_with(kMagic)) return damaged("not a checkpoint, or its beginning is damaged");
   if (text.size() < kHead) return damaged("cut short");
-  const std::string_view rest = std::string_view(text).substr(2 * sizeof(std::uint64_t));
-  const std::uint64_t name_bytes = word_at(text, 2 * sizeof(std::uint64_t));
-  if (word_at(text, kMagic.size()) != hash_of(rest) || name_bytes > text.size() - kHead) {
+  const std::uint64_t name_bytes = word_at(text, kHashed);
+  if (word_at(text, kMagic.size()) != hash_of(text) || name_bytes > text.size() - kHead) {
     return damaged(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
   }
-  CheckpointFile file{.cluster = text.substr(kHead, name_bytes), .content = {}};
   const auto content = std::as_bytes(std::span(text)).subspan(kHead + name_bytes);
-  file.content.assign(content.begin(), content.end());
-  return file;
+  return CheckpointFile{text.substr(kHead, name_bytes), {content.begin(), content.end()}};
 }
 
 }  // namespace hogwild::daemon

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <bit>
+#include <cassert>
 #include <cmath>
+#include <cstddef>
 #include <future>
 #include <limits>
-#include <vector>
+#include <utility>
 
 #include "sgd/replica/history.hpp"
 #include "sgd/replica/run_info.hpp"
@@ -153,7 +155,7 @@ LocalProgress LocalTrainer::train_on() {
     }
     progress.train_loss = rule_.loss_scale * loss / examples;
   }
-  progress.has_fault = pace_.has_fault.load();
+  progress.has_overflowed = pace_.has_fault.load();
   progress.is_over = is_over();
   if (progress.is_over) pool_.reset();  // the model gets the memory of the replicas
   return progress;

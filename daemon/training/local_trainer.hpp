@@ -28,7 +28,7 @@ struct LocalProgress {
   std::uint64_t nonzeros = 0;
   double train_loss = 0;  ///< mean loss of the call's examples before their own update
   bool is_over = false;
-  bool has_fault = false;  ///< it ended early: numbers left their range
+  bool has_overflowed = false;  ///< it ended early: numbers left their range
 };
 
 /// Trains on one machine, with the workers of a node, but without a cluster.

@@ -2,11 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <Eigen/Core>
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <cmath>
-#include <limits>
-#include <numeric>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
 
 #include "http/numbers.hpp"
 #include "http/text.hpp"
@@ -19,24 +21,33 @@ namespace {
 
 namespace json = boost::json;
 
-double mean(std::span<const double> values) {
-  return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
-}
+/// One figure of each fold of a setting.
+struct Figures {
+  template <class Figure>
+  Figures(const SearchResult& result, Figure figure) {
+    for (const sgd::Evaluation& fold : result.folds) values.push_back(std::invoke(figure, fold));
+    const auto all = Eigen::ArrayXd::Map(values.data(), std::ssize(values));
+    mean = all.mean();
+    spread = std::sqrt((all - mean).square().sum() / static_cast<double>(all.size() - 1));
+  }
 
-/// The standard deviation of a sample; unknown of one value.
-double spread(std::span<const double> values) {
-  if (values.size() < 2) return std::numeric_limits<double>::quiet_NaN();
-  const double centre = mean(values);
-  double sum = 0.0;
-  for (const double value : values) sum += (value - centre) * (value - centre);
-  return std::sqrt(sum / static_cast<double>(values.size() - 1));
-}
+  std::vector<double> values;
+  double mean;
+  double spread;  ///< the standard deviation of a sample; NaN of one value
+};
 
-json::array numbers(std::span<const double> values) {
-  json::array all;
-  for (const double value : values) all.push_back(value);
-  return all;
-}
+/// All figures of a setting.
+struct AllFigures {
+  const SearchResult& result;
+  bool is_numeric = result.folds.front().regression.has_value();
+  Figures loss{result, &sgd::Evaluation::mean_loss};
+  /// The RMSE of numbers, or else the accuracy.
+  Figures main{result, [](const auto& fold) {
+                 return fold.regression ? fold.regression->rmse : fold.accuracy();
+               }};
+  Figures mae{result, [](const auto& fold) { return fold.regression ? fold.regression->mae : 0; }};
+  Figures r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
+};
 
 sgd::RowSpan fold(std::uint64_t rows, unsigned folds, unsigned index) {
   return {rows * index / folds, rows * (index + 1) / folds};
@@ -44,19 +55,13 @@ sgd::RowSpan fold(std::uint64_t rows, unsigned folds, unsigned index) {
 
 }  // namespace
 
-double SearchResult::mean_loss() const { return mean(losses); }
-
 std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& info,
                                  const sgd::Kernels& kernels, const SearchPlan& plan) {
   const sgd::TrainingRows& rows = data.train->rows;
   const unsigned models = std::max(1U, plan.folds);  // a setting
   std::vector<SearchResult> results;
   for (const double lambda : plan.lambdas) {
-    results.push_back({.lambda = lambda, .losses = std::vector<double>(models)});
-    auto& figures =
-        data.train->labels.is_numeric() ? results.back().rmses : results.back().accuracies;
-    figures.resize(models);
-    results.back().maes = results.back().r2s = results.back().rmses;
+    results.push_back({lambda, std::vector<sgd::Evaluation>(models)});
   }
   sgd::for_each_part(results.size() * models, plan.threads, [&](std::size_t job) {
     SearchResult& result = results[job / models];
@@ -73,19 +78,11 @@ std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& i
     } while (!progress.is_over);
     const sgd::Weights weights = sgd::weights_of(trainer.image(), trainer.rule());
     const auto& class_weight = trainer.rule().class_weight;
-    const auto measured =
-        plan.folds == 0
-            ? sgd::evaluate(weights, *data.test, info.settings.loss, 1, class_weight)
-            : sgd::evaluate(weights, rows, left_out, info.settings.loss, 1, class_weight);
-    result.losses[index] =
-        progress.has_fault ? std::numeric_limits<double>::quiet_NaN() : measured.mean_loss;
-    if (measured.regression) {
-      result.rmses[index] = measured.regression->rmse;
-      result.maes[index] = measured.regression->mae;
-      result.r2s[index] = measured.regression->r2;
-    } else {
-      result.accuracies[index] = measured.accuracy();
-    }
+    sgd::Evaluation& measured = result.folds[index];
+    measured = plan.folds == 0
+                   ? sgd::evaluate(weights, *data.test, info.settings.loss, 1, class_weight)
+                   : sgd::evaluate(weights, rows, left_out, info.settings.loss, 1, class_weight);
+    if (progress.has_overflowed) measured.mean_loss = sgd::kUnknown;
   });
   return results;
 }
@@ -94,7 +91,7 @@ const SearchResult* best_of(std::span<const SearchResult> results) {
   std::vector<double> losses;
   std::vector<double> lambdas;
   for (const SearchResult& result : results) {
-    losses.push_back(result.mean_loss());
+    losses.push_back(AllFigures{result}.loss.mean);
     lambdas.push_back(result.lambda);
   }
   const auto best = sgd::best_candidate(losses, lambdas);
@@ -102,7 +99,7 @@ const SearchResult* best_of(std::span<const SearchResult> results) {
 }
 
 std::string search_text(std::span<const SearchResult> results, const SearchResult* best) {
-  const bool is_numeric = !results.empty() && !results.front().rmses.empty();
+  const bool is_numeric = AllFigures{results.front()}.is_numeric;
   std::string text = fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}\n", "lambda", "loss", "spread",
                                  is_numeric ? "RMSE" : "accuracy", "spread",
                                  is_numeric ? "       MAE      R2" : "");
@@ -110,14 +107,13 @@ std::string search_text(std::span<const SearchResult> results, const SearchResul
     return is_numeric ? http::rounded_text(value) : http::percent_text(value, "%");
   };
   for (const SearchResult& result : results) {
-    const auto& figures = is_numeric ? result.rmses : result.accuracies;
+    const AllFigures of{result};
     const std::string more =
-        is_numeric ? fmt::format(" {:>9} {:>7.4f}", figure(mean(result.maes)), mean(result.r2s))
-                   : "";
+        is_numeric ? fmt::format(" {:>9} {:>7.4f}", figure(of.mae.mean), of.r2.mean) : "";
     text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
-                        http::decimals(result.mean_loss(), 5),
-                        http::decimals(spread(result.losses), 5), figure(mean(figures)),
-                        figure(spread(figures)), more, &result == best ? "  best" : "");
+                        http::decimals(of.loss.mean, 5), http::decimals(of.loss.spread, 5),
+                        figure(of.main.mean), figure(of.main.spread), more,
+                        &result == best ? "  best" : "");
   }
   return text;
 }
@@ -126,19 +122,17 @@ json::object search_json(std::span<const SearchResult> results, const SearchResu
                          unsigned folds) {
   json::array settings;
   for (const SearchResult& result : results) {
-    settings.push_back(json::object{{"lambda", result.lambda},
-                                    {"loss", result.mean_loss()},
-                                    {"loss_spread", spread(result.losses)},
-                                    {"losses", numbers(result.losses)}});
-    const bool is_numeric = !result.rmses.empty();
-    const auto& figures = is_numeric ? result.rmses : result.accuracies;
-    json::object& setting = settings.back().as_object();
-    setting[is_numeric ? "rmse" : "accuracy"] = mean(figures);
-    setting[is_numeric ? "rmse_spread" : "accuracy_spread"] = spread(figures);
-    setting[is_numeric ? "rmses" : "accuracies"] = numbers(figures);
-    if (!is_numeric) continue;
-    setting["mae"] = mean(result.maes);
-    setting["r2"] = mean(result.r2s);
+    const AllFigures of{result};
+    json::object setting{{"lambda", result.lambda},
+                         {"loss", of.loss.mean},
+                         {"loss_spread", of.loss.spread},
+                         {"losses", json::array(of.loss.values.begin(), of.loss.values.end())}};
+    setting[of.is_numeric ? "rmse" : "accuracy"] = of.main.mean;
+    setting[of.is_numeric ? "rmse_spread" : "accuracy_spread"] = of.main.spread;
+    setting[of.is_numeric ? "rmses" : "accuracies"] =
+        json::array(of.main.values.begin(), of.main.values.end());
+    if (of.is_numeric) setting.insert({{"mae", of.mae.mean}, {"r2", of.r2.mean}});
+    settings.push_back(std::move(setting));
   }
   return {{"folds", folds},
           {"best_lambda", best == nullptr ? json::value(nullptr) : json::value(best->lambda)},

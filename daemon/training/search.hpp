@@ -1,8 +1,6 @@
 #pragma once
 
 #include <boost/json/object.hpp>
-#include <cstdint>
-#include <expected>
 #include <span>
 #include <string>
 #include <vector>
@@ -22,16 +20,10 @@ struct SearchPlan {
   unsigned threads = 1;
 };
 
-/// What became of one setting: a figure a fold.
+/// Scores of one setting, one per cross-validation fold.
 struct SearchResult {
   double lambda = 0;
-  std::vector<double> losses{};  ///< NaN where its sums left their range
-  std::vector<double> accuracies{};
-  std::vector<double> rmses{};  ///< where labels are numbers; then there are no accuracies
-  std::vector<double> maes{};
-  std::vector<double> r2s{};
-
-  [[nodiscard]] double mean_loss() const;
+  std::vector<sgd::Evaluation> folds{};  ///< the loss is NaN if the sums have overflowed
 };
 
 /// Trains a model for each setting and fold, as many at a time as there are threads, each with one
@@ -42,11 +34,11 @@ struct SearchResult {
 [[nodiscard]] std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& info,
                                                const sgd::Kernels& kernels, const SearchPlan& plan);
 
-/// The setting of the smallest mean loss, the largest lambda of equal ones; nothing where none has
+/// The setting of the smallest mean loss, the largest lambda of equal ones; nothing if none has
 /// a finite one.
 [[nodiscard]] const SearchResult* best_of(std::span<const SearchResult> results);
 
-/// For people: a line a setting, in the order of `results`.
+/// For people: a line per setting, in the order of `results`.
 [[nodiscard]] std::string search_text(std::span<const SearchResult> results,
                                       const SearchResult* best);
 /// For the report.

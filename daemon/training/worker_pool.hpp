@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <thread>
@@ -10,9 +11,8 @@
 
 namespace hogwild::daemon {
 
-/// How many workers these rows get, `most` at most. What one has not merged yet is part of a model
-/// that is old where data are small, the more so if it loses its CPU: there one is as fast, and
-/// right.
+/// How many workers these rows get, `most` at most. On small data a worker's unmerged updates go
+/// stale, above all if it loses its CPU. One worker is then as fast, and more exact.
 [[nodiscard]] unsigned workers_for(const sgd::TrainingRows& rows, unsigned most);
 
 /// The threads that train. Workers keep their replicas and residues from one start to the next.
