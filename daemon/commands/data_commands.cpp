@@ -147,17 +147,17 @@ std::expected<void, std::string> finish_recipe(const sgd::RawReading& raw, Outpu
 /// Lays rows out for training where they are written: a cache may be larger than the memory.
 int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawReading& raw,
                 OutputFile* fit, OutputFile& output) {
-  raw.names.emplace();
   std::expected<sgd::TrainingSet, sgd::DataError> set;
-  const auto file = sgd::is_cache(source) ? std::nullopt : output.descriptor();
+  const auto file =
+      source.kind == sgd::DataSource::Kind::kCache ? std::nullopt : output.descriptor();
   auto room = room_for_rows(source, std::filesystem::absolute(options.output).parent_path());
   if (!room) return complain("data convert", room.error(), kFailed);
   {
     LoadDisplay display;
     // Training with either kind of loss takes labels that can be both.
     set = sgd::load_training(
-        source, options.learn.threads, display.progress(), &raw,
-        {.kind = {}, .room = std::move(*room), .file = file, .default_part = sgd::DataPart::kTest});
+        source, options.learn.threads,
+        {.progress = display.progress(), .raw = &raw, .room = *room, .kind = {}, .file = file});
   }
   if (!set) return complain("data convert", set.error().message(), kBadData);
   if (!set->scale.is_exact) {
@@ -169,7 +169,6 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawR
   }
   auto written = finish_recipe(raw, fit);
   if (!written) return complain("data", written.error(), kFailed);
-  if (!raw.names->empty()) set->names = sgd::join_names(*raw.names, set->order);
   if (file) {
     sgd::complete_cache(*set, options.learn.threads, *file);
   } else {
@@ -191,7 +190,7 @@ int run_data(const Options& options) {
     form = form.value_or(recipe->form);
     raw.recipe = std::move(*recipe);
   }
-  const auto source = sgd::parse_data_source(options.data, form);
+  const auto source = sgd::parse_data_source(options.data, form, sgd::DataPart::kTest);
   if (!source) return complain("data", source.error(), kUsage);
   const bool writes = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(writes ? options.output : std::filesystem::path(),
@@ -206,8 +205,8 @@ int run_data(const Options& options) {
   if (!room) return complain("data", room.error(), kFailed);
   const auto dataset = [&] {
     LoadDisplay display;
-    return sgd::load_data(*source, sgd::DataPart::kTest, options.learn.threads, display.progress(),
-                          &raw, {.room = std::move(*room), .has_entries = writes});
+    return sgd::load_data(*source, options.learn.threads,
+                          {display.progress(), &raw, *room, /*has_entries=*/writes});
   }();
   if (!dataset) return complain("data", dataset.error().message(), kBadData);
   if (const auto written = finish_recipe(raw, fit->get()); !written) {

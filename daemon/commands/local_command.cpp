@@ -28,6 +28,7 @@
 #include "daemon/training/training_data.hpp"
 #include "http/text.hpp"
 #include "sgd/data/cache.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/learn/sums_layout.hpp"
 
@@ -258,7 +259,7 @@ class LocalSwarm {
     LearnOptions named = learn;
     const auto initial = load_initial_model(named);
     if (!initial) return complain("local", initial.error().message, initial.error().exit_code);
-    const auto data = read_named_data(named, learn.threads, display.progress());
+    const auto data = read_named_data(named, display.progress());
     if (!data) return complain("local", data.error().message, data.error().exit_code);
     if (options_.log.level > 0) {
       for (const DataText& note : data->notes) say(stdout, "{}\n", note.text);

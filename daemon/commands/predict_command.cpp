@@ -8,7 +8,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
@@ -19,15 +18,13 @@
 #include "daemon/host/version.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "http/json.hpp"
-#include "sgd/data/cache.hpp"
-#include "sgd/data/csr_file.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/data/text_blocks.hpp"
-#include "sgd/model/prediction_stream.hpp"
 #include "sgd/model/prediction_table.hpp"
+#include "sgd/model/predictor.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -71,7 +68,7 @@ sgd::PredictionForm form_of(const Options& options) {
   return options.scores ? sgd::PredictionForm::kScores : sgd::PredictionForm::kLabels;
 }
 
-using Predicted = std::expected<sgd::PredictionTally, sgd::PredictionFailure>;
+using sgd::Predicted;
 
 Predicted unusable(const sgd::DataError& error) {
   return std::unexpected(sgd::PredictionFailure{.is_of_data = true, .message = error.message()});
@@ -80,35 +77,32 @@ Predicted unusable(const sgd::DataError& error) {
 /// Files of svmlight text are predicted as they are read; other sources are loaded first.
 Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw, bool is_table,
                   const sgd::Predictor& predictor, unsigned threads, const sgd::WriteLines& write) {
-  const auto* const file = std::get_if<sgd::FileSource>(&source.where);
-  if (file != nullptr && !file->raw && !sgd::is_cache_file(file->path) &&
-      !sgd::is_csr_file(file->path)) {
+  if (source.kind == sgd::DataSource::Kind::kText) {
     sgd::PredictionTally sum;
-    for (const std::string& path : sgd::files_of(file->path)) {
-      auto tally = sgd::predict_text(sgd::TextBlocks(path), predictor, threads, write);
+    for (const std::string& path : sgd::files_of(source.path)) {
+      auto tally = predictor.predict(sgd::TextBlocks(path), threads, write);
       if (!tally) return tally;
       sum += std::move(*tally);
     }
-    if (sum.rows == 0) return unusable(sgd::no_rows(file->path));
+    if (sum.rows == 0) return unusable(sgd::no_rows(source.path));
     return sum;
   }
   auto room = room_for_rows(source);
   if (!room) return std::unexpected(sgd::PredictionFailure{.message = std::move(room.error())});
-  const auto dataset = sgd::load_data(source, sgd::DataPart::kTest, threads, nullptr, &raw,
-                                      {.room = std::move(*room)});
+  const auto dataset = sgd::load_data(source, threads, {.raw = &raw, .room = *room});
   if (!dataset) return unusable(dataset.error());
-  if (!is_table) return sgd::predict_dataset(*dataset, predictor, threads, write);
+  if (!is_table) return predictor.predict(*dataset, threads, write);
   sgd::PredictionTable table(predictor, *raw.recipe, *raw.text);
-  return sgd::predict_dataset(*dataset, predictor, threads,
-                              [&](std::string_view lines) { return write(table.join(lines)); });
+  return predictor.predict(*dataset, threads,
+                           [&](std::string_view lines) { return write(table.join(lines)); });
 }
 
 /// Whether the predictions are to be columns of the table that they are for.
 bool writes_table(const Options& options, const sgd::DataSource& data,
                   const sgd::LinearModel& model, const sgd::Recipe& recipe) {
   const auto output = sgd::parse_data_source(options.output.string());
-  return recipe.form == sgd::RawForm::kCsv && output && output->is_raw() && !model.is_multilabel &&
-         !sgd::is_cache_file(std::get<sgd::FileSource>(data.where).path);
+  return recipe.form == sgd::RawForm::kCsv && output && output->raw && !model.is_multilabel &&
+         data.kind == sgd::DataSource::Kind::kRaw;
 }
 
 }  // namespace
@@ -125,9 +119,9 @@ int run_predict(const Options& options) {
   // A pipe has no name that shows its form. For a model of tables, assume a table.
   const bool is_piped_table =
       options.data == "-" && raw.recipe && raw.recipe->form == sgd::RawForm::kCsv;
-  const auto source = sgd::parse_data_source(options.data, is_piped_table && !options.learn.from
-                                                               ? sgd::RawForm::kCsv
-                                                               : options.learn.from);
+  const auto source = sgd::parse_data_source(
+      options.data, is_piped_table && !options.learn.from ? sgd::RawForm::kCsv : options.learn.from,
+      sgd::DataPart::kTest);
   if (!source) return complain("predict", source.error(), kUsage);
   if (options.learn.probabilities) {
     if (auto complaint = sgd::probability_complaint(*model); !complaint.empty()) {
@@ -138,11 +132,11 @@ int run_predict(const Options& options) {
   if (!report) return complain("predict", report.error(), kFailed);
   std::vector<std::string> classes;
   bool is_table = false;
-  if (source->is_raw() && raw.recipe) {
+  if (source->raw && raw.recipe) {
     classes = raw.recipe->classes;
     is_table = writes_table(options, *source, *model, *raw.recipe);
     raw.text.emplace();
-  } else if (source->is_raw()) {
+  } else if (source->raw) {
     return complain("predict",
                     options.model.string() +
                         ": the model was not trained on raw data; expected svmlight text, or a "
@@ -162,7 +156,7 @@ int run_predict(const Options& options) {
   }
   auto tally = predict(*source, raw, is_table, predictor, options.learn.threads, write);
   if (!tally) {
-    const bool may_be_raw = tally.error().is_of_data && !source->is_raw() && raw.recipe;
+    const bool may_be_raw = tally.error().is_of_data && !source->raw && raw.recipe;
     return complain(
         "predict",
         tally.error().message +

@@ -20,7 +20,7 @@
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/model/binary_model.hpp"
-#include "sgd/model/prediction_stream.hpp"
+#include "sgd/model/predictor.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -66,11 +66,10 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
                                kMostScores / scores_per_row, scores_per_row, dataset->row_count()));
   }
   std::string lines;
-  const auto tally =
-      sgd::predict_dataset(*dataset, predictor, /*threads=*/1, [&](std::string_view text) {
-        lines += text;
-        return std::expected<void, std::string>();
-      });
+  const auto tally = predictor.predict(*dataset, /*threads=*/1, [&](std::string_view text) {
+    lines += text;
+    return std::expected<void, std::string>();
+  });
   if (!tally) {
     return refused(Problem::kInvalid, tally.error().message);
   }

@@ -10,7 +10,7 @@
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/training/split_text.hpp"
-#include "sgd/data/cache.hpp"
+#include "sgd/data/data_source.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -50,7 +50,7 @@ void RunData::load(const sgd::RunSettings& settings) {
          settings](sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
     const std::string obstacle = settings.is_split ? obstacle_to_split(learn, settings) : "";
     if (settings.is_split && obstacle.empty()) return list_text(learn, progress);
-    auto data = settings.is_sharded ? load_training_data(learn, learn.threads, progress)
+    auto data = settings.is_sharded ? load_training_data(learn, progress)
                                     : load_all_training_data(learn, progress);
     if (!data) return data;
     if (settings.is_sharded && !data->train->rows.weights().empty()) {
@@ -64,15 +64,14 @@ void RunData::load(const sgd::RunSettings& settings) {
           sgd::summary_of(*data->train, data->test_fingerprint));
     }
     if (settings.is_split) note_whole_reading(learn, obstacle, *data);
-    ColumnChange change = change_columns(*data, settings, learn.threads);
-    data->column_warning = std::move(change.warning);
+    auto changed = change_columns(*data, settings, learn.threads);
     if (initial != nullptr) {
-      TrainingData& trained = change.data ? *change.data : *data;
+      TrainingData& trained = changed ? *changed : *data;
       const auto added = add_initial(*initial, settings, trained);
       if (!added) return std::unexpected(added.error());
       if (!trained.column_warning.text.empty()) data->column_warning = trained.column_warning;
     }
-    if (change.data) data->changed = std::make_shared<const TrainingData>(std::move(*change.data));
+    if (changed) data->changed = std::make_shared<const TrainingData>(std::move(*changed));
     return data;
   });
 }
@@ -236,13 +235,13 @@ void RunData::get_part(const sgd::RunInfo& info) {
     if (data_ || learn_of_run_.test.empty() || !node_.options.learn.train.empty()) return;
     laid_out_for_ = info.id;
     return begin([learn = learn_of_run_, constants = info.constants](sgd::LoadProgress* progress) {
-      return load_test_data(learn, constants, learn.threads, progress);
+      return load_test_data(learn, constants, progress);
     });
   }
   laid_out_for_ = info.id;
   begin([own = data_, learn = learn_of(info),
          constants = info.constants](sgd::LoadProgress* progress) {
-    return lay_out_part(*own, learn, constants, learn.threads, progress);
+    return lay_out_part(*own, learn, constants, progress);
   });
 }
 
@@ -304,7 +303,7 @@ void RunData::load_what_was_fetched() {
     (part == sgd::DataPart::kTrain ? fetched.train_cache : fetched.test_cache) = have->path;
   }
   begin([fetched, learn = learn_of_run_, info = *node_.run().info()](sgd::LoadProgress* progress) {
-    return load_fetched_data(fetched, learn, info, learn.threads, progress);
+    return load_fetched_data(fetched, learn, info, progress);
   });
 }
 

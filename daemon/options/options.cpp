@@ -211,7 +211,7 @@ class Conflicts {
   }
   [[nodiscard]] bool is_raw(const std::string& data) const {
     const auto source = sgd::parse_data_source(data, learn_.from);
-    return source && source->is_raw();
+    return source && source->raw;
   }
 
   /// Refuses options for a new recipe if none is made for `data`.

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "daemon/host/output_file.hpp"
+#include "sgd/model/main_effects.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/model/weight_table.hpp"
 #include "sgd/replica/history.hpp"
 
 namespace hogwild::daemon {

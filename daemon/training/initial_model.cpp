@@ -3,9 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <expected>
 #include <iterator>
 #include <span>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "daemon/host/exit_code.hpp"
@@ -23,7 +27,7 @@ namespace {
 constexpr std::uint64_t kMostProbed = 10'000;
 
 std::unexpected<DataFailure> refused(int exit_code, std::string_view path, std::string_view why) {
-  return std::unexpected(DataFailure{exit_code, fmt::format("--init {}: {}", path, why)});
+  return data_failure(exit_code, fmt::format("--init {}: {}", path, why));
 }
 
 std::string labels_text(const std::vector<float>& labels) {
@@ -35,28 +39,34 @@ std::string labels_text(const std::vector<float>& labels) {
   return text + (labels.size() > kMost ? ", …" : "");
 }
 
-/// Where each column of a run finds its weights in a model.
-struct ColumnSource {
-  std::size_t column = 0;
+/// How the columns of a run follow from those of a model.
+struct ColumnMap {
+  std::vector<std::size_t> source;  ///< of each column; empty if the labels differ
   double sign = 1;
+
+  ColumnMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
+    if (model.is_multilabel != labels.is_multilabel ||
+        !std::ranges::is_permutation(model.labels, labels.labels)) {
+      return;
+    }
+    source.resize(labels.column_count());
+    // Scores above 0 are for the model's first label, and for the larger one here.
+    if (labels.is_binary() && model.labels[0] != labels.positive()) sign = -1;
+    for (std::size_t i = 0; source.size() > 1 && i < source.size(); ++i) {
+      source[labels.column_of(model.labels[i])] = i;
+    }
+  }
 };
 
-/// Empty where the model is of other labels, or one of numbers and the other one of classes.
-std::vector<ColumnSource> column_sources(const sgd::LinearModel& model,
-                                         const sgd::LabelEncoding& labels) {
-  if (model.is_multilabel != labels.is_multilabel || model.labels.size() != labels.labels.size()) {
-    return {};
+/// Calls take(rank, place) for each feature of a run that has a place in `features`, which ascend.
+template <class Take>
+void for_each_known(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
+                    const Take& take) {
+  for (std::size_t rank = 0; rank < constants.file_index.size(); ++rank) {
+    const auto found = std::ranges::lower_bound(features, constants.file_index[rank]);
+    if (found == features.end() || *found != constants.file_index[rank]) continue;
+    take(rank, static_cast<std::size_t>(found - features.begin()));
   }
-  if (labels.is_numeric()) return {{0, 1.0}};
-  std::vector<ColumnSource> sources;
-  for (const float label : labels.labels) {
-    const auto found = std::find(model.labels.begin(), model.labels.end(), label);
-    if (found == model.labels.end()) return {};
-    sources.push_back({static_cast<std::size_t>(found - model.labels.begin()), 1});
-  }
-  // Scores above 0 are for the model's first label, and for the larger one here.
-  if (labels.is_binary()) return {{0, model.labels[0] == labels.positive() ? 1.0 : -1.0}};
-  return sources;
 }
 
 /// The mean of (weight·ℓ′)², scaled, at `weights`, one per column.
@@ -119,24 +129,20 @@ bool are_misleading(const sgd::Weights& weights, const sgd::Rule& rule,
 }
 
 /// Puts the kept `state` into the run's order and units.
-void add_state(const sgd::TrainingState& state, const std::vector<ColumnSource>& sources,
+void add_state(const sgd::TrainingState& state, const ColumnMap& map,
                const sgd::RunConstants& constants, sgd::StartingPoint& start) {
   if (state.feature.empty()) return;
-  const std::size_t columns = state.subgradient.empty() ? 0 : sources.size();
+  const std::size_t columns = state.subgradient.empty() ? 0 : map.source.size();
   start.metric.resize(constants.metric.size());
   start.weights.subgradient.resize(constants.metric.size() * columns);
-  for (std::size_t rank = 0; rank < constants.file_index.size(); ++rank) {
-    const auto found = std::ranges::lower_bound(state.feature, constants.file_index[rank]);
-    if (found == state.feature.end() || *found != constants.file_index[rank]) continue;
-    const auto place = static_cast<std::size_t>(found - state.feature.begin());
+  for_each_known(constants, state.feature, [&](std::size_t rank, std::size_t place) {
     start.metric[rank] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[place]) *
                                                       constants.unit_of(rank));
     for (std::size_t c = 0; c < columns; ++c) {
       start.weights.subgradient[rank * columns + c] =
-          static_cast<float>(sources[c].sign) *
-          state.subgradient[place * columns + sources[c].column];
+          static_cast<float>(map.sign) * state.subgradient[place * columns + map.source[c]];
     }
-  }
+  });
 }
 
 /// The option of `learn` that asks for another recipe than `text`, or nothing.
@@ -160,19 +166,16 @@ std::string_view option_against(const std::string& text, const LearnOptions& lea
 
 }  // namespace
 
-std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_model(
-    LearnOptions& learn) {
+DataResult<std::shared_ptr<const InitialModel>> load_initial_model(LearnOptions& learn) {
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
-    if (!recipe) return std::unexpected(DataFailure{kBadData, recipe.error().message()});
+    if (!recipe) return bad_data(recipe.error());
     learn.recipe_text = sgd::to_text(*recipe);
   }
   if (learn.init.empty()) return nullptr;
   const std::string path = learn.init.string();
   auto model = sgd::load_model(path);
-  if (!model) {
-    return std::unexpected(DataFailure{kBadData, "--init: " + model.error().message()});
-  }
+  if (!model) return data_failure(kBadData, "--init: " + model.error().message());
   if (!learn.train.empty() && model->is_numeric() != sgd::is_numeric(learn.loss)) {
     return refused(kBadData, path,
                    model->is_numeric() ? "it predicts numbers; expected --loss squared or huber"
@@ -202,8 +205,8 @@ std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_mod
       InitialModel{path, std::move(*model), std::move(start)});
 }
 
-std::expected<void, DataFailure> add_initial(const InitialModel& initial,
-                                             const sgd::RunSettings& settings, TrainingData& data) {
+DataResult<void> add_initial(const InitialModel& initial, const sgd::RunSettings& settings,
+                             TrainingData& data) {
   const sgd::LinearModel& model = initial.model;
   sgd::RunInfo info;
   info.settings = settings;
@@ -211,8 +214,8 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
   info.recipe = data.recipe;
   const sgd::RunConstants& constants = info.constants;
   const sgd::Rule rule = info.rule();
-  const auto sources = column_sources(model, constants.labels);
-  if (sources.empty()) {
+  const ColumnMap map(model, constants.labels);
+  if (map.source.empty()) {
     return refused(kBadData, initial.path,
                    fmt::format("its labels are {} and those of the training rows {}; expected the "
                                "same ones",
@@ -222,24 +225,18 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
     return refused(kUsage, initial.path, "it has an intercept; expected --bias too");
   }
 
-  const std::size_t columns = sources.size();
-  const std::size_t model_columns = model.column_count();
-  sgd::Weights weights;
-  weights.w.resize(constants.metric.size() * columns);
-  weights.bias.assign(columns, 0.0);
-  for (std::size_t rank = 0; rank < constants.file_index.size(); ++rank) {
-    const auto found =
-        std::lower_bound(model.feature.begin(), model.feature.end(), constants.file_index[rank]);
-    if (found == model.feature.end() || *found != constants.file_index[rank]) continue;
-    const auto place = static_cast<std::size_t>(found - model.feature.begin());
+  const std::size_t columns = map.source.size();
+  sgd::Weights weights{.w = std::vector<double>(constants.metric.size() * columns),
+                       .bias = std::vector<double>(columns)};
+  for_each_known(constants, model.feature, [&](std::size_t rank, std::size_t place) {
     for (std::size_t c = 0; c < columns; ++c) {
-      const double w = sources[c].sign * model.weight[place * model_columns + sources[c].column];
+      const double w = map.sign * model.weight[place * columns + map.source[c]];
       weights.w[rank * columns + c] = w / constants.unit_of(rank);
       weights.bias[c] += w * constants.mean_of(rank);
     }
-  }
+  });
   for (std::size_t c = 0; c < columns && !model.intercept.empty(); ++c) {
-    weights.bias[c] += sources[c].sign * model.intercept[sources[c].column];
+    weights.bias[c] += map.sign * model.intercept[map.source[c]];
   }
 
   if (are_misleading(weights, rule, data.train->rows)) {
@@ -249,7 +246,7 @@ std::expected<void, DataFailure> add_initial(const InitialModel& initial,
   }
   auto slopes = mean_squared_slopes(weights, rule, data.train->rows);
   sgd::StartingPoint start{std::move(weights), std::move(slopes)};
-  add_state(model.state, sources, constants, start);
+  add_state(model.state, map, constants, start);
   info.old_metric = start.metric;
   if (!sgd::image_of(start, info.rule())) {
     return refused(

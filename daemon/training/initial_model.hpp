@@ -1,8 +1,5 @@
 #pragma once
 
-#include <cstdint>
-#include <expected>
-#include <filesystem>
 #include <memory>
 #include <string>
 
@@ -26,7 +23,7 @@ struct InitialModel {
 /// unless --labels is given. The new rows may lack some of its labels and features.
 /// Sets learn.recipe_text to the recipe of --recipe or of the model.
 /// Errors: an unusable file (exit code 3); options that contradict the model's recipe (2).
-[[nodiscard]] std::expected<std::shared_ptr<const InitialModel>, DataFailure> load_initial_model(
+[[nodiscard]] DataResult<std::shared_ptr<const InitialModel>> load_initial_model(
     LearnOptions& learn);
 
 /// Adds to `data` what a run of these settings starts from: the weights of `initial`, and how large
@@ -34,11 +31,10 @@ struct InitialModel {
 ///
 /// Sets data.column_warning if the model does not fit the rows at all.
 /// Only the run's creator uses it; the others get its bits.
-/// Errors: other labels, or weights that no sum can hold (exit 3); an intercept where `settings`
+/// Errors: other labels, or weights that no sum can hold (exit 3); an intercept if `settings`
 /// has none (exit 2).
 /// REQUIRES: settings.init is set; data.train.
-[[nodiscard]] std::expected<void, DataFailure> add_initial(const InitialModel& initial,
-                                                           const sgd::RunSettings& settings,
-                                                           TrainingData& data);
+[[nodiscard]] DataResult<void> add_initial(const InitialModel& initial,
+                                           const sgd::RunSettings& settings, TrainingData& data);
 
 }  // namespace hogwild::daemon

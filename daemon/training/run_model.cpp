@@ -4,11 +4,9 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
-#include <span>
-#include <utility>
+#include <string_view>
 #include <vector>
 
-#include "sgd/data/feature_names.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 

@@ -3,8 +3,8 @@
 #include "sgd/data/feature_order.hpp"
 #include "sgd/learn/model.hpp"
 #include "sgd/learn/sigmoid.hpp"
+#include "sgd/model/main_effects.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/model/weight_table.hpp"
 #include "sgd/replica/run_info.hpp"
 
 namespace hogwild::daemon {

@@ -1,26 +1,29 @@
 #include "daemon/training/split_text.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <atomic>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
+#include <expected>
 #include <filesystem>
 #include <limits>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
+#include <system_error>
 #include <utility>
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/memory_allowance.hpp"
-#include "sgd/data/csr_file.hpp"
 #include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/input.hpp"
-#include "sgd/data/lazy_rows.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
+#include "sgd/data/training_rows.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -35,8 +38,8 @@ struct Scaling {
 };
 
 /// Finds the scaling from a sample of the whole text, so all members find the same one.
-std::expected<Scaling, sgd::DataError> scaling_of(const std::vector<sgd::TextSegment>& text,
-                                                  const LearnOptions& learn, DataText& warning) {
+sgd::Loaded<Scaling> scaling_of(const std::vector<sgd::TextSegment>& text,
+                                const LearnOptions& learn, DataText& warning) {
   auto rows = sgd::sample_of(text);
   if (!rows) return std::unexpected(rows.error());
   rows->name = learn.train;
@@ -66,7 +69,7 @@ class Survey : public sgd::RowSink {
   explicit Survey(sgd::LabelKind kind) : kind_(kind) {}
 
   /// Errors: the first bad line.
-  std::expected<sgd::SegmentSummary, sgd::DataError> read(const sgd::TextSegment& segment) {
+  sgd::Loaded<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
     notes_.emplace();
     nonzeros_ = 0;
     if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
@@ -103,7 +106,7 @@ class Survey : public sgd::RowSink {
   }
 
   /// Fills in labels and features. REQUIRES: `part` has its rows. Errors: a row without a label.
-  std::expected<void, sgd::DataError> summarize(const Scaling& scaling, sgd::PartSummary& part) {
+  sgd::Checked summarize(const Scaling& scaling, sgd::PartSummary& part) {
     if (unlabelled_ && !is_multilabel_) {
       return std::unexpected(sgd::located_in(unlabelled_->first, unlabelled_->second));
     }
@@ -132,8 +135,7 @@ class Survey : public sgd::RowSink {
     }
   };
 
-  std::expected<void, sgd::DataError> add_labels(const sgd::Dataset& noted,
-                                                 const sgd::TextSegment& segment) {
+  sgd::Checked add_labels(const sgd::Dataset& noted, const sgd::TextSegment& segment) {
     const auto is_missing = [](float label) { return std::isnan(label); };
     if (const auto labels = sgd::find_labels(noted, kind_); !labels) {
       // Rows may lack a label if rows of another segment have several.
@@ -192,6 +194,12 @@ class Survey : public sgd::RowSink {
 
 // ── Rows on demand ──
 
+DataResult<void> check_disk(const LearnOptions& learn, std::uint64_t bytes) {
+  const std::string complaint = disk_complaint("this node's share of " + learn.train, bytes);
+  if (complaint.empty()) return {};
+  return data_failure(kFailed, complaint);
+}
+
 /// Shuffles the rows of a segment, which may be larger than the memory: first some thousand runs of
 /// rows, then the rows of neighbouring runs.
 std::vector<std::size_t> mixed_order(std::size_t rows) {
@@ -216,14 +224,14 @@ struct SegmentReader {
   sgd::Standardization columns;
   sgd::RowRoom room;  ///< of one thread
 
-  std::expected<sgd::TrainingRows, sgd::DataError> operator()(
-      std::size_t index, const sgd::IsCancelled& is_cancelled) const {
+  sgd::Loaded<sgd::TrainingRows> operator()(std::size_t index,
+                                            const sgd::IsCancelled& is_cancelled) const {
     const sgd::TextSegment& segment = text[index];
-    const std::unexpected differs(sgd::DataError{
-        .file = segment.file,
-        .reason = "the rows from byte " + std::to_string(segment.first) +
-                  " on are not those of the run; expected the same, unchanged files on all nodes"});
-    sgd::DatasetBuilder builder({.room = room});
+    const auto differs = sgd::bad_file(
+        segment.file, fmt::format("the rows from byte {} on are not those of the run; expected the "
+                                  "same, unchanged files on all nodes",
+                                  segment.first));
+    sgd::DatasetBuilder builder(room);
     if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
       return std::unexpected(fed.error());
     sgd::Dataset rows = std::move(builder).finish(segment.file, 1);
@@ -231,9 +239,8 @@ struct SegmentReader {
         rows.row_count() != summaries[index].rows) {
       return differs;
     }
-    const auto set =
-        sgd::prepare_scoring(std::move(rows), layout.order, layout.labels, layout.scale, 1);
-    if (!set || set->unknown_labels > 0) return differs;
+    const auto set = sgd::prepare_scoring(std::move(rows), layout, 1);
+    if (!set || !set->rows.labels().unseen().empty()) return differs;
     return sgd::standardized(set->rows, mixed_order(set->rows.row_count()), columns, 1,
                              room.new_file);
   }
@@ -243,11 +250,9 @@ struct SegmentReader {
 
 std::string obstacle_to_split(const LearnOptions& learn, const sgd::RunSettings& settings) {
   const auto source = sgd::parse_data_source(learn.train, learn.from);
-  const auto* const named = source ? std::get_if<sgd::FileSource>(&source->where) : nullptr;
-  if (named == nullptr || named->raw || sgd::is_cache(*source) || sgd::is_csr_file(named->path)) {
+  if (!source || source->kind != sgd::DataSource::Kind::kText)
     return "the data are not svmlight text";
-  }
-  const std::vector<std::string> files = sgd::files_of(named->path);
+  const std::vector<std::string> files = sgd::files_of(source->path);
   std::error_code ignored;
   for (const std::string& file : files) {
     if (!std::filesystem::is_regular_file(file, ignored))
@@ -291,15 +296,11 @@ std::uint64_t text_id_of(const std::vector<sgd::TextSegment>& segments) {
   return segments.empty() ? 0 : hash % sgd::ByteReader::kMostCounted + 1;
 }
 
-std::expected<TrainingData, DataFailure> list_text(const LearnOptions& learn,
-                                                   sgd::LoadProgress* progress) {
+DataResult<TrainingData> list_text(const LearnOptions& learn, sgd::LoadProgress* progress) {
   TrainingData data{.recipe = learn.recipe_text,
                     .text = sgd::text_segments(sgd::files_of(learn.train))};
   if (data.text.empty()) return bad_data(sgd::no_rows(learn.train));
-  if (auto complaint = disk_complaint("this node's share of " + learn.train, 0);
-      !complaint.empty()) {
-    return std::unexpected(DataFailure{kFailed, std::move(complaint)});
-  }
+  if (const auto fits = check_disk(learn, 0); !fits) return std::unexpected(fits.error());
   if (learn.test.empty()) return data;
   const auto test = read_test(learn, progress);
   if (!test) return std::unexpected(test.error());
@@ -308,9 +309,8 @@ std::expected<TrainingData, DataFailure> list_text(const LearnOptions& learn,
   return data;
 }
 
-std::expected<TrainingData, DataFailure> survey_text(TrainingData listed, sgd::SurveyShare share,
-                                                     const LearnOptions& learn,
-                                                     sgd::LoadProgress* progress) {
+DataResult<TrainingData> survey_text(TrainingData listed, sgd::SurveyShare share,
+                                     const LearnOptions& learn, sgd::LoadProgress* progress) {
   auto scaling = scaling_of(listed.text, learn, listed.column_warning);
   if (!scaling) return bad_data(scaling.error());
   std::vector<sgd::TextSegment> own;
@@ -319,7 +319,7 @@ std::expected<TrainingData, DataFailure> survey_text(TrainingData listed, sgd::S
   }
   // Each thread has fixed segments, so that equal runs add in the same order.
   std::vector<std::optional<Survey>> surveys(learn.threads);
-  std::vector<std::expected<sgd::SegmentSummary, sgd::DataError>> found(own.size());
+  std::vector<sgd::Loaded<sgd::SegmentSummary>> found(own.size());
   std::atomic<bool> has_failed{false};
   sgd::for_each_part(surveys.size(), learn.threads, [&](std::size_t thread) {
     Survey& survey = surveys[thread].emplace(learn.label_kind());
@@ -347,16 +347,13 @@ std::expected<TrainingData, DataFailure> survey_text(TrainingData listed, sgd::S
   return listed;
 }
 
-std::expected<TrainingData, DataFailure> lay_out_text(const TrainingData& listed,
-                                                      const LearnOptions& learn,
-                                                      const sgd::RunConstants& constants,
-                                                      std::size_t members,
-                                                      sgd::LoadProgress* progress) {
+DataResult<TrainingData> lay_out_text(const TrainingData& listed, const LearnOptions& learn,
+                                      const sgd::RunConstants& constants, std::size_t members,
+                                      sgd::LoadProgress* progress) {
   if (listed.text.size() != constants.segments.size()) {
     return bad_data({.file = learn.train, .reason = "the files are not those of the run"});
   }
-  auto data = learn.test.empty() ? TrainingData{}
-                                 : load_test_data(learn, constants, learn.threads, progress);
+  auto data = learn.test.empty() ? TrainingData{} : load_test_data(learn, constants, progress);
   if (!data) return data;
   data->text = listed.text;
   std::vector<std::uint64_t> rows;
@@ -366,27 +363,22 @@ std::expected<TrainingData, DataFailure> lay_out_text(const TrainingData& listed
     nonzeros += segment.nonzeros;
   }
   const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
-  if (auto complaint = disk_complaint("this node's share of " + learn.train, share_bytes);
-      !complaint.empty()) {
-    return std::unexpected(DataFailure{kFailed, std::move(complaint)});
-  }
+  if (const auto fits = check_disk(learn, share_bytes); !fits) return std::unexpected(fits.error());
   SegmentReader reader{.text = listed.text,
                        .summaries = constants.segments,
-                       .layout = {.order = sgd::FeatureOrder::of_features(constants.file_index),
-                                  .labels = constants.labels,
-                                  .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)}},
+                       .layout = layout_of(constants),
                        .columns = column_change_of(constants),
                        .room = room_for_rows()};
   reader.room.memory /= 4 * learn.threads;  // the model and the other segments need memory, too
-  const sgd::TrainingRows no_rows({}, sgd::encode_labels({}, constants.labels)->rows,
+  const sgd::TrainingRows no_rows({}, *sgd::encode_labels({}, constants.labels),
                                   reader.layout.order.size());
   auto lazy =
       std::make_shared<const sgd::LazyRows>(rows, nonzeros, std::move(reader), end_without_rows);
   data->train = {.rows = {std::move(lazy), no_rows},
                  .labels = constants.labels,
                  .fingerprint = constants.train_fingerprint};
-  if (auto fits = check_memory(learn.train, *data->train, learn, learn.threads); !fits)
-    return std::unexpected(fits.error());
+  const auto fits = check_memory(learn.train, *data->train, learn);
+  if (!fits) return std::unexpected(fits.error());
   return data;
 }
 

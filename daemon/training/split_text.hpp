@@ -1,7 +1,7 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,22 +35,23 @@ namespace hogwild::daemon {
 /// Step 1: returns the segments and the fingerprint of the test data, and no rows.
 /// REQUIRES: no obstacle. Errors: no text, or test data that cannot be read (exit code 3); a
 /// temporary directory that cannot be written (exit code 1).
-[[nodiscard]] std::expected<TrainingData, DataFailure> list_text(const LearnOptions& learn,
-                                                                 sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> list_text(const LearnOptions& learn,
+                                                 sgd::LoadProgress* progress);
 
 /// Step 2: returns `listed` with the summary of a share. Errors: bad lines or labels (exit code 3).
 /// Cost: one pass over the share; about 50 bytes of memory per feature and thread.
-[[nodiscard]] std::expected<TrainingData, DataFailure> survey_text(TrainingData listed,
-                                                                   sgd::SurveyShare share,
-                                                                   const LearnOptions& learn,
-                                                                   sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> survey_text(TrainingData listed, sgd::SurveyShare share,
+                                                   const LearnOptions& learn,
+                                                   sgd::LoadProgress* progress);
 
 /// Step 3: returns training rows that are read on demand, and the test rows. A segment that differs
 /// from its summary ends the process with code 3.
 /// Errors: too little memory for the model, or too little disk for the share of one of so many
 /// `members` (exit code 1); test data that cannot be read (exit code 3).
-[[nodiscard]] std::expected<TrainingData, DataFailure> lay_out_text(
-    const TrainingData& listed, const LearnOptions& learn, const sgd::RunConstants& constants,
-    std::size_t members, sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> lay_out_text(const TrainingData& listed,
+                                                    const LearnOptions& learn,
+                                                    const sgd::RunConstants& constants,
+                                                    std::size_t members,
+                                                    sgd::LoadProgress* progress);
 
 }  // namespace hogwild::daemon

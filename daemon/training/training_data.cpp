@@ -6,16 +6,19 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
+#include <cstddef>
+#include <iterator>
 #include <numeric>
 #include <span>
-#include <vector>
+#include <string_view>
+#include <tuple>
+#include <utility>
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/learn/sums_layout.hpp"
@@ -26,58 +29,64 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-double seconds_since(Clock::time_point start) {
-  return std::chrono::duration<double>(Clock::now() - start).count();
+/// Returns `data` with the time that has passed since `start`, unless loading it has failed.
+DataResult<TrainingData> finished(TrainingData data, const DataResult<void>& done,
+                                  Clock::time_point start) {
+  if (!done) return std::unexpected(done.error());
+  data.load_s = std::chrono::duration<double>(Clock::now() - start).count();
+  return data;
 }
 
-std::unexpected<DataFailure> bad_source(const sgd::DataError& error,
-                                        const sgd::DataSource& source) {
-  return std::unexpected(DataFailure{kBadData, sgd::explained(error, source)});
+/// A source, and how it is to be loaded.
+struct NamedSource {
+  sgd::DataSource source;
+  sgd::LoadOptions options;
+
+  [[nodiscard]] std::unexpected<DataFailure> failure(const sgd::DataError& error) const {
+    return data_failure(kBadData, sgd::explained(error, source));
+  }
+};
+
+/// Gives `raw` the recipe of `learn`, unless it has one. Rows without a label teach nothing and
+/// test nothing, so they are left out.
+DataResult<NamedSource> open_data(const LearnOptions& learn, sgd::DataPart part,
+                                  sgd::LoadProgress* progress, sgd::RawReading& raw) {
+  const bool is_train = part == sgd::DataPart::kTrain;
+  const auto source = sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, part);
+  if (!source) return data_failure(kUsage, source.error());
+  raw.needs_labels = true;
+  if (!raw.recipe && !learn.recipe_text.empty()) {
+    auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
+    if (!recipe) return bad_data(recipe.error());
+    raw.recipe = std::move(*recipe);
+  }
+  const auto room = room_for_rows(*source);
+  if (!room) return data_failure(kFailed, room.error());
+  return NamedSource{*source,
+                     {.progress = progress,
+                      .raw = &raw,
+                      .room = *room,
+                      .kind = learn.label_kind(),
+                      .on_damage = end_without_rows}};
 }
 
-/// How `learn` has raw data read. Rows without a label teach nothing and test nothing.
-std::expected<sgd::RawReading, DataFailure> reading_of(const LearnOptions& learn) {
-  sgd::RawReading raw{.left_out = sgd::UnlabelledRows{}};
-  if (learn.recipe_text.empty()) return raw;
-  auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
-  if (!recipe) return bad_data(recipe.error());
-  raw.recipe = std::move(*recipe);
-  return raw;
-}
-
-/// Notes the rows of `data` that were left out, if any.
-void note_left_out(const std::string& data, sgd::RawReading& raw) {
-  const sgd::UnlabelledRows left_out = std::exchange(*raw.left_out, {});
-  if (left_out.count == 0) return;
-  raw.notes.push_back(
-      fmt::format("{}: rows without a label are left out: {}, the first is in line {}", data,
-                  left_out.count, left_out.first_line));
-}
-
-std::expected<sgd::Dataset, DataFailure> read_test_as(const LearnOptions& learn, unsigned threads,
-                                                      sgd::LoadProgress* progress,
-                                                      sgd::RawReading& raw) {
-  const auto source = sgd::parse_data_source(learn.test, learn.from);
-  if (!source) return std::unexpected(DataFailure{kUsage, source.error()});
-  auto room = room_for_rows(*source);
-  if (!room) return std::unexpected(DataFailure{kFailed, std::move(room.error())});
-  auto dataset = sgd::load_data(*source, sgd::DataPart::kTest, threads, progress, &raw,
-                                {.room = std::move(*room)});
-  if (!dataset) return bad_source(dataset.error(), *source);
-  note_left_out(learn.test, raw);
+DataResult<sgd::Dataset> read_test_as(const LearnOptions& learn, sgd::LoadProgress* progress,
+                                      sgd::RawReading& raw) {
+  const auto test = open_data(learn, sgd::DataPart::kTest, progress, raw);
+  if (!test) return std::unexpected(test.error());
+  auto rows = sgd::load_data(test->source, learn.threads, test->options);
+  if (!rows) return test->failure(rows.error());
   // Later, only the numbers of the classes are known.
-  if (source->is_raw() && raw.recipe->classes.size() == 2) {
-    const auto& classes = raw.recipe->classes;
-    const auto row = static_cast<std::uint64_t>(std::ranges::find(dataset->label, 3.0F) -
-                                                dataset->label.begin());
-    if (row < dataset->row_count()) {
-      return bad_data(
-          {learn.test, dataset->lines.line_of(row), 1,
-           fmt::format("a third class; expected {} or {}, the classes of the training data",
-                       classes[0], classes[1])});
+  if (test->source.kind == sgd::DataSource::Kind::kRaw && raw.recipe->classes.size() == 2) {
+    const auto row =
+        static_cast<std::uint64_t>(std::ranges::find(rows->label, 3.0F) - rows->label.begin());
+    if (row < rows->row_count()) {
+      return bad_data({learn.test, rows->lines.line_of(row), 1,
+                       fmt::format("a third class; expected {}, the classes of the training data",
+                                   fmt::join(raw.recipe->classes, " or "))});
     }
   }
-  return std::move(*dataset);
+  return std::move(*rows);
 }
 
 /// Whether classes look like numbers that were measured: names are numbered without gaps.
@@ -89,29 +98,25 @@ bool look_measured(const sgd::LabelEncoding& labels) {
          (labels.labels.size() > 20 && span > 2.0F * static_cast<float>(labels.labels.size()));
 }
 
-/// Lays test rows out for training data that is there.
-std::expected<void, DataFailure> add_test(sgd::Dataset test, const sgd::FeatureOrder& order,
-                                          const sgd::LabelEncoding& labels,
-                                          const sgd::RowScale& scale, unsigned threads,
-                                          TrainingData& data) {
-  data.test_fingerprint = test.fingerprint;
-  data.test_source = test.shared_source;
-  auto scoring = sgd::prepare_scoring(std::move(test), order, labels, scale, threads);
+/// Gives `data` the `test` rows, laid out as those of `like` are.
+DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet& like,
+                          unsigned threads, TrainingData& data) {
+  if (!test) return std::unexpected(test.error());
+  data.test_fingerprint = test->fingerprint;
+  data.test_source = test->shared_source;
+  auto scoring = sgd::prepare_scoring(std::move(*test), like, threads);
   if (!scoring) return bad_data(scoring.error());
   data.unknown_test_entries = scoring->unknown_entries;
-  data.unknown_test_labels = scoring->unknown_labels;
+  data.unknown_test_labels = scoring->rows.labels().unseen_count();
   data.test = std::move(scoring->rows);
   return {};
 }
 
-/// The test data that `learn` names, if any, laid out for the training data that is there.
-std::expected<void, DataFailure> add_named_test(const LearnOptions& learn, unsigned threads,
-                                                sgd::LoadProgress* progress, TrainingData& data) {
+/// The same for the test data that `learn` names, if any, and the training rows of `data`.
+DataResult<void> add_named_test(const LearnOptions& learn, sgd::LoadProgress* progress,
+                                TrainingData& data) {
   if (learn.test.empty()) return {};
-  auto test = read_test(learn, progress);
-  if (!test) return std::unexpected(test.error());
-  const sgd::TrainingSet& train = *data.train;
-  return add_test(std::move(*test), train.order, train.labels, train.scale, threads, data);
+  return add_test(read_test(learn, progress), *data.train, learn.threads, data);
 }
 
 /// As many values, all of them the mean.
@@ -120,24 +125,13 @@ std::vector<double> all_alike(const std::vector<double>& values) {
   return std::vector<double>(values.size(), sum / static_cast<double>(values.size()));
 }
 
-std::expected<sgd::TrainingSet, DataFailure> open_cache(const std::string& path, unsigned threads,
-                                                        sgd::LoadProgress* progress) {
-  const auto cache = sgd::Cache::open(path, threads, progress);
-  if (!cache) return bad_data(cache.error());
-  return cache->training_set();
-}
-
 std::unexpected<DataFailure> other_data(std::string_view what) {
-  return std::unexpected(DataFailure{
-      kBadData, "the " + std::string(what) + " that came from other members is not the run's"});
+  return data_failure(kBadData,
+                      fmt::format("the {} that came from other members is not the run's", what));
 }
 
 sgd::ChangeRoom room_for_change() {
   return {available_bytes() / 2, room_for_rows().new_file, end_without_rows};
-}
-
-sgd::RowScale scale_of(const sgd::RunConstants& constants) {
-  return {.factor = std::ldexp(1.0F, constants.scale_exponent)};
 }
 
 /// Whether test data of these labels are of a run with those: they may have more.
@@ -149,24 +143,78 @@ bool has_labels_of(const sgd::LabelEncoding& test, const sgd::LabelEncoding& run
 /// The test rows as a set, with all labels that they have as columns. It is made from what every
 /// node with these rows has, so that all give the same bytes.
 sgd::TrainingSet test_set_of(const TrainingData& data, const sgd::RunConstants& constants) {
-  sgd::TrainingSet set{.rows = *data.test,
-                       .order = sgd::FeatureOrder::of_features(constants.file_index),
-                       .labels = constants.labels,
-                       .scale = {.factor = data.train->scale.factor},
-                       .mean_square = std::vector<double>(constants.file_index.size()),
-                       .fingerprint = data.test_fingerprint};
-  const sgd::RowLabels& labels = data.test->labels();
-  std::ranges::copy(labels.unseen(), std::back_inserter(set.labels.labels));
-  std::ranges::sort(set.labels.labels);
-  set.rows.reshape(sgd::labels_anew(labels, constants.labels, set.labels),
-                   set.rows.feature_count());
+  sgd::TrainingSet set = layout_of(constants);
+  set.rows = *data.test;
+  set.scale.factor = data.train->scale.factor;
+  set.mean_square.resize(constants.file_index.size());
+  set.fingerprint = data.test_fingerprint;
+  sgd::LabelEncoding all = constants.labels;
+  std::ranges::copy(data.test->labels().unseen(), std::back_inserter(all.labels));
+  std::ranges::sort(all.labels);
+  set.relabel(std::move(all));
   return set;
+}
+
+/// The inverse: gives `data` the test rows in a cache of such a set.
+DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
+                                  unsigned threads, sgd::LoadProgress* progress,
+                                  TrainingData& data) {
+  auto test = sgd::open_cache(path, threads, progress);
+  if (!test) return bad_data(test.error());
+  if (test->fingerprint != constants.test_fingerprint ||
+      !has_labels_of(test->labels, constants.labels) ||
+      test->scale.factor != data.train->scale.factor ||
+      !std::ranges::equal(test->order.features(), constants.file_index)) {
+    return other_data("test data");
+  }
+  test->relabel(constants.labels);
+  data.test = std::move(test->rows);
+  data.test_fingerprint = test->fingerprint;
+  return {};
+}
+
+/// Returns how the columns of `data` are to be changed, and sets data.column_warning.
+sgd::Standardization plan_columns(const sgd::RunSettings& settings, TrainingData& data) {
+  const sgd::TrainingSet& train = *data.train;
+  auto columns = sgd::standardization_of(train, settings.bias, !settings.init.empty());
+  if (settings.l1 <= 0 && !settings.is_sharded) {
+    if (const auto feature = sgd::feature_with_outlier(train.rows)) {
+      data.column_warning = fmt::format(
+          "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
+          "remove that value",
+          train.order.feature_of(*feature) + 1);
+    }
+    return columns;
+  }
+  if (const std::size_t count = columns.unlike.size(); count > 0) {
+    data.column_warning = fmt::format(
+        "feature {}{} is far from zero or of another size than the rest, so the model may be poor; "
+        "centre and scale it yourself, since {}",
+        train.order.feature_of(columns.unlike.front()) + 1,
+        count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
+        settings.l1 > 0 ? "--l1 is one strength for all weights"
+                        : "no member of --shard knows the columns of the others");
+  }
+  return {};
+}
+
+void apply_columns(sgd::Standardization columns, const sgd::RunSettings& settings, unsigned threads,
+                   TrainingData& data) {
+  if (data.test) sgd::standardize(*data.test, columns, threads, room_for_change());
+  sgd::ChangeRoom room = room_for_change();
+  if (settings.is_split) room.memory = 0;  // only this node's share is read
+  sgd::standardize(*data.train, columns, threads, room);
+  data.columns = std::move(columns);
 }
 
 }  // namespace
 
+std::unexpected<DataFailure> data_failure(int exit_code, std::string message) {
+  return std::unexpected(DataFailure{exit_code, std::move(message)});
+}
+
 std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
-  return std::unexpected(DataFailure{kBadData, error.message()});
+  return data_failure(kBadData, error.message());
 }
 
 void end_without_rows(const sgd::DataError& error) {
@@ -174,17 +222,21 @@ void end_without_rows(const sgd::DataError& error) {
   ::_exit(kBadData);
 }
 
-std::expected<void, DataFailure> check_memory(const std::string& what,
-                                              const sgd::TrainingSet& train,
-                                              const LearnOptions& learn, unsigned threads) {
+DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+                              const LearnOptions& learn) {
+  const std::uint64_t features = train.rows.feature_count();
   const std::uint64_t columns = learn.lambda.size() * train.labels.column_count();
-  const std::uint64_t needed = sgd::learner_bytes(train.rows.feature_count(), columns, threads);
-  auto complaint = memory_complaint("training on " + what + " with " +
-                                        std::to_string(train.rows.feature_count()) +
-                                        " features and " + std::to_string(threads) + " threads",
-                                    needed, available_bytes());
+  const std::string complaint = memory_complaint(
+      fmt::format("training on {} with {} features and {} threads", what, features, learn.threads),
+      sgd::learner_bytes(features, columns, learn.threads), available_bytes());
   if (complaint.empty()) return {};
-  return std::unexpected(DataFailure{kFailed, complaint + "; expected fewer threads or features"});
+  return data_failure(kFailed, complaint + "; expected fewer threads or features");
+}
+
+sgd::TrainingSet layout_of(const sgd::RunConstants& constants) {
+  return {.order = sgd::FeatureOrder::of_features(constants.file_index),
+          .labels = constants.labels,
+          .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)}};
 }
 
 sgd::Standardization column_change_of(const sgd::RunConstants& constants) {
@@ -201,138 +253,99 @@ std::unexpected<DataFailure> hardly_classes(const std::string& data, std::uint64
                                          labels, rows)});
 }
 
-std::expected<sgd::Dataset, DataFailure> read_test(const LearnOptions& learn,
-                                                   sgd::LoadProgress* progress) {
-  auto raw = reading_of(learn);
-  if (!raw) return std::unexpected(raw.error());
-  return read_test_as(learn, learn.threads, progress, *raw);
+DataResult<sgd::Dataset> read_test(const LearnOptions& learn, sgd::LoadProgress* progress) {
+  sgd::RawReading raw;
+  return read_test_as(learn, progress, raw);
 }
 
-std::expected<NamedData, DataFailure> read_named_data(const LearnOptions& learn, unsigned threads,
-                                                      sgd::LoadProgress* progress) {
-  const auto source = sgd::parse_data_source(learn.train, learn.from);
-  if (!source) return std::unexpected(DataFailure{kUsage, source.error()});
-  auto raw = reading_of(learn);
-  if (!raw) return std::unexpected(raw.error());
-  if (source->is_raw()) {
-    raw->options = learn.raw;
-    raw->options->needs_labels = true;
-    raw->options->labels_are_numbers = sgd::is_numeric(learn.loss);
-  }
+DataResult<NamedData> read_named_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
+  sgd::RawReading raw{.options = learn.raw};
+  raw.options->needs_labels = true;
+  raw.options->labels_are_numbers = sgd::is_numeric(learn.loss);
+  const auto train = open_data(learn, sgd::DataPart::kTrain, progress, raw);
+  if (!train) return std::unexpected(train.error());
   NamedData named{.recipe = learn.recipe_text};
-  raw->names.emplace();
-  const auto take_train = [&](sgd::TrainingSet train) {
-    named.train = std::move(train);
-    if (!raw->names->empty()) {
-      named.train.names = sgd::join_names(*raw->names, named.train.order);
-    }
-    raw->names.reset();  // of training data alone
-  };
-  auto room = room_for_rows(*source);
-  if (!room) return std::unexpected(DataFailure{kFailed, std::move(room.error())});
-  const sgd::TrainingForm form{
-      .kind = learn.label_kind(), .room = std::move(*room), .on_damage = end_without_rows};
   if (const auto share = learn.held_out_share()) {
-    auto divided = sgd::load_divided(*source, *share, threads, progress, &*raw, form);
-    if (!divided) return bad_source(divided.error(), *source);
-    take_train(std::move(divided->train));
-    named.test = std::move(divided->test);
-    note_left_out(learn.train, *raw);
+    auto sides = sgd::load_divided(train->source, *share, learn.threads, train->options);
+    if (!sides) return train->failure(sides.error());
+    std::tie(named.train, named.test) = std::move(*sides);
   } else {
-    auto train = sgd::load_training(*source, threads, progress, &*raw, form);
-    if (!train) return bad_source(train.error(), *source);
-    take_train(std::move(*train));
-    note_left_out(learn.train, *raw);
-    raw->options.reset();  // test data never decide how they are read
-    if (!learn.test.empty()) {
-      auto test = read_test_as(learn, threads, progress, *raw);
-      if (!test) return std::unexpected(test.error());
-      named.test = std::move(*test);
-    }
+    auto set = sgd::load_training(train->source, learn.threads, train->options);
+    if (!set) return train->failure(set.error());
+    named.train = std::move(*set);
   }
-  if (named.recipe.empty() && raw->recipe) named.recipe = sgd::to_text(*raw->recipe);
-  named.notes.assign(raw->notes.begin(), raw->notes.end());
+  if (!named.test && !learn.test.empty()) {
+    raw.options.reset();  // test data never decide how they are read
+    auto test = read_test_as(learn, progress, raw);
+    if (!test) return std::unexpected(test.error());
+    named.test = std::move(*test);
+  }
+  if (named.recipe.empty() && raw.recipe) named.recipe = sgd::to_text(*raw.recipe);
+  named.notes.assign(raw.notes.begin(), raw.notes.end());
   return named;
 }
 
-std::expected<TrainingData, DataFailure> load_training_data(const LearnOptions& learn,
-                                                            unsigned threads,
-                                                            sgd::LoadProgress* progress) {
+DataResult<TrainingData> load_training_data(const LearnOptions& learn,
+                                            sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
-  auto named = read_named_data(learn, threads, progress);
+  auto named = read_named_data(learn, progress);
   if (!named) return std::unexpected(named.error());
-  if (auto declared = sgd::declare(learn.shape, named->train); !declared) {
-    return std::unexpected(DataFailure{kBadData, learn.train + " has " + declared.error()});
+  TrainingData data{.train = std::move(named->train),
+                    .recipe = std::move(named->recipe),
+                    .notes = std::move(named->notes)};
+  sgd::TrainingSet& train = *data.train;
+  if (auto declared = sgd::declare(learn.shape, train); !declared) {
+    return data_failure(kBadData, learn.train + " has " + declared.error());
   }
-  if (auto added = sgd::add_features(learn.more_features, named->train); !added) {
-    return std::unexpected(
-        DataFailure{kBadData, learn.train + " and the model of --init have " + added.error()});
+  if (auto added = sgd::add_features(learn.more_features, train); !added) {
+    return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
   }
-  auto complaint = sgd::class_weight_complaint(learn.class_weight, named->train.labels,
-                                               sgd::classes_of(named->recipe));
-  if (!complaint.empty()) return std::unexpected(DataFailure{kUsage, std::move(complaint)});
-  TrainingData data{.recipe = std::move(named->recipe), .notes = std::move(named->notes)};
-  const std::size_t labels = named->train.labels.labels.size();
-  if (!named->train.labels.is_multilabel && learn.shape.labels.empty() &&
-      sgd::are_hardly_classes(labels, named->train.rows.row_count())) {
-    return hardly_classes(learn.train, labels, named->train.rows.row_count());
+  const auto complaint =
+      sgd::class_weight_complaint(learn.class_weight, train.labels, sgd::classes_of(data.recipe));
+  if (!complaint.empty()) return data_failure(kUsage, complaint);
+  const std::size_t labels = train.labels.labels.size();
+  if (!train.labels.is_multilabel && learn.shape.labels.empty() &&
+      sgd::are_hardly_classes(labels, train.rows.row_count())) {
+    return hardly_classes(learn.train, labels, train.rows.row_count());
   }
-  if (look_measured(named->train.labels)) {
-    data.notes.push_back(fmt::format(
-        "the labels are {} different numbers, each taken for a class; --loss squared predicts "
-        "numbers",
-        labels));
+  if (look_measured(train.labels)) {
+    data.notes.push_back(
+        fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
+                    "predicts numbers",
+                    labels));
   }
-  data.train = std::move(named->train);
-  if (const auto fits = check_memory(learn.train, *data.train, learn, threads); !fits) {
-    return std::unexpected(fits.error());
-  }
-  if (named->test) {
-    const sgd::TrainingSet& train = *data.train;
-    const auto added =
-        add_test(std::move(*named->test), train.order, train.labels, train.scale, threads, data);
-    if (!added) return std::unexpected(added.error());
-  }
-  data.load_s = seconds_since(start);
-  return data;
+  auto done = check_memory(learn.train, train, learn);
+  if (done && named->test) done = add_test(std::move(*named->test), train, learn.threads, data);
+  return finished(std::move(data), done, start);
 }
 
-std::expected<TrainingData, DataFailure> load_all_training_data(const LearnOptions& learn,
-                                                                sgd::LoadProgress* progress) {
-  auto data = load_training_data(learn, learn.threads, progress);
+DataResult<TrainingData> load_all_training_data(const LearnOptions& learn,
+                                                sgd::LoadProgress* progress) {
+  auto data = load_training_data(learn, progress);
   if (!data || !learn.shape.labels.empty() || data->train->labels.is_numeric()) return data;
   const std::vector<float> labels = sgd::seen_labels(*data->train);
   if (labels.size() > 1) return data;
-  return std::unexpected(
-      DataFailure{kBadData, learn.train + ": all " + std::to_string(data->train->rows.row_count()) +
-                                " rows have the label " +
-                                sgd::label_text(labels.front(), sgd::classes_of(data->recipe)) +
-                                "; expected two classes, or the missing ones named by --labels"});
+  return data_failure(kBadData,
+                      fmt::format("{}: all {} rows have the label {}; expected two classes, or the "
+                                  "missing ones named by --labels",
+                                  learn.train, data->train->rows.row_count(),
+                                  sgd::label_text(labels.front(), sgd::classes_of(data->recipe))));
 }
 
-std::expected<TrainingData, DataFailure> load_test_data(const LearnOptions& learn,
-                                                        const sgd::RunConstants& constants,
-                                                        unsigned threads,
-                                                        sgd::LoadProgress* progress) {
+DataResult<TrainingData> load_test_data(const LearnOptions& learn,
+                                        const sgd::RunConstants& constants,
+                                        sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   TrainingData data;
-  auto test = read_test(learn, progress);
-  if (!test) return std::unexpected(test.error());
-  const auto order = sgd::FeatureOrder::of_features(constants.file_index);
-  const auto added =
-      add_test(std::move(*test), order, constants.labels, scale_of(constants), threads, data);
-  if (!added) return std::unexpected(added.error());
-  if (constants.has_changed_columns())
-    sgd::standardize(*data.test, column_change_of(constants), threads, room_for_change());
-  data.load_s = seconds_since(start);
-  return data;
+  const auto done = add_test(read_test(learn, progress), layout_of(constants), learn.threads, data);
+  if (done && constants.has_changed_columns()) {
+    sgd::standardize(*data.test, column_change_of(constants), learn.threads, room_for_change());
+  }
+  return finished(std::move(data), done, start);
 }
 
-std::expected<TrainingData, DataFailure> load_fetched_data(const FetchedData& fetched,
-                                                           const LearnOptions& learn,
-                                                           const sgd::RunInfo& info,
-                                                           unsigned threads,
-                                                           sgd::LoadProgress* progress) {
+DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const LearnOptions& learn,
+                                           const sgd::RunInfo& info, sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   const sgd::RunConstants& constants = info.constants;
   TrainingData data;
@@ -341,72 +354,42 @@ std::expected<TrainingData, DataFailure> load_fetched_data(const FetchedData& fe
     train_only.test.clear();
     // Features of the model that the run started from may be in no row.
     if (!info.settings.init.empty()) train_only.more_features = constants.file_index;
-    auto loaded = load_training_data(train_only, threads, progress);
+    auto loaded = load_training_data(train_only, progress);
     if (!loaded) return loaded;
     data = std::move(*loaded);
   } else {
-    auto train = open_cache(fetched.train_cache, threads, progress);
-    if (!train) return std::unexpected(train.error());
-    data.train = std::move(*train);
-    if (const auto fits = check_memory("the run's data", *data.train, learn, threads); !fits) {
-      return std::unexpected(fits.error());
-    }
+    auto train = sgd::open_cache(fetched.train_cache, learn.threads, progress);
+    if (!train) return bad_data(train.error());
+    const auto fits = check_memory("the run's data", data.train.emplace(std::move(*train)), learn);
+    if (!fits) return std::unexpected(fits.error());
   }
-  if (!fetched.test_cache.empty()) {
-    auto test = open_cache(fetched.test_cache, threads, progress);
-    if (!test) return std::unexpected(test.error());
-    const auto features = test->order.features();
-    if (test->fingerprint != constants.test_fingerprint ||
-        !has_labels_of(test->labels, constants.labels) ||
-        test->scale.factor != data.train->scale.factor ||
-        !std::equal(features.begin(), features.end(), constants.file_index.begin(),
-                    constants.file_index.end())) {
-      return other_data("test data");
-    }
-    test->rows.reshape(sgd::labels_anew(test->rows.labels(), test->labels, constants.labels),
-                       test->rows.feature_count());
-    data.test = std::move(test->rows);
-    data.test_fingerprint = test->fingerprint;
-  } else if (const auto added = add_named_test(learn, threads, progress, data); !added) {
-    return std::unexpected(added.error());
+  auto done = fetched.test_cache.empty()
+                  ? add_named_test(learn, progress, data)
+                  : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
+  if (done && constants.has_changed_columns()) {
+    auto changed = change_columns(data, info.settings, learn.threads);
+    if (changed) data.changed = std::make_shared<const TrainingData>(std::move(*changed));
+    data.column_warning = {};  // the members that named the data have logged it
   }
-  if (constants.has_changed_columns()) {
-    if (auto change = change_columns(data, info.settings, threads); change.data) {
-      data.changed = std::make_shared<const TrainingData>(std::move(*change.data));
-    }
-  }
-  if (!fetched.train_cache.empty()) {
+  if (done && !fetched.train_cache.empty()) {
     sgd::RunConstants own = run_constants(data.changed ? *data.changed : data);
     own.test_fingerprint = constants.test_fingerprint;
-    if (own != constants) return other_data("training data");
+    if (own != constants) done = other_data("training data");
   }
-  data.load_s = seconds_since(start);
-  return data;
+  return finished(std::move(data), done, start);
 }
 
-std::expected<TrainingData, DataFailure> lay_out_part(const TrainingData& own,
-                                                      const LearnOptions& learn,
-                                                      const sgd::RunConstants& constants,
-                                                      unsigned threads,
-                                                      sgd::LoadProgress* progress) {
+DataResult<TrainingData> lay_out_part(const TrainingData& own, const LearnOptions& learn,
+                                      const sgd::RunConstants& constants,
+                                      sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
-  TrainingData data;
-  const sgd::RowRoom room = room_for_rows();
-  const bool has_room = own.train->rows.unchecked().byte_count() <= room.memory;
-  auto part = sgd::laid_out_for(*own.train, constants, has_room ? sgd::NewFile() : room.new_file);
-  if (!part) {
-    return std::unexpected(DataFailure{kBadData, learn.train + ": " + part.error()});
-  }
-  if (const auto fits = check_memory(learn.train, *part, learn, threads); !fits) {
-    return std::unexpected(fits.error());
-  }
-  data.train = std::move(*part);
-  data.part = own.part;
-  if (const auto added = add_named_test(learn, threads, progress, data); !added) {
-    return std::unexpected(added.error());
-  }
-  data.load_s = seconds_since(start);
-  return data;
+  const sgd::NewFile new_file = room_for_rows().file_for(own.train->rows.unchecked().byte_count());
+  auto part = sgd::laid_out_for(*own.train, constants, new_file);
+  if (!part) return data_failure(kBadData, learn.train + ": " + part.error());
+  TrainingData data{.train = std::move(*part), .part = own.part};
+  auto done = check_memory(learn.train, *data.train, learn);
+  if (done) done = add_named_test(learn, progress, data);
+  return finished(std::move(data), done, start);
 }
 
 std::optional<sgd::OfferedData> offered_data(std::shared_ptr<const TrainingData> data,
@@ -425,68 +408,19 @@ std::optional<sgd::OfferedData> offered_data(std::shared_ptr<const TrainingData>
       [set, image](std::uint64_t offset, std::span<std::byte> out) { image->read(offset, out); }};
 }
 
-namespace {
-
-/// How columns are to be changed, or why they stay as they are.
-struct ColumnPlan {
-  sgd::Standardization columns{};
-  std::string warning{};
-};
-
-ColumnPlan plan_columns(const sgd::TrainingSet& train, const sgd::RunSettings& settings) {
-  std::string_view obstacle;
-  if (settings.l1 > 0) {
-    obstacle = "--l1 is one strength for all weights";
-  } else if (settings.is_sharded) {
-    obstacle = "no member of --shard knows the columns of the others";
-  }
-  sgd::Standardization columns =
-      sgd::standardization_of(train, settings.bias, !settings.init.empty());
-  if (!obstacle.empty()) {
-    if (columns.unlike.empty()) return {};
-    const std::size_t others = columns.unlike.size() - 1;
-    return {.warning =
-                fmt::format("feature {}{} is far from zero or of another size than the rest, so "
-                            "the model may be poor; centre and "
-                            "scale it yourself, since {}",
-                            train.order.feature_of(columns.unlike.front()) + 1,
-                            others > 0 ? fmt::format(" (and {} more)", others) : "", obstacle)};
-  }
-  ColumnPlan plan{.columns = std::move(columns)};
-  if (const auto feature = sgd::feature_with_outlier(train.rows)) {
-    plan.warning = fmt::format(
-        "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
-        "remove that value",
-        train.order.feature_of(*feature) + 1);
-  }
-  return plan;
-}
-
-void apply_columns(sgd::Standardization columns, const sgd::RunSettings& settings, unsigned threads,
-                   TrainingData& data) {
-  if (data.test) sgd::standardize(*data.test, columns, threads, room_for_change());
-  sgd::ChangeRoom room = room_for_change();
-  if (settings.is_split) room.memory = 0;  // only this node's share is read
-  sgd::standardize(*data.train, columns, threads, room);
-  data.columns = std::move(columns);
-}
-
-}  // namespace
-
 void change_columns_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data) {
-  ColumnPlan plan = plan_columns(*data.train, settings);
-  data.column_warning = std::move(plan.warning);
-  if (plan.columns.changes_rows()) apply_columns(std::move(plan.columns), settings, threads, data);
+  sgd::Standardization columns = plan_columns(settings, data);
+  if (columns.changes_rows()) apply_columns(std::move(columns), settings, threads, data);
 }
 
-ColumnChange change_columns(const TrainingData& data, const sgd::RunSettings& settings,
-                            unsigned threads) {
-  ColumnPlan plan = plan_columns(*data.train, settings);
-  ColumnChange change{.warning = std::move(plan.warning)};
-  if (plan.columns.changes_rows())
-    apply_columns(std::move(plan.columns), settings, threads, change.data.emplace(data));
-  return change;
+std::optional<TrainingData> change_columns(TrainingData& data, const sgd::RunSettings& settings,
+                                           unsigned threads) {
+  sgd::Standardization columns = plan_columns(settings, data);
+  if (!columns.changes_rows()) return std::nullopt;
+  TrainingData changed = data;
+  apply_columns(std::move(columns), settings, threads, changed);
+  return changed;
 }
 
 sgd::RunConstants run_constants(const TrainingData& data) {

@@ -1,7 +1,7 @@
 #pragma once
 
+#include <cstdint>
 #include <expected>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,6 +27,10 @@ struct DataFailure {
   DataText message;
 };
 
+template <class T>
+using DataResult = std::expected<T, DataFailure>;
+
+[[nodiscard]] std::unexpected<DataFailure> data_failure(int exit_code, std::string message);
 /// The failure for unusable data: exit code 3.
 [[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
 /// The failure for labels that sgd::are_hardly_classes().
@@ -35,10 +39,8 @@ struct DataFailure {
 /// Prints the error and exits with code 3. For rows that are read while workers train on them.
 void end_without_rows(const sgd::DataError& error);
 /// Fails with exit code 1 if the memory does not hold the model of `train`, which is called `what`.
-[[nodiscard]] std::expected<void, DataFailure> check_memory(const std::string& what,
-                                                            const sgd::TrainingSet& train,
-                                                            const LearnOptions& learn,
-                                                            unsigned threads);
+[[nodiscard]] DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+                                            const LearnOptions& learn);
 
 /// Training and test data as a user named them.
 struct NamedData {
@@ -48,17 +50,16 @@ struct NamedData {
   std::vector<DataText> notes{};  ///< what was decided when it was learned, a line each
 };
 
-/// Reads the data that `learn` names, with `threads` threads. All commands use it, for all forms of
+/// Reads the data that `learn` names. All commands use it, for all forms of
 /// data. Rows that are held out are not among the training rows.
 /// Errors: a malformed source (exit code 2), or one that cannot be read or trained on (exit code
 /// 3).
-[[nodiscard]] std::expected<NamedData, DataFailure> read_named_data(const LearnOptions& learn,
-                                                                    unsigned threads,
-                                                                    sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<NamedData> read_named_data(const LearnOptions& learn,
+                                                    sgd::LoadProgress* progress);
 
 /// Reads the test data alone. Errors: as read_named_data().
-[[nodiscard]] std::expected<sgd::Dataset, DataFailure> read_test(const LearnOptions& learn,
-                                                                 sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<sgd::Dataset> read_test(const LearnOptions& learn,
+                                                 sgd::LoadProgress* progress);
 
 /// The training and test rows of one process, laid out as runs need them.
 struct TrainingData {
@@ -67,7 +68,7 @@ struct TrainingData {
   sgd::Standardization columns{};  ///< what was done to the rows of both; see change_columns()
   /// The same rows with changed columns, for runs that train on them; null if none needs it.
   std::shared_ptr<const TrainingData> changed{};
-  DataText column_warning{};  ///< see ColumnChange and add_initial()
+  DataText column_warning{};  ///< on columns that spoil training; see also add_initial()
   std::uint64_t test_fingerprint = 0;
   std::uint64_t unknown_test_entries = 0;  ///< test entries of features that no training row has
   std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has
@@ -80,44 +81,40 @@ struct TrainingData {
   std::shared_ptr<const sgd::PartSummary> part{};       ///< see sgd::LocalData
 };
 
-/// Loads the data that `learn` names, with `threads` threads, and blocks meanwhile. `progress` may
+/// Loads the data that `learn` names, and blocks meanwhile. `progress` may
 /// be null.
 /// Errors: a malformed source (exit code 2), rows or labels that cannot be used (exit code 3).
-[[nodiscard]] std::expected<TrainingData, DataFailure> load_training_data(
-    const LearnOptions& learn, unsigned threads, sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> load_training_data(const LearnOptions& learn,
+                                                          sgd::LoadProgress* progress);
 
 /// The same for all rows of a run, not for a private part. Another error (exit code 3): all rows
 /// have one class, and --labels does not name others.
-[[nodiscard]] std::expected<TrainingData, DataFailure> load_all_training_data(
-    const LearnOptions& learn, sgd::LoadProgress* progress);
-
-/// What change_columns() made of data.
-struct ColumnChange {
-  /// The same rows with columns centred and scaled; nothing if all columns learn well as they are.
-  std::optional<TrainingData> data{};
-  /// Which columns keep the others from learning, and why they stay as they are; mostly empty.
-  DataText warning{};
-};
+[[nodiscard]] DataResult<TrainingData> load_all_training_data(const LearnOptions& learn,
+                                                              sgd::LoadProgress* progress);
 
 /// Centres and scales columns that would learn slowly as they are: far from zero, or of another
 /// size than the others. A model of such rows (linear_model()) is one of the data as they were.
 ///
 /// The change is a function of the rows and of whether there is an intercept, so that all members
 /// of a run find the same.
-[[nodiscard]] ColumnChange change_columns(const TrainingData& data,
-                                          const sgd::RunSettings& settings, unsigned threads);
+/// Returns a changed copy; nothing if no column needs it or may get it. Sets data.column_warning.
+[[nodiscard]] std::optional<TrainingData> change_columns(TrainingData& data,
+                                                         const sgd::RunSettings& settings,
+                                                         unsigned threads);
 
 /// The same, but changes `data` itself.
 void change_columns_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data);
 
+/// A set without rows that has the order, labels and scale of a run.
+[[nodiscard]] sgd::TrainingSet layout_of(const sgd::RunConstants& constants);
 /// The change of columns in a run, for rows that have its scale already.
 [[nodiscard]] sgd::Standardization column_change_of(const sgd::RunConstants& constants);
 
 /// Test rows alone, laid out for a run whose training data is elsewhere.
-[[nodiscard]] std::expected<TrainingData, DataFailure> load_test_data(
-    const LearnOptions& learn, const sgd::RunConstants& constants, unsigned threads,
-    sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> load_test_data(const LearnOptions& learn,
+                                                      const sgd::RunConstants& constants,
+                                                      sgd::LoadProgress* progress);
 
 /// Caches from other members of a run, and the user's data.
 struct FetchedData {
@@ -128,9 +125,10 @@ struct FetchedData {
 /// The data of a run, partly from other members, checked against the run.
 /// Errors: a cache that cannot be used, or has other data (exit code 3), and those of
 /// load_training_data().
-[[nodiscard]] std::expected<TrainingData, DataFailure> load_fetched_data(
-    const FetchedData& fetched, const LearnOptions& learn, const sgd::RunInfo& info,
-    unsigned threads, sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> load_fetched_data(const FetchedData& fetched,
+                                                         const LearnOptions& learn,
+                                                         const sgd::RunInfo& info,
+                                                         sgd::LoadProgress* progress);
 
 /// The training or test rows of `data`, for other members. Nothing if there are none.
 /// Features of test rows have the numbers of the training set, so there is only one order.
@@ -140,16 +138,17 @@ struct FetchedData {
 
 /// A private part in the order, scale and columns of its run; test data are read again.
 /// Errors: what the run has no place for (exit 3), and those of load_training_data().
-[[nodiscard]] std::expected<TrainingData, DataFailure> lay_out_part(
-    const TrainingData& own, const LearnOptions& learn, const sgd::RunConstants& constants,
-    unsigned threads, sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> lay_out_part(const TrainingData& own,
+                                                    const LearnOptions& learn,
+                                                    const sgd::RunConstants& constants,
+                                                    sgd::LoadProgress* progress);
 
 /// What a run that trains on `data` has as its constants.
 [[nodiscard]] sgd::RunConstants run_constants(const TrainingData& data);
 
 /// The last rows of a run's training set, which it keeps back to fit sigmoids; perhaps none.
 [[nodiscard]] sgd::RowSpan held_back(const sgd::RunInfo& info);
-/// Why the rows are too few to keep some back; empty where they are not, or none are wanted.
+/// Why the rows are too few to keep some back; empty if they are not, or none are wanted.
 [[nodiscard]] std::string held_back_complaint(const LearnOptions& learn, std::uint64_t rows);
 
 }  // namespace hogwild::daemon

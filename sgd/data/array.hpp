@@ -13,10 +13,10 @@
 
 namespace hogwild::sgd {
 
-/// Readable bytes behind each Array, so that vector code may load a little more than there is.
+/// Readable bytes after each Array, so that vector code may load a little more than there is.
 inline constexpr std::size_t kArraySlack = 64;
 
-/// Memory for `bytes` bytes and kArraySlack zeros, in huge pages where the system lends them and
+/// Memory for `bytes` bytes and kArraySlack zeros, in huge pages if the system lends them and
 /// the block is large. Throws std::bad_alloc. The caller frees it with std::free.
 [[nodiscard]] void* allocate_array(std::size_t bytes);
 
@@ -46,10 +46,10 @@ struct HugeAllocator {
 
 /// A fixed run of plain values that starts without contents, so that the thread that fills a part
 /// is the one that touches it first. Hundreds of megabytes are not written twice.
-/// Invariant: kArraySlack zero bytes lie behind the values, unless it is empty.
+/// Invariant: kArraySlack zero bytes lie after the values, unless it is empty.
 ///
 /// Owns its memory or shares the owner's; moves (what was moved from is empty), never copies.
-/// Throws std::bad_alloc where there is too little.
+/// Throws std::bad_alloc if there is too little.
 template <class T>
 class Array {
   static_assert(std::is_trivially_copyable_v<T> && std::is_trivially_default_constructible_v<T>);
@@ -91,7 +91,7 @@ class Array {
   [[nodiscard]] std::span<T> span() { return {data_.get(), size_}; }
   [[nodiscard]] std::span<const T> span() const { return {data_.get(), size_}; }
 
-  /// Forgets what lies behind the first `size` values. REQUIRES: size <= size().
+  /// Forgets what lies after the first `size` values. REQUIRES: size <= size().
   void truncate(std::size_t size) {
     assert(size <= size_);
     if (size_ != 0) std::memset(static_cast<void*>(data() + size), 0, kArraySlack);

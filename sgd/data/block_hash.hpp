@@ -41,7 +41,7 @@ inline constexpr std::size_t kHashBlock = std::size_t{1} << 20U;
   return hash;
 }
 
-/// A hash of any number of bytes: of blocks of kHashBlock, each with its place. `done`, where there
+/// A hash of any number of bytes: of blocks of kHashBlock, each with its place. `done`, if there
 /// is one, counts the bytes.
 [[nodiscard]] inline std::uint64_t hash_bytes(std::span<const std::byte> bytes, unsigned threads,
                                               std::atomic<std::uint64_t>* done = nullptr) {

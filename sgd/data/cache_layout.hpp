@@ -3,9 +3,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <type_traits>
+
+#include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -26,13 +30,13 @@ enum class CacheSection : std::size_t {
   kFeatures,     ///< u32, ranks: the feature of each rank
   kMeanSquares,  ///< f64, ranks
   kLabels,       ///< f32, labels: what the file calls the classes
-  kSigns,        ///< f32, rows where there are two classes, or numbers; else none
-  kLabelStarts,  ///< u64, rows + 1 where there are more, else none
+  kSigns,        ///< f32, rows if there are two classes, or numbers; else none
+  kLabelStarts,  ///< u64, rows + 1 if there are more, else none
   kPositives,    ///< u32, positives: columns
-  kWeights,      ///< f32, rows where they do not all count alike, else none
+  kWeights,      ///< f32, rows if they do not all count alike, else none
   kSource,       ///< bytes: how to make the data again, `synth:…`, or nothing
   kNames,        ///< bytes: TrainingSet::names
-  kRowHashes,    ///< u64, one a stretch: stretch_hashes()
+  kRowHashes,    ///< u64, one per stretch: stretch_hash()
   kCount
 };
 
@@ -46,30 +50,29 @@ inline constexpr std::size_t kCachePadding = 64;
 
 /// What stands at the beginning of a cache file.
 struct CacheHeader {
-  std::array<char, 8> magic;
-  std::uint32_t byte_order;
-  std::uint32_t version;
-  std::uint64_t file_bytes;
-  std::uint64_t fingerprint;
-  std::uint64_t rows;
-  std::uint64_t nonzeros;
-  std::uint64_t positives;
-  std::uint64_t source_bytes;
-  std::uint64_t names_bytes;
-  double median_norm;
-  double largest_norm;
-  float scale;
-  std::uint32_t ranks;
-  std::uint32_t feature_count;  ///< the largest id
-  std::uint32_t labels;         ///< 0: they are numbers
-  std::uint32_t is_multilabel;
-  std::uint32_t has_weights;
-  std::array<std::uint64_t, kCacheSections> section_hash;
-  std::uint64_t header_hash;  ///< of all before it
+  std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
+  std::uint32_t byte_order = kCacheByteOrder;
+  std::uint32_t version = kCacheVersion;
+  std::uint64_t file_bytes{};
+  std::uint64_t fingerprint{};
+  std::uint64_t rows{};
+  std::uint64_t nonzeros{};
+  std::uint64_t positives{};
+  std::uint64_t source_bytes{};
+  std::uint64_t names_bytes{};
+  double median_norm{};
+  double largest_norm{};
+  float scale{};
+  std::uint32_t ranks{};
+  std::uint32_t feature_count{};  ///< the largest id
+  std::uint32_t labels{};         ///< 0: they are numbers
+  std::uint32_t is_multilabel{};
+  std::uint32_t has_weights{};
+  std::array<std::uint64_t, kCacheSections> section_hash{};
+  std::uint64_t header_hash{};  ///< of all before it
 };
 static_assert(std::is_trivially_copyable_v<CacheHeader>);
 static_assert(sizeof(CacheHeader) == 112 + 8 * kCacheSections + 8);
-static_assert(std::has_unique_object_representations_v<std::array<std::uint64_t, 2>>);
 
 /// Whether a section is checked by kRowHashes; its own hash is then 0.
 [[nodiscard]] constexpr bool has_row_hashes(std::size_t section) {
@@ -88,14 +91,27 @@ struct CacheLayout {
   std::array<CachePlace, kCacheSections> place{};
   std::uint64_t file_bytes = 0;
 
-  /// None where the counts are more than any file can hold.
+  /// None if the counts are more than any file can hold.
   [[nodiscard]] static std::optional<CacheLayout> of(const CacheHeader& header);
   [[nodiscard]] const CachePlace& operator[](CacheSection section) const {
     return place[static_cast<std::size_t>(section)];
   }
+  /// A section of the file that is mapped at `file`.
+  template <class T>
+  [[nodiscard]] std::span<const T> array(const char* file, CacheSection section) const {
+    // Written from an array of T, at a multiple of a page: the objects are there.
+    const auto [offset, bytes] = (*this)[section];
+    return {reinterpret_cast<const T*>(file + offset), bytes / sizeof(T)};
+  }
+  /// The rows of that file. They keep `owner` alive.
+  [[nodiscard]] SparseRows rows_in(const char* file,
+                                   const std::shared_ptr<const void>& owner) const;
 };
 
 /// The hash that belongs into `header`.
 [[nodiscard]] std::uint64_t header_hash_of(const CacheHeader& header);
+
+/// The hash of the entries of stretch `index`: kStretchRows rows. Cost: about 0.1 ns per byte.
+[[nodiscard]] std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index);
 
 }  // namespace hogwild::sgd

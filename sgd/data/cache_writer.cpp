@@ -1,12 +1,21 @@
-// How a cache is written.
+// The layout of a cache, and how it is written.
 #include <algorithm>
+#include <array>
 #include <cassert>
+#include <cstddef>
+#include <cstdint>
 #include <cstring>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "sgd/data/block_hash.hpp"
 #include "sgd/data/cache.hpp"
-#include "sgd/data/row_room.hpp"
+#include "sgd/data/parallel.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -31,25 +40,30 @@ std::array<std::span<const std::byte>, kCacheSections> sections_of(
 }
 
 CacheHeader header_of(const TrainingSet& set, std::uint32_t feature_count, std::string_view names) {
-  CacheHeader header{};
-  std::copy(kCacheMagic.begin(), kCacheMagic.end(), header.magic.begin());
-  header.byte_order = kCacheByteOrder;
-  header.version = kCacheVersion;
-  header.fingerprint = set.fingerprint;
-  header.rows = set.rows.row_count();
-  header.nonzeros = set.rows.nonzero_count();
-  header.positives = set.rows.labels().positive().size();
-  header.source_bytes = set.shared_source.size();
-  header.names_bytes = names.size();
-  header.median_norm = set.scale.median_norm;
-  header.largest_norm = set.scale.largest_norm;
-  header.scale = set.scale.factor;
-  header.ranks = set.order.size();
-  header.feature_count = feature_count;
-  header.labels = static_cast<std::uint32_t>(set.labels.labels.size());
-  header.is_multilabel = set.labels.is_multilabel ? 1 : 0;
-  header.has_weights = set.rows.weights().empty() ? 0 : 1;
-  return header;
+  return {.fingerprint = set.fingerprint,
+          .rows = set.rows.row_count(),
+          .nonzeros = set.rows.nonzero_count(),
+          .positives = set.rows.labels().positive().size(),
+          .source_bytes = set.shared_source.size(),
+          .names_bytes = names.size(),
+          .median_norm = set.scale.median_norm,
+          .largest_norm = set.scale.largest_norm,
+          .scale = set.scale.factor,
+          .ranks = set.order.size(),
+          .feature_count = feature_count,
+          .labels = static_cast<std::uint32_t>(set.labels.labels.size()),
+          .is_multilabel = set.labels.is_multilabel ? 1U : 0U,
+          .has_weights = set.rows.weights().empty() ? 0U : 1U};
+}
+
+std::uint64_t stretch_count(std::uint64_t rows) { return (rows + kStretchRows - 1) / kStretchRows; }
+
+std::vector<std::uint64_t> stretch_hashes(const TrainingRows& rows, unsigned threads) {
+  if (rows.row_check() != nullptr) return rows.row_check()->hashes;
+  std::vector<std::uint64_t> hashes(stretch_count(rows.row_count()));
+  for_each_part(hashes.size(), threads,
+                [&](std::size_t i) { hashes[i] = stretch_hash(rows.unchecked(), i); });
+  return hashes;
 }
 
 /// Copies the part of `from`, which lies at `place` of a file, that falls into `out`, which begins
@@ -77,14 +91,60 @@ void for_each_piece(const CacheImage& image, std::uint64_t first, std::uint64_t 
 
 }  // namespace
 
+std::optional<CacheLayout> CacheLayout::of(const CacheHeader& header) {
+  // With this no sum or product below leaves 64 bits.
+  constexpr std::uint64_t kMostCount = std::uint64_t{1} << 48U;
+  if (std::max({header.rows, header.nonzeros, header.positives, header.source_bytes,
+                header.names_bytes}) > kMostCount) {
+    return std::nullopt;
+  }
+  const bool has_weights = header.has_weights != 0;
+  const bool has_signs = header.is_multilabel == 0 && (header.labels == 2 || header.labels == 0);
+  const std::array<std::uint64_t, kCacheSections> bytes = {8 * (header.rows + 1),
+                                                           4 * header.nonzeros,
+                                                           4 * header.nonzeros,
+                                                           4 * std::uint64_t{header.ranks},
+                                                           8 * std::uint64_t{header.ranks},
+                                                           4 * std::uint64_t{header.labels},
+                                                           has_signs ? 4 * header.rows : 0,
+                                                           has_signs ? 0 : 8 * (header.rows + 1),
+                                                           4 * header.positives,
+                                                           has_weights ? 4 * header.rows : 0,
+                                                           header.source_bytes,
+                                                           header.names_bytes,
+                                                           8 * stretch_count(header.rows)};
+  CacheLayout layout;
+  std::uint64_t at = kCachePage;
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    layout.place[section] = {.offset = at, .bytes = bytes[section]};
+    at += (bytes[section] + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
+  }
+  layout.file_bytes = at;
+  return layout;
+}
+
+std::uint64_t header_hash_of(const CacheHeader& header) {
+  return hash_block(std::as_bytes(std::span(&header, 1)).first(offsetof(CacheHeader, header_hash)));
+}
+
+SparseRows CacheLayout::rows_in(const char* file, const std::shared_ptr<const void>& owner) const {
+  return {Array<std::uint64_t>::of(array<std::uint64_t>(file, CacheSection::kStarts), owner),
+          Array<std::uint32_t>::of(array<std::uint32_t>(file, CacheSection::kRanks), owner),
+          Array<float>::of(array<float>(file, CacheSection::kValues), owner)};
+}
+
+std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index) {
+  const auto [first, count] = rows.entries_of(index * kStretchRows, kStretchRows);
+  return mix64(hash_block(bytes_of(rows.feature().subspan(first, count)))) +
+         hash_block(bytes_of(rows.value().subspan(first, count)));
+}
+
 CacheImage::CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
                        unsigned threads)
-    : row_hashes_(set.rows.hashes(threads)),
+    : row_hashes_(stretch_hashes(set.rows, threads)),
       header_(header_of(set, feature_count, names)),
+      layout_(CacheLayout::of(header_).value()),
       sections_(sections_of(set, names, row_hashes_)) {
-  const auto layout = CacheLayout::of(header_);
-  assert(layout.has_value());
-  layout_ = *layout;
   header_.file_bytes = layout_.file_bytes;
   for (std::size_t section = 0; section < kCacheSections; ++section) {
     assert(sections_[section].size() == layout_.place[section].bytes);
@@ -98,11 +158,9 @@ std::optional<std::uint64_t> cache_id(std::span<const std::byte> bytes) {
   CacheHeader header;
   if (bytes.size() < sizeof header) return std::nullopt;
   std::memcpy(&header, bytes.data(), sizeof header);
-  if (header.header_hash != header_hash_of(header) || header.version != kCacheVersion ||
-      std::string_view(header.magic.data(), header.magic.size()) != kCacheMagic) {
-    return std::nullopt;
-  }
-  return header.header_hash;
+  const bool is_sound = header.header_hash == header_hash_of(header) &&
+                        header.magic == CacheHeader().magic && header.version == kCacheVersion;
+  return is_sound ? std::optional(header.header_hash) : std::nullopt;
 }
 
 void CacheImage::read(std::uint64_t offset, std::span<std::byte> out) const {

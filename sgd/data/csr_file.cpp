@@ -1,12 +1,15 @@
 #include "sgd/data/csr_file.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
 #include <cmath>
+#include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <memory>
+#include <expected>
 #include <span>
 #include <utility>
 
@@ -42,23 +45,20 @@ struct CsrArrays {
     std::uint64_t least = 0;  // of the next feature
     for (std::uint64_t i = starts[row]; i < starts[row + 1]; ++i) {
       const std::uint32_t feature = features[i];
-      if (feature >= kMostFeatures) {
-        return "feature " + std::to_string(feature) + "; expected less than 2147483647";
-      }
+      if (feature >= kMostFeatures)
+        return fmt::format("feature {}; expected less than {}", feature, kMostFeatures);
       if (feature < least) {
-        return "feature " + std::to_string(feature) + " after " + std::to_string(least - 1) +
-               "; expected ascending features, each once";
+        return fmt::format("feature {} after {}; expected ascending features, each once", feature,
+                           least - 1);
       }
       if (!std::isfinite(values[i])) {
-        return "the value of feature " + std::to_string(feature) + " is " +
-               std::to_string(values[i]) + "; expected a finite number";
+        return fmt::format("the value of feature {} is {}; expected a finite number", feature,
+                           values[i]);
       }
       least = std::uint64_t{feature} + 1;
     }
-    if (std::isinf(labels[row])) {
-      return "label " + std::to_string(labels[row]) + "; expected a finite number, or NaN for none";
-    }
-    return {};
+    if (!std::isinf(labels[row])) return {};
+    return fmt::format("label {}; expected a finite number, or NaN for none", labels[row]);
   }
 
   /// Rows [first, last), which `file` keeps alive.
@@ -76,40 +76,37 @@ struct CsrArrays {
     part.rows = SparseRows(std::move(part_starts),
                            Array<std::uint32_t>::of(features.subspan(begin, size), file),
                            Array<float>::of(values.subspan(begin, size), file));
-    const auto of_part = labels.subspan(first, last - first);
-    part.label.assign(of_part.begin(), of_part.end());
-    if (!weights.empty()) {
-      const auto weights_of_part = weights.subspan(first, last - first);
-      part.weight.assign(weights_of_part.begin(), weights_of_part.end());
-    }
+    part.label.assign(labels.data() + first, labels.data() + last);
+    if (!weights.empty()) part.weight.assign(weights.data() + first, weights.data() + last);
     return part;
   }
 };
 
 /// Finds the arrays. Errors: the file size does not match the header, or the rows are not
 /// consecutive.
-std::expected<CsrArrays, std::string> arrays_of(std::string_view file) {
+Loaded<CsrArrays> arrays_of(const std::string& path, std::string_view file) {
   Header header;
   if (!file.starts_with(kCsrMagic)) {
-    return std::unexpected(
+    return bad_file(
+        path,
         "not a file of compressed sparse rows; expected the first bytes 89 48 57 52 0d 0a 1a 0a");
   }
-  if (file.size() < sizeof header) return std::unexpected("ends within its header");
+  if (file.size() < sizeof header) return bad_file(path, "ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.has_weights > 1) {
-    return std::unexpected("its fourth number is " + std::to_string(header.has_weights) +
-                           "; expected 1 for rows with weights, else 0");
+    return bad_file(path,
+                    fmt::format("its fourth number is {}; expected 1 for rows with weights, else 0",
+                                header.has_weights));
   }
   // No product overflows: each count is less than the size of the file.
   const std::uint64_t rest = file.size() - sizeof header;
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
   const std::uint64_t short_numbers = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
   if (!is_possible || rest != 8 * (header.rows + 1) + 4 * short_numbers) {
-    return std::unexpected("has " + std::to_string(file.size()) + " bytes, which do not fit " +
-                           std::to_string(header.rows) + " rows of " +
-                           std::to_string(header.nonzeros) + " values in all");
+    return bad_file(path, fmt::format("has {} bytes, which do not fit {} rows of {} values in all",
+                                      file.size(), header.rows, header.nonzeros));
   }
-  if (header.rows == 0) return std::unexpected("no rows; expected at least one");
+  if (header.rows == 0) return bad_file(path, "no rows; expected at least one");
   const char* at = file.data() + sizeof header;
   // Written from arrays of T, and a mapped file begins at a page: the objects are there.
   const auto next = [&at]<class T>(std::span<const T>& array, std::size_t size) {
@@ -124,29 +121,24 @@ std::expected<CsrArrays, std::string> arrays_of(std::string_view file) {
   next(arrays.weights, header.has_weights != 0 ? header.rows : 0);
   if (arrays.starts.front() != 0 || arrays.starts.back() != header.nonzeros ||
       !std::ranges::is_sorted(arrays.starts)) {
-    return std::unexpected("its row offsets do not ascend from 0 to " +
-                           std::to_string(header.nonzeros));
+    return bad_file(path,
+                    "its row offsets do not ascend from 0 to " + std::to_string(header.nonzeros));
   }
   return arrays;
 }
 
 }  // namespace
 
-bool is_csr_file(const std::string& path) {
-  const std::string beginning = mappable_beginning(path, kCsrMagic.size());
-  return looks_like_csr(beginning) || (!beginning.empty() && path.ends_with(".csr"));
-}
-
 Checked feed_csr_file(const std::string& path, unsigned threads, LoadProgress* progress,
                       RowSink& sink) {
   const auto file = Input(path, progress).map();
   if (!file) return std::unexpected(file.error());
-  const auto arrays = arrays_of(**file);
-  if (!arrays) return bad_file(path, arrays.error());
+  const auto arrays = arrays_of(path, **file);
+  if (!arrays) return std::unexpected(arrays.error());
   const auto feed = [&](std::size_t first, std::size_t last, Turn& turn) -> Checked {
     for (std::size_t row = first; row < last; ++row) {
       if (const std::string complaint = arrays->complaint(row); !complaint.empty()) {
-        return bad_file(path, "row " + std::to_string(row) + ", counted from 0: " + complaint);
+        return bad_file(path, fmt::format("row {}, counted from 0: {}", row, complaint));
       }
     }
     if (turn.await()) turn.pass();

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <expected>
 #include <string>
 #include <string_view>
 
@@ -29,9 +28,6 @@ inline constexpr std::string_view kCsrMagic = "\x89HWR\r\n\x1a\n";
 [[nodiscard]] inline bool looks_like_csr(std::string_view bytes) {
   return bytes.starts_with(kCsrMagic.substr(0, 4));
 }
-
-/// True if `path` names such a file, by its first bytes or by the ending `.csr`.
-[[nodiscard]] bool is_csr_file(const std::string& path);
 
 /// Feeds the rows of a file, which is mapped. `progress` may be null.
 /// Errors: what is wrong with the file, and in which row. `sink` then has some of the rows.

@@ -10,22 +10,15 @@ namespace hogwild::sgd {
 CsvReader::CsvReader(std::string_view text, std::string name, char delimiter)
     : text_(text), name_(std::move(name)), delimiter_(delimiter) {
   assert(delimiter != '"' && delimiter != '\n' && delimiter != '\r');
-  read_delimiter();
-  leave_out_empty_end();
-}
-
-void CsvReader::read_delimiter() {
   const std::string_view line = text_.substr(0, text_.find_first_of("\r\n"));
   const bool is_quoted = line.starts_with('"') && line.ends_with('"') && line.size() > 1;
-  const std::string_view said = is_quoted ? line.substr(1, line.size() - 2) : line;
-  if (!said.starts_with("sep=") || said.size() != 5 || line.size() == text_.size()) return;
-  if (said.back() == '"') return;
-  delimiter_ = said.back();
-  at_ = line.size();
-  skip_line_end();
-}
-
-void CsvReader::leave_out_empty_end() {
+  const std::string_view first = is_quoted ? line.substr(1, line.size() - 2) : line;
+  if (first.starts_with("sep=") && first.size() == 5 && first.back() != '"' && line != text_) {
+    delimiter_ = first.back();
+    at_ = line.size();
+    skip_line_end();
+  }
+  // Spreadsheets end a table with lines of nothing but delimiters.
   const char empty[] = {delimiter_, ' ', '\r', '\n'};
   const std::size_t last = text_.find_last_not_of({empty, sizeof empty});
   if (last == std::string_view::npos || last < at_) return;

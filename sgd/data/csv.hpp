@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,18 +9,6 @@
 #include "sgd/data/loading.hpp"
 
 namespace hogwild::sgd {
-
-/// Where something is in a text, both from 1; the column in bytes.
-struct TextPlace {
-  std::uint64_t line = 1;
-  std::uint64_t column = 1;
-};
-
-/// The failure at a place of a file.
-[[nodiscard]] inline std::unexpected<DataError> bad_place(std::string file, TextPlace place,
-                                                          std::string reason) {
-  return std::unexpected(DataError{std::move(file), place.line, place.column, std::move(reason)});
-}
 
 /// The fields of a record of raw data, and where each begins.
 struct RawRecord {
@@ -49,8 +36,6 @@ class CsvReader {
   void fail(TextPlace place, std::string reason);
 
  private:
-  void read_delimiter();
-  void leave_out_empty_end();
   void read_field(std::string& field);
   void read_quoted(std::string& field);
   [[nodiscard]] bool is_at_line_end() const { return text_[at_] == '\n' || text_[at_] == '\r'; }

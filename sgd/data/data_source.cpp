@@ -1,124 +1,25 @@
 #include "sgd/data/data_source.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
-#include <vector>
 
+#include "sgd/data/cache.hpp"
+#include "sgd/data/csr_file.hpp"
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/input.hpp"
-#include "sgd/data/synthetic.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::string_view kSynthetic = "synth:";
-constexpr std::string_view kLyrl2004 = "lyrl2004:";
+using Kind = DataSource::Kind;
+
 constexpr std::string_view kSourceForms =
     "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
     "lyrl2004:DIR[?topic=T&part=train|test]";
-
-std::string quote(std::string_view text) {
-  std::string quoted = "\"";
-  quoted += text;
-  quoted += '"';
-  return quoted;
-}
-
-std::expected<DataPart, std::string> parse_part(std::string_view value) {
-  if (value == "train") return DataPart::kTrain;
-  if (value == "test") return DataPart::kTest;
-  return std::unexpected("part must be train or test");
-}
-
-/// Takes one `key=value` into `source`; what is wrong with it otherwise.
-std::expected<void, std::string> take_setting(std::string_view key, std::string_view value,
-                                              SyntheticSource& source) {
-  if (key == "n") {
-    source.rows = parse_number<std::uint64_t>(value);
-    if (source.rows && *source.rows >= 1 && *source.rows <= kMaxSyntheticRows) return {};
-    return std::unexpected("n must be a number of rows from 1 to " +
-                           std::to_string(kMaxSyntheticRows));
-  }
-  if (key == "seed") {
-    const auto seed = parse_number<std::uint64_t>(value);
-    if (!seed) return std::unexpected("seed must be a whole number from 0 to 2^64 - 1");
-    source.seed = *seed;
-    return {};
-  }
-  if (key == "part") {
-    const auto part = parse_part(value);
-    if (!part) return std::unexpected(part.error());
-    source.part = *part;
-    return {};
-  }
-  return std::unexpected(quote(key) + " is unknown; expected n, seed or part");
-}
-
-std::expected<void, std::string> take_setting(std::string_view key, std::string_view value,
-                                              Lyrl2004Source& source) {
-  if (key == "topic") {
-    source.topic = value;
-    if (!value.empty()) return {};
-    return std::unexpected(
-        "topic must be the name of one, such as CCAT; without it every topic is "
-        "a label");
-  }
-  if (key == "part") {
-    const auto part = parse_part(value);
-    if (!part) return std::unexpected(part.error());
-    source.part = *part;
-    return {};
-  }
-  return std::unexpected(quote(key) + " is unknown; expected topic or part");
-}
-
-/// Takes `key=value&key=value…` into `source`.
-template <class Source>
-std::expected<Source, std::string> take_settings(std::string_view settings, Source source) {
-  std::vector<std::string_view> seen;
-  while (!settings.empty()) {
-    const std::size_t end = settings.find('&');
-    const std::string_view setting = settings.substr(0, end);
-    const std::size_t equals = setting.find('=');
-    const std::string_view value =
-        equals == std::string_view::npos ? std::string_view{} : setting.substr(equals + 1);
-    seen.push_back(setting.substr(0, equals));
-    if (std::count(seen.begin(), seen.end(), seen.back()) > 1) {
-      return std::unexpected(quote(seen.back()) + " is given twice");
-    }
-    auto taken = take_setting(seen.back(), value, source);
-    if (!taken) return std::unexpected(std::move(taken.error()));
-    settings.remove_prefix(end == std::string_view::npos ? settings.size() : end + 1);
-  }
-  return source;
-}
-
-std::expected<SyntheticSource, std::string> parse_synthetic(std::string_view text) {
-  const std::size_t question = text.find('?');
-  if (text.substr(0, question) != "rcv1") {
-    return std::unexpected("the only synthetic set is synth:rcv1");
-  }
-  if (question == std::string_view::npos) return SyntheticSource{};
-  return take_settings(text.substr(question + 1), SyntheticSource{});
-}
-
-/// A directory whose name has a question mark needs one more behind it.
-std::expected<Lyrl2004Source, std::string> parse_lyrl2004(std::string_view text) {
-  const std::size_t question = text.rfind('?');
-  Lyrl2004Source source{.directory = std::string(text.substr(0, question))};
-  if (source.directory.empty())
-    return std::unexpected("no directory; " + std::string(kSourceForms));
-  if (question == std::string_view::npos) return source;
-  return take_settings(text.substr(question + 1), std::move(source));
-}
-
-std::optional<RawForm> raw_form_of(std::string_view path) {
-  for (const std::string_view packed : {".gz", ".bz2", ".zst"}) {
-    if (path.ends_with(packed)) path.remove_suffix(packed.size());
-  }
-  if (path.ends_with(".csv") || path.ends_with(".tsv")) return RawForm::kCsv;
-  return std::nullopt;
-}
 
 using namespace std::string_view_literals;
 
@@ -127,36 +28,107 @@ constexpr std::string_view kWorkbook =
 constexpr std::string_view kUtf16 =
     "the text is UTF-16; convert it: iconv -f UTF-16 -t UTF-8 OLD >NEW";
 
-constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kForeign{{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 6> kForeign{{
     {"PK\x03\x04"sv, kWorkbook},        // Excel since 2007, LibreOffice
     {"\xd0\xcf\x11\xe0"sv, kWorkbook},  // Excel before
     {"\xff\xfe"sv, kUtf16},
     {"\xfe\xff"sv, kUtf16},
+    {"\xfd\x37zX"sv, "the file is packed with xz; unpack it: xz -dk FILE"},
     {"PAR1"sv, "the file is Parquet; write the table as CSV"},
 }};
 
+/// Takes one `key=value` into `source`. Returns what is wrong with it, or nothing.
+std::string take_setting(std::string_view key, std::string_view value, DataSource& source) {
+  constexpr std::uint64_t kMostRows = 100'000'000;
+  const bool is_synthetic = source.kind == Kind::kSynthetic;
+  const auto number = parse_number<std::uint64_t>(value);
+  if (key == "part") {
+    source.part = value == "test" ? DataPart::kTest : DataPart::kTrain;
+    return value == "test" || value == "train" ? "" : "part must be train or test";
+  }
+  if (key == "n" && is_synthetic) {
+    source.rows = number.value_or(0);
+    if (source.rows >= 1 && source.rows <= kMostRows) return {};
+    return fmt::format("n must be a number of rows from 1 to {}", kMostRows);
+  }
+  if (key == "seed" && is_synthetic) {
+    source.seed = number.value_or(0);
+    return number ? "" : "seed must be a whole number from 0 to 2^64 - 1";
+  }
+  if (key == "topic" && !is_synthetic) {
+    source.topic = value;
+    if (!value.empty()) return {};
+    return "topic must be the name of one, such as CCAT; without it every topic is a label";
+  }
+  return fmt::format("\"{}\" is unknown; expected {} or part", key,
+                     is_synthetic ? "n, seed" : "topic");
+}
+
+/// The same for all of `NAME?key=value&key=value…`.
+std::string take_settings(std::string_view text, DataSource& source) {
+  // A directory whose name has a question mark needs one more after it.
+  const bool is_synthetic = source.kind == Kind::kSynthetic;
+  source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
+  if (is_synthetic && source.path != "rcv1") return "the only synthetic set is synth:rcv1";
+  if (source.path.empty()) return fmt::format("no directory; {}", kSourceForms);
+  text.remove_prefix(std::min(source.path.size() + 1, text.size()));
+  for (std::set<std::string_view> seen; !text.empty();) {
+    std::string_view value = take_until(text, '&');
+    const std::string_view key = take_until(value, '=');
+    if (!seen.insert(key).second) return fmt::format("\"{}\" is given twice", key);
+    if (auto complaint = take_setting(key, value, source); !complaint.empty()) return complaint;
+  }
+  if (source.rows == 0) source.rows = source.part == DataPart::kTrain ? 200'000 : 23'149;
+  return {};
+}
+
+DataSource file_source(const std::string& path, std::optional<RawForm> raw) {
+  std::string_view name = path;
+  for (const std::string_view packed : {".gz", ".bz2", ".zst"}) {
+    if (name.ends_with(packed)) name.remove_suffix(packed.size());
+  }
+  if (!raw && (name.ends_with(".csv") || name.ends_with(".tsv"))) raw = RawForm::kCsv;
+  const std::string beginning = mappable_beginning(path, 4);
+  const auto is_named = [&](std::string_view end) {
+    return !beginning.empty() && path.ends_with(end);
+  };
+  const Kind kind = looks_like_cache(beginning) || is_named(".hwd") ? Kind::kCache
+                    : raw                                           ? Kind::kRaw
+                    : looks_like_csr(beginning) || is_named(".csr") ? Kind::kCsr
+                                                                    : Kind::kText;
+  return {.kind = kind, .text = path, .path = path, .raw = raw};
+}
+
 }  // namespace
 
-std::expected<DataSource, std::string> parse_data_source(std::string_view text,
-                                                         std::optional<RawForm> raw) {
-  const auto refuse = [&](const std::string& reason) {
-    return std::unexpected(quote(text) + ": " + reason);
-  };
-  if (text.empty()) return refuse(std::string(kSourceForms));
-  if (text.find('\0') != std::string_view::npos) return refuse("a path has no zero byte");
-  if (text.starts_with(kLyrl2004)) {
-    auto lyrl2004 = parse_lyrl2004(text.substr(kLyrl2004.size()));
-    if (!lyrl2004) return refuse(lyrl2004.error());
-    return DataSource{.where = std::move(*lyrl2004), .text = std::string(text)};
-  }
-  if (!text.starts_with(kSynthetic)) {
-    return DataSource{.where = FileSource{std::string(text), raw ? raw : raw_form_of(text)},
-                      .text = std::string(text)};
-  }
-  auto synthetic = parse_synthetic(text.substr(kSynthetic.size()));
-  if (!synthetic) return refuse(synthetic.error());
-  return DataSource{.where = *synthetic, .text = std::string(text)};
+std::string DataSource::name() const {
+  const char* const of = part == DataPart::kTrain ? "train" : "test";
+  if (kind == Kind::kSynthetic)
+    return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, of);
+  if (kind != Kind::kLyrl2004) return path;
+  return fmt::format("lyrl2004:{}?{}part={}", path, topic.empty() ? "" : "topic=" + topic + "&",
+                     of);
 }
+
+std::expected<DataSource, std::string> parse_data_source(std::string_view text,
+                                                         std::optional<RawForm> raw,
+                                                         DataPart default_part) {
+  const auto refuse = [&](std::string_view reason) {
+    return std::unexpected(fmt::format("\"{}\": {}", text, reason));
+  };
+  if (text.empty()) return refuse(kSourceForms);
+  if (text.contains('\0')) return refuse("a path has no zero byte");
+  const bool is_synthetic = text.starts_with("synth:");
+  if (!is_synthetic && !text.starts_with("lyrl2004:")) return file_source(std::string(text), raw);
+  DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
+                    .text = std::string(text),
+                    .part = default_part};
+  const std::string complaint = take_settings(text.substr(text.find(':') + 1), source);
+  if (!complaint.empty()) return refuse(complaint);
+  return source;
+}
+
+bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
 
 std::string foreign_form(std::string_view beginning) {
   for (const auto& [first_bytes, what] : kForeign) {
@@ -171,8 +143,7 @@ std::string foreign_form_of(const std::string& path) {
 
 std::string explained(const DataError& error, const DataSource& source) {
   const bool is_first_label = error.line == 1 && error.column == 1;
-  if (source.is_raw() || !is_first_label) return error.message();
-  if (auto form = foreign_form_of(error.file); !form.empty()) return error.file + ": " + form;
+  if (source.kind != Kind::kText || !is_first_label) return error.message();
   return error.message() + "; for a table add --from csv, for lines of text --from text";
 }
 

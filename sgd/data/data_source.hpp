@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <variant>
 
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/loading.hpp"
@@ -13,47 +12,42 @@
 
 namespace hogwild::sgd {
 
-/// A file, plain or packed, or a cache; several files of text, see files_of(); "-" is standard
-/// input. Rows of svmlight text count as the file `PATH.weight` says, if there is one.
-struct FileSource {
-  std::string path;
-  std::optional<RawForm> raw{};  ///< of what is no cache; nothing: svmlight text
-};
-
-/// `synth:rcv1?…`: what the argument said, and what it left open.
-struct SyntheticSource {
-  std::optional<std::uint64_t> rows;
-  std::uint64_t seed = 1;
-  std::optional<DataPart> part;
-};
-
-/// `lyrl2004:DIR?…`: a directory with the files of RCV1-v2.
-struct Lyrl2004Source {
-  std::string directory;
-  std::string topic{};  ///< empty: every topic is a label
-  std::optional<DataPart> part{};
-};
-
 /// A DATA argument, understood but not yet opened.
 struct DataSource {
-  std::variant<FileSource, SyntheticSource, Lyrl2004Source> where;
-  std::string text;  ///< as it was given
+  enum class Kind : std::uint8_t {
+    kText,  ///< svmlight text, plain or packed; see files_of(). `PATH.weight` weighs its rows
+    kRaw,   ///< the same of CSV or lines of text
+    kCache,
+    kCsr,
+    kSynthetic,  ///< `synth:rcv1`, which every node can make by itself
+    kLyrl2004,   ///< a directory with the files of RCV1-v2
+  };
 
-  /// True for `synth:`, which every node can make by itself.
-  [[nodiscard]] bool is_synthetic() const { return std::holds_alternative<SyntheticSource>(where); }
-  /// True for text or CSV, unless the file turns out to be a cache.
-  [[nodiscard]] bool is_raw() const {
-    const auto* file = std::get_if<FileSource>(&where);
-    return file != nullptr && file->raw.has_value();
-  }
+  Kind kind = Kind::kText;
+  std::string text{};            ///< as it was given
+  std::string path{};            ///< "-" is standard input
+  std::optional<RawForm> raw{};  ///< what the user or the name suggests, even if it is a cache
+  // Of `synth:` and `lyrl2004:`.
+  DataPart part = DataPart::kTrain;
+  std::uint64_t rows = 0;  ///< by default 200,000, and 23,149 of the test part
+  std::uint64_t seed = 1;
+  std::string topic{};  ///< empty: every topic is a label
+
+  /// As messages name it: with all that the argument left open.
+  [[nodiscard]] std::string name() const;
 };
 
 /// Understands `PATH`, `-`, `synth:rcv1[?n=N&seed=S&part=train|test]` or
 /// `lyrl2004:DIR[?topic=T&part=train|test]`. Files are of the form `raw`; without it, those whose
-/// names end in `.csv` or `.tsv` (and perhaps `.gz`, `.bz2` or `.zst`) are CSV.
-/// The error says what is wrong with it and what would be right.
+/// names end in `.csv` or `.tsv` (and perhaps `.gz`, `.bz2` or `.zst`) are CSV. Caches and CSR
+/// files are known by their first bytes, or by the endings `.hwd` and `.csr`. The error has what is
+/// wrong and what would be right.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
-    std::string_view text, std::optional<RawForm> raw = {});
+    std::string_view text, std::optional<RawForm> raw = {},
+    DataPart default_part = DataPart::kTrain);
+
+/// Whether a DATA argument names a cache.
+[[nodiscard]] bool is_cache_file(const std::string& path);
 
 /// What a file is that begins so, if hogwild cannot read it, and how to turn it into one that
 /// hogwild can. Empty: it may be rows.
@@ -62,7 +56,7 @@ struct DataSource {
 [[nodiscard]] std::string foreign_form_of(const std::string& path);
 
 /// The message of an error in reading `source`. If already the first label is none, the file as a
-/// whole has another form: then it says which option reads it.
+/// whole has another form: the message then names the option that reads it.
 [[nodiscard]] std::string explained(const DataError& error, const DataSource& source);
 
 }  // namespace hogwild::sgd

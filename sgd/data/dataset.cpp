@@ -1,20 +1,19 @@
 #include "sgd/data/dataset.hpp"
 
-#include <algorithm>
-#include <cassert>
+#include <bit>
+#include <cmath>
+#include <iterator>
 #include <utility>
+
+#include "sgd/data/mix64.hpp"
 
 namespace hogwild::sgd {
 
 void LineNumbers::skip(std::uint64_t row, std::uint64_t count) {
   if (count == 0) return;
-  const std::uint64_t before = skipped_.empty() ? 0 : skipped_.back().total;
-  if (!skipped_.empty() && skipped_.back().row == row) {
-    skipped_.back().total += count;
-    return;
-  }
-  assert(skipped_.empty() || skipped_.back().row < row);
-  skipped_.push_back({.row = row, .total = before + count});
+  const std::uint64_t total = skipped() + count;
+  if (skipped_.empty() || skipped_.back().row != row) skipped_.push_back({.row = row, .total = 0});
+  skipped_.back().total = total;
 }
 
 void LineNumbers::append(const LineNumbers& part, std::uint64_t first_row) {
@@ -25,41 +24,46 @@ void LineNumbers::append(const LineNumbers& part, std::uint64_t first_row) {
 }
 
 std::uint64_t LineNumbers::line_of(std::uint64_t row) const {
-  const auto after = std::upper_bound(
-      skipped_.begin(), skipped_.end(), row,
-      [](std::uint64_t wanted, const Skipped& skipped) { return wanted < skipped.row; });
+  const auto after = std::ranges::upper_bound(skipped_, row, {}, &Skipped::row);
   return row + 1 + (after == skipped_.begin() ? 0 : std::prev(after)->total);
 }
 
-Dataset rows_of(const Dataset& dataset, std::size_t first, std::size_t last,
-                const std::function<bool(std::size_t)>& is_wanted) {
-  std::vector<std::size_t> rows;
-  std::size_t entries = 0;
-  for (std::size_t row = first; row < last; ++row) {
-    if (is_wanted(row)) entries += dataset.rows.features(rows.emplace_back(row)).size();
-  }
-  Dataset part{.rows = SparseRows(rows.size(), entries), .feature_count = dataset.feature_count};
-  // A part ends before the line of the next row.
-  std::uint64_t line = first == 0 ? 0 : dataset.lines.line_of(first) - 1;
-  const auto skip_to = [&](std::size_t row) {
-    const std::uint64_t before = std::exchange(line, dataset.lines.line_of(row));
-    part.lines.skip(part.label.size(), line - before - 1);
+DataError located_in(const std::vector<SourceFile>& files, DataError error) {
+  const auto after = std::ranges::lower_bound(files, error.line, {}, &SourceFile::lines_before);
+  if (after == files.begin()) return error;  // it is of no line
+  error.file = std::prev(after)->name;
+  error.line -= std::prev(after)->lines_before;
+  return error;
+}
+
+std::vector<std::uint64_t> row_hashes(const Dataset& dataset) {
+  const auto bits = [](float value) -> std::uint64_t {
+    return std::bit_cast<std::uint32_t>(value);
   };
-  for (const std::size_t row : rows) {
-    skip_to(row);
-    const std::size_t own = part.label.size();
-    const std::uint64_t entry = part.rows.starts()[own];
-    std::ranges::copy(dataset.rows.features(row), part.rows.feature().data() + entry);
-    std::ranges::copy(dataset.rows.values(row), part.rows.value().data() + entry);
-    part.rows.starts()[own + 1] = entry + dataset.rows.features(row).size();
-    part.label.push_back(dataset.label[row]);
-    for (const FurtherLabel& further : dataset.further_labels_of(row)) {
-      part.further_label.push_back({.row = own, .label = further.label});
+  const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 is 0
+  std::vector<std::uint64_t> hashes(dataset.row_count());
+  for (const auto [row, label] : dataset.further_label) hashes[row] += label_hash(label);
+  for (std::size_t row = 0; row < hashes.size(); ++row) {
+    const auto features = dataset.rows.features(row);
+    const auto values = dataset.rows.values(row);
+    std::uint64_t sum = hashes[row] + features.size();
+    if (!std::isnan(dataset.label[row])) sum += label_hash(dataset.label[row]);
+    for (std::size_t i = 0; i < features.size(); ++i) {
+      sum += mix64(std::uint64_t{features[i]} << 32U | bits(values[i]));
     }
-    if (!dataset.weight.empty()) part.weight.push_back(dataset.weight[row]);
+    hashes[row] = mix64(sum);
   }
-  skip_to(last);
-  return part;
+  return hashes;
+}
+
+std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row) {
+  std::uint64_t sum = 0;
+  for (std::size_t row = 0; std::uint64_t hash : row_hashes(part)) {
+    const float weight = part.weight.empty() ? 1.0F : part.weight[row];
+    if (weight != 1.0F) hash += mix64(~std::uint64_t{std::bit_cast<std::uint32_t>(weight)});
+    sum += mix64(hash + (first_row + row++) * 0x9e3779b97f4a7c15U);
+  }
+  return sum;
 }
 
 }  // namespace hogwild::sgd

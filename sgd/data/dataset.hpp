@@ -1,8 +1,8 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <limits>
 #include <span>
 #include <string>
@@ -42,6 +42,15 @@ class LineNumbers {
   std::vector<Skipped> skipped_;
 };
 
+/// A file among several whose texts are one data set.
+struct SourceFile {
+  std::string name;
+  std::uint64_t lines_before = 0;  ///< in the files before it
+};
+
+/// `error`, whose line counts from the first of `files`, with the file and the line in it.
+[[nodiscard]] DataError located_in(const std::vector<SourceFile>& files, DataError error);
+
 /// The label of a row that has none.
 inline constexpr float kNoLabel = std::numeric_limits<float>::quiet_NaN();
 
@@ -60,15 +69,15 @@ struct FurtherLabel {
 struct Dataset {
   std::string name{};                         ///< path, "-", or synth:… in full; for messages
   SparseRows rows{};                          ///< feature j is the file's id j + 1
-  std::vector<float> label{};                 ///< one a row; kNoLabel where it has none
-  std::vector<FurtherLabel> further_label{};  ///< by row; empty where no row has several labels
-  std::vector<std::uint64_t> record_hash{};   ///< of a part of raw data: one a row, of its record
+  std::vector<float> label{};                 ///< one per row; kNoLabel if it has none
+  std::vector<FurtherLabel> further_label{};  ///< by row; empty if no row has several labels
+  std::vector<std::uint64_t> record_hash{};   ///< of a part of raw data: one per row, of its record
   std::vector<float> weight{};                ///< how much each row counts; empty: all alike
   std::uint32_t feature_count = 0;            ///< the largest id
-  std::uint64_t fingerprint = 0;              ///< of rows and labels, see fingerprint.hpp
+  std::uint64_t fingerprint = 0;              ///< of rows and labels, see fingerprint_terms()
   LineNumbers lines{};                        ///< of the text that it came from
   std::vector<SourceFile> files{};            ///< of that text, if there are several
-  std::string shared_source{};                ///< how anybody can make it, `synth:…`, or nothing
+  std::string shared_source{};                ///< how any node can make it, `synth:…`, or nothing
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   [[nodiscard]] std::uint64_t line_count() const { return row_count() + lines.skipped(); }
@@ -78,10 +87,18 @@ struct Dataset {
   }
 };
 
-/// Copies those of the rows [first, last) that are wanted, as a part of their source. The others
-/// count as lines that are no rows.
-[[nodiscard]] Dataset rows_of(const Dataset& dataset, std::size_t first, std::size_t last,
-                              const std::function<bool(std::size_t)>& is_wanted);
+/// Returns a hash of the labels and entries of each row, without its weight. Cost: 1 ns per entry.
+///
+///   mix64(Σ over entries mix64(feature·2³² + bits of value)
+///         + Σ over labels mix64(~(bits of label)) + entries)
+[[nodiscard]] std::vector<std::uint64_t> row_hashes(const Dataset& dataset);
+
+/// What the rows of `part`, the first of them at `first_row`, add to the fingerprint of their set.
+///
+/// A fingerprint is mix64(rows) plus, for each row i, mix64(its hash + i·0x9e3779b97f4a7c15), all
+/// modulo 2⁶⁴. A weight other than 1 adds mix64(~(its bits)) to the hash. So it depends on the rows
+/// and their order, but not on threads or on the form of the file. It is not secure.
+[[nodiscard]] std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row);
 
 /// Takes the rows of a source as they come, part by part.
 class RowSink {

@@ -1,97 +1,142 @@
 #include "sgd/data/dataset_builder.hpp"
 
 #include <algorithm>
-#include <cassert>
-#include <utility>
+#include <cstddef>
+#include <functional>
+#include <tuple>
+#include <vector>
 
-#include "sgd/data/fingerprint.hpp"
+#include "sgd/data/mix64.hpp"
 #include "sgd/data/parallel.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Copies those of the rows [first, last) that are wanted, as a part of their source. The others
+/// count as lines that are no rows.
+Dataset rows_of(const Dataset& dataset, std::size_t first, std::size_t last,
+                const std::function<bool(std::size_t)>& is_wanted) {
+  std::vector<std::size_t> rows;
+  std::size_t entries = 0;
+  for (std::size_t row = first; row < last; ++row) {
+    if (is_wanted(row)) entries += dataset.rows.features(rows.emplace_back(row)).size();
+  }
+  Dataset part{.rows = SparseRows(rows.size(), entries), .feature_count = dataset.feature_count};
+  // A part ends before the line of the next row.
+  std::uint64_t line = first == 0 ? 0 : dataset.lines.line_of(first) - 1;
+  const auto skip_to = [&](std::size_t row) {
+    const std::uint64_t before = std::exchange(line, dataset.lines.line_of(row));
+    part.lines.skip(part.label.size(), line - before - 1);
+  };
+  for (const std::size_t row : rows) {
+    skip_to(row);
+    const std::size_t own = part.label.size();
+    const std::uint64_t entry = part.rows.starts()[own];
+    std::ranges::copy(dataset.rows.features(row), part.rows.feature().data() + entry);
+    std::ranges::copy(dataset.rows.values(row), part.rows.value().data() + entry);
+    part.rows.starts()[own + 1] = entry + dataset.rows.features(row).size();
+    part.label.push_back(dataset.label[row]);
+    for (const FurtherLabel& further : dataset.further_labels_of(row)) {
+      part.further_label.push_back({.row = own, .label = further.label});
+    }
+    if (!dataset.weight.empty()) part.weight.push_back(dataset.weight[row]);
+  }
+  skip_to(last);
+  return part;
+}
+
+}  // namespace
 
 void RowNotes::note(const Dataset& part, std::uint64_t first_row) {
-  // Relaxed: a sum, read after the threads have ended.
-  fingerprint_terms_.fetch_add(fingerprint_terms(part, first_row), std::memory_order_relaxed);
+  const std::uint64_t terms = fingerprint_terms(part, first_row);
+  const auto put = [first_row](const std::vector<float>& values, std::vector<float>& all) {
+    if (values.empty()) return;
+    all.resize(std::max<std::size_t>(all.size(), first_row + values.size()), 1.0F);
+    std::copy(values.begin(), values.end(), all.data() + first_row);
+  };
   const std::lock_guard lock(mutex_);
-  if (label_.size() < first_row + part.row_count()) label_.resize(first_row + part.row_count());
-  std::copy(part.label.begin(), part.label.end(),
-            label_.begin() + static_cast<std::ptrdiff_t>(first_row));
-  if (!part.weight.empty()) {
-    if (weight_.size() < label_.size()) weight_.resize(label_.size(), 1.0F);
-    std::copy(part.weight.begin(), part.weight.end(),
-              weight_.begin() + static_cast<std::ptrdiff_t>(first_row));
+  put(part.label, noted_.label);
+  put(part.weight, noted_.weight);
+  for (const auto [row, label] : part.further_label) {
+    noted_.further_label.push_back({first_row + row, label});
   }
-  for (const FurtherLabel& further : part.further_label) {
-    further_label_.push_back({.row = first_row + further.row, .label = further.label});
-  }
-  if (part.lines.skipped() != 0)
-    lines_.push_back({.first_row = first_row, .rows = part.row_count(), .lines = part.lines});
-  rows_ += part.row_count();
-  feature_count_ = std::max(feature_count_, part.feature_count);
+  if (part.lines.skipped() != 0) lines_.insert({{first_row, part.row_count() != 0}, part.lines});
+  noted_.feature_count = std::max(noted_.feature_count, part.feature_count);
+  noted_.fingerprint += terms;
 }
 
 Dataset RowNotes::finish(std::string name) && {
-  assert(label_.size() == rows_);
-  Dataset noted{.name = std::move(name), .label = std::move(label_)};
-  noted.further_label = std::move(further_label_);
-  if (std::ranges::any_of(weight_, [](float weight) { return weight != 1.0F; })) {
-    weight_.resize(rows_, 1.0F);
-    noted.weight = std::move(weight_);
-  }
+  const std::size_t rows = noted_.label.size();
+  const bool has_weights = std::ranges::any_of(noted_.weight, [](float each) { return each != 1; });
+  noted_.weight.resize(has_weights ? rows : 0, 1.0F);
   // Stable: labels of a row keep their order.
-  std::stable_sort(noted.further_label.begin(), noted.further_label.end(),
-                   [](const FurtherLabel& a, const FurtherLabel& b) { return a.row < b.row; });
-  // A part without rows begins where the part behind it does.
-  std::sort(lines_.begin(), lines_.end(), [](const PartLines& a, const PartLines& b) {
-    return std::pair(a.first_row, a.rows != 0) < std::pair(b.first_row, b.rows != 0);
-  });
-  for (const PartLines& part : lines_) noted.lines.append(part.lines, part.first_row);
-  noted.feature_count = feature_count_;
-  noted.fingerprint = fingerprint_base(rows_) + fingerprint_terms_;
-  return noted;
+  std::ranges::stable_sort(noted_.further_label, {}, &FurtherLabel::row);
+  for (const auto& [place, lines] : lines_) noted_.lines.append(lines, place.first);
+  noted_.fingerprint += mix64(rows);
+  noted_.name = std::move(name);
+  return std::move(noted_);
 }
 
 void DatasetBuilder::take(Dataset part, std::uint64_t first_row) {
   notes_.note(part, first_row);
   if (part.row_count() == 0) return;
-  SparseRows rows = std::move(part.rows);
-  if (!form_.has_entries) rows = std::move(rows).without_entries();
-  // Relaxed: which rows wait on disk changes nothing but speed.
-  const std::uint64_t bytes = rows.byte_count();
-  if (taken_bytes_.fetch_add(bytes, std::memory_order_relaxed) + bytes > form_.room.memory) {
-    SparseRows waiting = rows_on_disk(form_.room.new_file, rows.row_count(), rows.nonzero_count());
+  SparseRows rows = keeps_entries_ ? std::move(part.rows) : std::move(part.rows).without_entries();
+  if (const NewFile new_file = room_.file_for(taken_bytes_ += rows.byte_count())) {
+    SparseRows waiting = new_rows(rows.row_count(), rows.nonzero_count(), new_file);
     std::ranges::copy(rows.starts(), waiting.starts().begin());
     std::ranges::copy(rows.feature(), waiting.feature().begin());
     std::ranges::copy(rows.value(), waiting.value().begin());
     rows = std::move(waiting);
   }
   const std::lock_guard lock(mutex_);
-  parts_.push_back({.first_row = first_row, .rows = std::move(rows)});
+  parts_.emplace(first_row, std::move(rows));
 }
 
 Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
   Dataset whole = std::move(notes_).finish(std::move(name));
-  std::sort(parts_.begin(), parts_.end(),
-            [](const Part& a, const Part& b) { return a.first_row < b.first_row; });
-  std::vector<std::uint64_t> first_entry(parts_.size() + 1);
-  for (std::size_t i = 0; i < parts_.size(); ++i) {
-    first_entry[i + 1] = first_entry[i] + parts_[i].rows.starts().back();
+  std::vector<std::tuple<std::uint64_t, std::uint64_t, SparseRows*>> places;
+  std::uint64_t entries = 0;
+  for (auto& [first_row, rows] : parts_) {
+    places.emplace_back(first_row, std::exchange(entries, entries + rows.starts().back()), &rows);
   }
-  const std::size_t rows = whole.label.size();
-  const std::size_t entries = form_.has_entries ? first_entry.back() : 0;
-  whole.rows = taken_bytes_ > form_.room.memory ? rows_on_disk(form_.room.new_file, rows, entries)
-                                                : SparseRows(rows, entries);
-  for_each_part(parts_.size(), threads, [&](std::size_t i) {
-    const Part part = std::move(parts_[i]);
-    for (std::size_t row = 0; row < part.rows.row_count(); ++row) {
-      whole.rows.starts()[part.first_row + row + 1] = first_entry[i] + part.rows.starts()[row + 1];
+  whole.rows =
+      new_rows(whole.label.size(), keeps_entries_ ? entries : 0, room_.file_for(taken_bytes_));
+  for_each_part(places.size(), threads, [&](std::size_t i) {
+    const auto [first_row, first_entry, rows] = places[i];
+    const SparseRows part = std::move(*rows);
+    for (std::size_t row = 1; row <= part.row_count(); ++row) {
+      whole.rows.starts()[first_row + row] = first_entry + part.starts()[row];
     }
-    if (!form_.has_entries) return;
-    const auto entry = static_cast<std::ptrdiff_t>(first_entry[i]);
-    std::ranges::copy(part.rows.feature(), whole.rows.feature().begin() + entry);
-    std::ranges::copy(part.rows.value(), whole.rows.value().begin() + entry);
+    if (!keeps_entries_) return;
+    std::ranges::copy(part.feature(), whole.rows.feature().data() + first_entry);
+    std::ranges::copy(part.value(), whole.rows.value().data() + first_entry);
   });
   return whole;
+}
+
+void HoldingOut::take(Dataset part, std::uint64_t first_row) {
+  const auto hashes = part.record_hash.empty() ? row_hashes(part) : std::move(part.record_hash);
+  const auto is_held_out = [&](std::size_t row) { return hashes[row] < limit_; };
+  std::pair sides(rows_of(part, 0, part.row_count(), std::not_fn(is_held_out)),
+                  rows_of(part, 0, part.row_count(), is_held_out));
+  std::unique_lock lock(mutex_);
+  waiting_.emplace(first_row, std::move(sides));
+  while (!waiting_.empty() && waiting_.begin()->first <= train_rows_ + test_rows_) {
+    auto [train, test] = std::move(waiting_.extract(waiting_.begin()).mapped());
+    const auto first_train = std::exchange(train_rows_, train_rows_ + train.row_count());
+    const auto first_test = std::exchange(test_rows_, test_rows_ + test.row_count());
+    lock.unlock();
+    train_.take(std::move(train), first_train);
+    test_.take(std::move(test), first_test);
+    lock.lock();
+  }
+}
+
+void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink) {
+  constexpr std::size_t kStep = 2048;
+  for_each_range(dataset.row_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
+    sink.take(rows_of(dataset, first, last, [](std::size_t) { return true; }), first);
+  });
 }
 
 }  // namespace hogwild::sgd

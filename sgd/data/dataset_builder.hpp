@@ -2,18 +2,18 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/row_room.hpp"
 
 namespace hogwild::sgd {
 
-/// All that is to be known of the rows of a source but their entries: labels, weights, lines, the
-/// largest id, the fingerprint. What sinks of rows have in common.
+/// Collects all about the rows of a source but their entries: labels, weights, lines, the largest
+/// id and the fingerprint.
 ///
 /// Threads: note() from several; finish() when they have ended.
 class RowNotes {
@@ -24,33 +24,18 @@ class RowNotes {
   [[nodiscard]] Dataset finish(std::string name) &&;
 
  private:
-  /// Lines of a part that are not rows.
-  struct PartLines {
-    std::uint64_t first_row;
-    std::uint64_t rows;
-    LineNumbers lines;
-  };
-
-  std::atomic<std::uint64_t> fingerprint_terms_{0};
   std::mutex mutex_;  ///< of all below
-  std::vector<float> label_;
-  std::vector<FurtherLabel> further_label_;
-  std::vector<float> weight_;
-  std::vector<PartLines> lines_;
-  std::uint64_t rows_ = 0;
-  std::uint32_t feature_count_ = 0;
-};
-
-/// What becomes of the rows of a data set.
-struct DatasetForm {
-  RowRoom room{};
-  bool has_entries = true;  ///< else all that is kept of `rows` is where each begins
+  Dataset noted_;
+  /// By first row, and whether the part has rows: one without begins where the next one does.
+  std::multimap<std::pair<std::uint64_t, bool>, LineNumbers> lines_;
 };
 
 /// Puts rows together as a data set, in the order of their source.
 class DatasetBuilder : public RowSink {
  public:
-  explicit DatasetBuilder(DatasetForm form = {}) : form_(std::move(form)) {}
+  /// Unless it `keeps_entries`, it keeps only where each row begins.
+  explicit DatasetBuilder(RowRoom room = {}, bool keeps_entries = true)
+      : room_(std::move(room)), keeps_entries_(keeps_entries) {}
 
   /// Throws std::system_error if rows have to wait on disk and it takes no more.
   void take(Dataset part, std::uint64_t first_row) override;
@@ -59,16 +44,48 @@ class DatasetBuilder : public RowSink {
   [[nodiscard]] Dataset finish(std::string name, unsigned threads) &&;
 
  private:
-  struct Part {
-    std::uint64_t first_row;
-    SparseRows rows;
-  };
+  // Fixed after construction.
+  RowRoom room_;
+  bool keeps_entries_;
 
-  DatasetForm form_;  ///< fixed after construction
   RowNotes notes_;
   std::atomic<std::uint64_t> taken_bytes_{0};
-  std::mutex mutex_;  ///< of parts_
-  std::vector<Part> parts_;
+  std::mutex mutex_;                           ///< of parts_
+  std::map<std::uint64_t, SparseRows> parts_;  ///< by first row
 };
+
+/// Divides rows: some are to be trained on, and some are held out, to test with.
+///
+/// A row's hash decides, so equal rows are on one side, and a row stays on its side if others come
+/// or the order changes. For raw data that is the hash of the row in the file: how columns are used
+/// changes no side. Both sinks get their rows with the lines that these have in the source.
+/// Threads: take() from several, if both sinks allow it.
+class HoldingOut : public RowSink {
+ public:
+  /// Holds out about `share` of the rows.
+  /// REQUIRES: 0 < share < 1; `train` and `test` outlive this object.
+  HoldingOut(double share, RowSink& train, RowSink& test)
+      : limit_(static_cast<std::uint64_t>(share * 0x1p64)), train_(train), test_(test) {}
+
+  void take(Dataset part, std::uint64_t first_row) override;
+  /// Rows on either side. REQUIRES: all rows have been taken.
+  [[nodiscard]] std::uint64_t train_rows() const { return train_rows_; }
+  [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
+
+ private:
+  // Fixed after construction.
+  std::uint64_t limit_;  ///< of the hashes of rows that are held out
+  RowSink& train_;
+  RowSink& test_;
+
+  std::mutex mutex_;  ///< of all below
+  /// By first row: parts that wait for those before them, which decide the indices of their rows.
+  std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> waiting_;
+  std::uint64_t train_rows_ = 0;
+  std::uint64_t test_rows_ = 0;
+};
+
+/// Gives the rows of `dataset` to `sink`, part by part. Cost: a copy of each.
+void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink);
 
 }  // namespace hogwild::sgd

@@ -27,13 +27,9 @@ struct DeclaredShape {
   friend bool operator==(const DeclaredShape&, const DeclaredShape&) = default;
 };
 
-/// Labels that some row has, ascending: of two classes one may have been made up (find_classes()).
-/// None where they are numbers.
+/// Labels that some row has, ascending: of two classes one may have been made up (find_labels()).
+/// None if they are numbers.
 [[nodiscard]] std::vector<float> seen_labels(const TrainingSet& set);
-
-/// Makes the labels of `set` numbers where they are classes and `kind` asks for that.
-/// Errors: they are numbers, and are to be classes; rows have several labels.
-[[nodiscard]] std::expected<void, std::string> read_labels_as(LabelKind kind, TrainingSet& set);
 
 /// Gives `set` all declared labels and features: features that no row has come last in its order,
 /// by id. Error, and `set` is unchanged: a row with a label or feature that was not declared, or
@@ -41,7 +37,7 @@ struct DeclaredShape {
 [[nodiscard]] std::expected<void, std::string> declare(const DeclaredShape& shape,
                                                        TrainingSet& set);
 
-/// Adds those of `features`, which ascend, that `set` lacks, behind its own. Error: more weights
+/// Adds those of `features`, which ascend, that `set` lacks, after its own. Error: more weights
 /// than a model may have.
 [[nodiscard]] std::expected<void, std::string> add_features(std::span<const std::uint32_t> features,
                                                             TrainingSet& set);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <numeric>
-#include <utility>
 
 #include "sgd/data/parallel.hpp"
 
@@ -13,10 +12,8 @@ namespace {
 /// A table of this many ids is small beside any program.
 constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
 
-using Parts = std::span<const FeatureOrder::Features>;
-
 /// All features of the rows, ascending, each once. Memory: for twice as many, or for 64 MiB.
-std::vector<std::uint32_t> features_in(Parts parts) {
+std::vector<std::uint32_t> features_in(std::span<const FeatureOrder::Features> parts) {
   std::vector<std::uint32_t> features;
   const auto keep_each_once = [&features] {
     std::ranges::sort(features);
@@ -33,7 +30,7 @@ std::vector<std::uint32_t> features_in(Parts parts) {
   return features;
 }
 
-/// A feature, and behind it its rank, in the order of features: three passes of eleven bits each.
+/// A feature, and after it its rank, in the order of features: three passes of eleven bits each.
 std::vector<std::uint64_t> ranks_by_feature(std::span<const std::uint32_t> features) {
   constexpr unsigned kBits = 11;
   constexpr std::size_t kDigits = std::size_t{1} << kBits;
@@ -55,8 +52,8 @@ std::vector<std::uint64_t> ranks_by_feature(std::span<const std::uint32_t> featu
 
 }  // namespace
 
-FeatureOrder::Numbering::Numbering(Parts sample, Parts all, std::uint32_t feature_count,
-                                   unsigned threads) {
+FeatureOrder::Numbering::Numbering(std::span<const Features> sample, std::span<const Features> all,
+                                   std::uint32_t feature_count, unsigned threads) {
   std::size_t entries = 0;
   for (const Features part : all) entries += part.size();
   const bool is_dense = feature_count <= std::max(kSmallTable, 8 * entries);

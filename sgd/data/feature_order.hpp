@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -52,7 +53,7 @@ class FeatureOrder {
   }
   /// All features in the order of their ranks.
   [[nodiscard]] std::span<const std::uint32_t> features() const { return feature_of_rank_; }
-  /// The rank of any feature, or kNoRank where no training row has it.
+  /// The rank of any feature, or kNoRank if no training row has it.
   [[nodiscard]] std::uint32_t rank_of(std::uint32_t feature) const {
     const std::size_t slot = slot_of(feature);
     return slot < rank_.size() ? rank_[slot] : kNoRank;
@@ -72,7 +73,7 @@ class FeatureOrder {
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
 
   std::vector<std::uint32_t, HugeAllocator<std::uint32_t>> feature_of_rank_;
-  /// Features that have a rank, ascending, where a table of all ids would be too large; else empty.
+  /// Features that have a rank, ascending, if a table of all ids would be too large; else empty.
   std::vector<std::uint32_t> ids_;
   /// One per feature id, up to the last that has a rank, or one per feature in ids_.
   std::vector<std::uint32_t, HugeAllocator<std::uint32_t>> rank_;

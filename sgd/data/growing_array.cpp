@@ -26,7 +26,7 @@ void GrowingMemory::grow(std::size_t bytes) {
     data_ = moved;
     capacity_ = capacity;
   }
-  // Advice: where the kernel knows it not (before 5.14), pages come one by one.
+  // Advice: if the kernel lacks it (before 5.14), pages come one by one.
   madvise(static_cast<char*>(data_) + populated_, wanted - populated_, MADV_POPULATE_WRITE);
   populated_ = wanted;
 }

@@ -22,14 +22,14 @@ class GrowingMemory {
   GrowingMemory& operator=(const GrowingMemory&) = delete;
   ~GrowingMemory() { clear(); }
 
-  /// REQUIRES: `from` is not in this memory, and gather() was not called.
-  void append(const void* from, std::size_t bytes) {
-    if (held_ + bytes > populated_) grow(held_ + bytes);
-    std::memcpy(static_cast<char*>(data_) + held_, from, bytes);
-    held_ += bytes;
+  /// REQUIRES: `bytes` are not in this memory, and gather() was not called.
+  void append(std::span<const std::byte> bytes) {
+    if (bytes.empty()) return;
+    if (held_ + bytes.size() > populated_) grow(held_ + bytes.size());
+    std::memcpy(static_cast<char*>(data_) + held_, bytes.data(), bytes.size());
+    held_ += bytes.size();
   }
-  /// Bytes appended.
-  [[nodiscard]] std::size_t size() const { return filed_ + held_; }
+  [[nodiscard]] std::size_t byte_count() const { return filed_ + held_; }
   /// Bytes that are in memory.
   [[nodiscard]] std::size_t held() const { return held_; }
   /// Moves all bytes to a file, which is made by `new_file` if there is none yet.
@@ -57,27 +57,15 @@ class GrowingMemory {
   int file_ = -1;          ///< owned
 };
 
-/// Plain values, appended one run after the other; see GrowingMemory.
+/// Plain values in such memory.
 template <class T>
-class GrowingArray {
+struct GrowingArray : GrowingMemory {
   static_assert(std::is_trivially_copyable_v<T>);
 
- public:
-  /// REQUIRES: `values` is not of this array.
-  void append(std::span<const T> values) {
-    if (!values.empty()) memory_.append(values.data(), values.size_bytes());
-  }
+  void append(std::span<const T> values) { GrowingMemory::append(std::as_bytes(values)); }
+  [[nodiscard]] std::size_t size() const { return byte_count() / sizeof(T); }
   /// REQUIRES: if some were moved to a file, they have been gathered.
-  [[nodiscard]] std::span<const T> span() const {
-    return {static_cast<const T*>(memory_.data()), size()};
-  }
-  [[nodiscard]] std::size_t size() const { return memory_.size() / sizeof(T); }
-  /// Empties it and gives its memory to `room`; see GrowingMemory.
-  void give_to(std::span<T> room) { memory_.give_to(std::as_writable_bytes(room)); }
-  [[nodiscard]] GrowingMemory& memory() { return memory_; }
-
- private:
-  GrowingMemory memory_;
+  [[nodiscard]] std::span<const T> span() const { return {static_cast<const T*>(data()), size()}; }
 };
 
 }  // namespace hogwild::sgd

@@ -10,6 +10,7 @@
 #include <cassert>
 #include <cerrno>
 #include <cstring>
+#include <expected>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -83,7 +84,7 @@ void Input::fail(std::string reason) {
   if (status_) status_ = bad_file(name_, std::move(reason));
 }
 
-std::expected<MappedFile, DataError> Input::map() const {
+Loaded<MappedFile> Input::map() const {
   if (!status_) return std::unexpected(status_.error());
   if (size_ == 0) {
     return bad_file(name_,

@@ -1,9 +1,7 @@
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <limits>
 #include <memory>
 #include <span>
@@ -50,14 +48,14 @@ class Input {
   ~Input();
 
   /// Maps the whole file. Errors: what the system reports; a pipe or an empty file.
-  [[nodiscard]] std::expected<MappedFile, DataError> map() const;
+  [[nodiscard]] Loaded<MappedFile> map() const;
   /// Leaves out all but the lines that begin in the bytes [first, last).
   /// REQUIRES: a regular file, of which nothing was read.
   void keep_lines(std::uint64_t first, std::uint64_t last);
-  /// Bytes that come next: at least `wanted` of them where the file has so many, none at its end.
+  /// Bytes that come next: at least `wanted` of them if the file has so many, none at its end.
   /// Valid until the next call. REQUIRES: wanted <= kBufferBytes.
   [[nodiscard]] std::string_view peek(std::size_t wanted);
-  /// Goes on behind the first `count` bytes of what peek() gave.
+  /// Goes on after the first `count` bytes of what peek() gave.
   void take(std::size_t count);
   /// Takes the next bytes, as many as come at once; 0 at the end.
   [[nodiscard]] std::size_t read(std::span<char> room);

@@ -1,142 +1,151 @@
 #include "sgd/data/labels.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <bit>
-#include <charconv>
+#include <cassert>
 #include <cmath>
-#include <iterator>
+#include <expected>
 #include <numeric>
-#include <utility>
+#include <set>
+#include <string_view>
 
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-DataError error_at(const Dataset& dataset, std::uint64_t row, std::string reason) {
-  return located_in(dataset.files, {.file = dataset.name,
-                                    .line = dataset.lines.line_of(row),
-                                    .column = 1,
-                                    .reason = std::move(reason)});
+constexpr std::string_view kOrNumbers = ", or --loss squared to predict numbers";
+
+std::unexpected<DataError> bad_row(const Dataset& dataset, std::uint64_t row, std::string reason) {
+  return std::unexpected(
+      located_in(dataset.files, {dataset.name, dataset.lines.line_of(row), 1, std::move(reason)}));
 }
 
-/// The first row that has no label or several, where there is one. `wanted` says what a row has to
-/// have.
-Checked check_one_each(const Dataset& dataset, const std::string& wanted) {
-  const auto without = std::find_if(dataset.label.begin(), dataset.label.end(),
-                                    [](float label) { return std::isnan(label); });
+std::unexpected<DataError> too_many(const Dataset& dataset, FurtherLabel last) {
+  return bad_row(dataset, last.row,
+                 fmt::format("label {} is one more than {} different ones; expected classes{}",
+                             label_text(last.label), kMostColumns, kOrNumbers));
+}
+
+/// Looks at the first label of each row, and then at the others, until one `is_wanted`.
+template <class IsWanted>
+std::optional<FurtherLabel> find_label(const Dataset& dataset, const IsWanted& is_wanted) {
+  for (std::uint64_t row = 0; const float label : dataset.label) {
+    if (!std::isnan(label) && is_wanted(label)) return FurtherLabel{row, label};
+    ++row;
+  }
+  for (const FurtherLabel& further : dataset.further_label) {
+    if (is_wanted(further.label)) return further;
+  }
+  return std::nullopt;
+}
+
+/// Fails at the first row that has no label or several.
+Checked check_one_each(const Dataset& dataset, const std::string& expected) {
+  const auto without =
+      std::ranges::find_if(dataset.label, [](float one) { return std::isnan(one); });
   const auto row = static_cast<std::uint64_t>(without - dataset.label.begin());
   if (!dataset.further_label.empty() && dataset.further_label.front().row < row) {
-    const FurtherLabel& further = dataset.further_label.front();
-    return std::unexpected(error_at(dataset, further.row,
-                                    "several labels (" + label_text(dataset.label[further.row]) +
-                                        "," + label_text(further.label) + "); expected " + wanted));
+    const auto [own, second] = dataset.further_label.front();
+    return bad_row(dataset, own,
+                   fmt::format("several labels ({},{}); expected {}",
+                               label_text(dataset.label[own]), label_text(second), expected));
   }
-  if (without != dataset.label.end()) {
-    return std::unexpected(error_at(dataset, row, "no label; expected " + wanted));
-  }
+  if (without != dataset.label.end())
+    return bad_row(dataset, row, "no label; expected " + expected);
   return {};
 }
 
-/// Gathers the different labels of a set. A small table finds most of them without a search.
-class LabelCollector {
- public:
-  /// False where this is one label too many.
-  bool add(float label) {
-    float& recent = recent_[mix64(std::bit_cast<std::uint32_t>(label)) % recent_.size()];
-    if (std::exchange(recent, label) == label) return true;
-    const auto at = std::lower_bound(labels_.begin(), labels_.end(), label);
-    if (at != labels_.end() && *at == label) return true;
-    if (labels_.size() == kMostColumns) return false;
-    labels_.insert(at, label + 0.0F);  // adding 0 makes a label that was written -0 the number 0
-    return true;
+Loaded<LabelEncoding> find_classes(const Dataset& dataset) {
+  constexpr float kFirstInexact = 0x1p24F;  // larger whole numbers may be equal as floats
+  const bool is_multilabel = !dataset.further_label.empty();
+  const Checked checked = is_multilabel ? Checked() : check_one_each(dataset, "a class");
+  if (!checked) return std::unexpected(checked.error());
+  std::vector<float> classes;
+  std::vector recent(256, kNoLabel);  // finds most labels without a search
+  const auto cannot_add = [&](float label) {
+    float& known = recent[mix64(std::bit_cast<std::uint32_t>(label)) % 256];
+    if (std::exchange(known, label) == label) return false;
+    const auto at = std::ranges::lower_bound(classes, label);
+    if (at != classes.end() && *at == label) return false;
+    if (classes.size() == kMostColumns || std::abs(label) >= kFirstInexact) return true;
+    classes.insert(at, label + 0.0F);  // −0 becomes 0
+    return false;
+  };
+  if (const auto bad = find_label(dataset, cannot_add)) {
+    if (std::abs(bad->label) < kFirstInexact) return too_many(dataset, *bad);
+    return bad_row(dataset, bad->row,
+                   fmt::format("label {}; expected classes from -16777215 to 16777215{}",
+                               label_text(bad->label), kOrNumbers));
   }
-  [[nodiscard]] std::vector<float>& labels() { return labels_; }
-
- private:
-  std::vector<float> labels_;
-  std::vector<float> recent_ = std::vector(256, kNoLabel);
-};
-
-/// The other class of a set that has only `label`.
-float missing_class(float label) { return label == 0.0F ? 1.0F : -label; }
-
-DataError too_many_labels(const Dataset& dataset, std::uint64_t row, float label) {
-  return error_at(dataset, row,
-                  "label " + label_text(label) + " is one more than " +
-                      std::to_string(kMostColumns) +
-                      " different ones; expected classes, or --loss squared to predict numbers");
+  if (classes.size() == 1) cannot_add(classes[0] == 0.0F ? 1.0F : -classes[0]);
+  return LabelEncoding{std::move(classes), is_multilabel};
 }
 
-/// Whole numbers from here on may be equal as floats, and so one class.
-constexpr float kFirstInexact = 0x1p24F;
-
-DataError too_large(const Dataset& dataset, std::uint64_t row, float label) {
-  return error_at(dataset, row,
-                  "label " + label_text(label) +
-                      "; expected classes from -16777215 to 16777215, or --loss squared to predict "
-                      "numbers");
-}
-
-std::expected<EncodedLabels, DataError> encode_two_classes(const Dataset& dataset,
-                                                           const LabelEncoding& encoding) {
-  const float negative = encoding.negative();
-  const float positive = encoding.positive();
+Loaded<RowLabels> encode_signs(const Dataset& dataset, float negative, float positive) {
   std::vector<float> sign(dataset.label.size());
   for (std::size_t row = 0; row < sign.size(); ++row) {
     const float label = dataset.label[row];
     // Classes come at random, so no branch depends on the class.
     sign[row] = static_cast<float>(int{label == positive} - int{label == negative});
-    if (sign[row] == 0.0F) {
-      return std::unexpected(error_at(dataset, row,
-                                      "label " + label_text(label) + "; expected " +
-                                          label_text(negative) + " or " + label_text(positive) +
-                                          ", the classes of the training data"));
-    }
+    if (sign[row] != 0.0F) continue;
+    return bad_row(dataset, row,
+                   fmt::format("label {}; expected {} or {}, the classes of the training data",
+                               label_text(label), label_text(negative), label_text(positive)));
   }
-  return EncodedLabels{.rows = RowLabels(std::move(sign))};
+  return RowLabels(std::move(sign));
 }
 
-/// The labels of `dataset` that `encoding` has not, ascending.
-std::vector<float> unseen_labels(const Dataset& dataset, const LabelEncoding& encoding) {
-  std::vector<float> unseen;
-  const auto look_at = [&](float label) {
-    if (encoding.column_of(label) == LabelEncoding::kNoColumn) unseen.push_back(label);
-  };
-  for (const float label : dataset.label) {
-    if (!std::isnan(label)) look_at(label);
-  }
-  for (const FurtherLabel& further : dataset.further_label) look_at(further.label);
-  std::sort(unseen.begin(), unseen.end());
-  unseen.erase(std::unique(unseen.begin(), unseen.end()), unseen.end());
-  return unseen;
-}
-
-EncodedLabels encode_columns(const Dataset& dataset, const LabelEncoding& encoding) {
-  std::vector<float> unseen = unseen_labels(dataset, encoding);
+RowLabels encode_columns(const Dataset& dataset, const LabelEncoding& encoding) {
+  std::set<float> unknown;
+  find_label(dataset, [&](float label) {
+    if (encoding.column_of(label) == LabelEncoding::kNoColumn) unknown.insert(label);
+    return false;
+  });
+  const LabelEncoding unseen{{unknown.begin(), unknown.end()}};
   std::vector<std::uint64_t> start(dataset.label.size() + 1);
   std::vector<std::uint32_t> positive;
   positive.reserve(dataset.label.size() + dataset.further_label.size());
-  std::uint64_t unknown = 0;
   const auto add = [&](float label) {
     const std::uint32_t column = encoding.column_of(label);
-    if (column != LabelEncoding::kNoColumn) return positive.push_back(column);
-    ++unknown;
-    const auto at = std::lower_bound(unseen.begin(), unseen.end(), label) - unseen.begin();
-    positive.push_back(encoding.column_count() + static_cast<std::uint32_t>(at));
+    const bool is_known = column != LabelEncoding::kNoColumn;
+    positive.push_back(is_known ? column : encoding.column_count() + unseen.column_of(label));
   };
   auto further = dataset.further_label.begin();
   for (std::size_t row = 0; row < dataset.label.size(); ++row) {
     if (!std::isnan(dataset.label[row])) add(dataset.label[row]);
-    for (; further != dataset.further_label.end() && further->row == row; ++further) {
-      add(further->label);
-    }
-    std::sort(positive.begin() + static_cast<std::ptrdiff_t>(start[row]), positive.end());
+    while (further != dataset.further_label.end() && further->row == row) add(further++->label);
+    std::ranges::sort(std::span(positive).subspan(start[row]));
     start[row + 1] = positive.size();
   }
-  return {.rows = RowLabels(encoding.column_count(), encoding.is_multilabel, std::move(start),
-                            std::move(positive), std::move(unseen)),
-          .unknown = unknown};
+  return {encoding.column_count(), encoding.is_multilabel, std::move(start), std::move(positive),
+          unseen.labels};
+}
+
+Loaded<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEncoding& encoding) {
+  const char* const one = encoding.is_numeric()  ? "a number"
+                          : encoding.is_binary() ? "one of two classes, as the training data has"
+                                                 : "one class, as the training data has";
+  const Checked checked = encoding.is_multilabel ? Checked() : check_one_each(dataset, one);
+  if (!checked) return std::unexpected(checked.error());
+  if (encoding.is_numeric()) return RowLabels(dataset.label);
+  if (encoding.is_binary()) return encode_signs(dataset, encoding.negative(), encoding.positive());
+  RowLabels rows = encode_columns(dataset, encoding);
+  const std::vector<float>& known = encoding.labels;
+  if (!rows.unseen().empty() && rows.unseen_count() == rows.positive().size()) {
+    const auto [row, label] = *find_label(dataset, [](float) { return true; });
+    return bad_row(dataset, row,
+                   fmt::format("label {}, and no row has a label that the training data has; "
+                               "expected some of its {} from {} to {}{}",
+                               label_text(label), known.size(), label_text(known.front()),
+                               label_text(known.back()), kOrNumbers));
+  }
+  if (known.size() + rows.unseen().size() <= kMostColumns) return rows;
+  const auto is_last = [&](float label) { return label == rows.unseen().back(); };
+  return too_many(dataset, *find_label(dataset, is_last));
 }
 
 }  // namespace
@@ -157,6 +166,11 @@ RowLabels::RowLabels(std::uint32_t column_count, bool is_multilabel,
       unseen_(std::move(unseen)) {
   assert(column_count_ > 1);
   assert(!start_.empty() && start_.front() == 0 && start_.back() == positive_.size());
+}
+
+std::uint64_t RowLabels::unseen_count() const {
+  const auto is_unseen = [this](std::uint32_t column) { return column >= column_count_; };
+  return static_cast<std::uint64_t>(std::ranges::count_if(positive_, is_unseen));
 }
 
 double RowLabels::largest_share() const {
@@ -199,83 +213,31 @@ RowLabels RowLabels::in_order(std::span<const std::size_t> source) const {
   return ordered;
 }
 
-std::expected<LabelEncoding, DataError> find_classes(const Dataset& dataset) {
-  if (dataset.label.empty()) {
-    return bad_file(dataset.name, "no rows; expected some");
+Loaded<LabelEncoding> find_labels(const Dataset& dataset, std::optional<LabelKind> kind) {
+  if (dataset.label.empty()) return bad_file(dataset.name, "no rows; expected some");
+  if (kind == LabelKind::kNumbers) {
+    const Checked checked = check_one_each(dataset, "a number");
+    if (!checked) return std::unexpected(checked.error());
+    return LabelEncoding::numbers();
   }
-  const bool is_multilabel = !dataset.further_label.empty();
-  if (!is_multilabel) {
-    if (auto checked = check_one_each(dataset, "a class"); !checked) {
-      return std::unexpected(std::move(checked.error()));
-    }
-  }
-  LabelCollector collector;
-  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
-    const float label = dataset.label[row];
-    if (std::abs(label) >= kFirstInexact) return std::unexpected(too_large(dataset, row, label));
-    if (!std::isnan(label) && !collector.add(label)) {
-      return std::unexpected(too_many_labels(dataset, row, label));
-    }
-  }
-  for (const FurtherLabel& further : dataset.further_label) {
-    if (!collector.add(further.label)) {
-      return std::unexpected(too_many_labels(dataset, further.row, further.label));
-    }
-  }
-  if (collector.labels().size() == 1) (void)collector.add(missing_class(collector.labels()[0]));
-  return LabelEncoding{.labels = std::move(collector.labels()), .is_multilabel = is_multilabel};
+  auto classes = find_classes(dataset);
+  return classes || kind || !check_one_each(dataset, "") ? classes : LabelEncoding::numbers();
 }
 
-std::expected<LabelEncoding, DataError> find_labels(const Dataset& dataset, LabelKind kind) {
-  if (kind == LabelKind::kClasses) return find_classes(dataset);
-  if (dataset.label.empty()) {
-    return bad_file(dataset.name, "no rows; expected some");
-  }
-  if (auto checked = check_one_each(dataset, "a number"); !checked) {
-    return std::unexpected(std::move(checked.error()));
-  }
-  return LabelEncoding::numbers();
-}
-
-std::expected<EncodedLabels, DataError> encode_labels(const Dataset& dataset,
-                                                      const LabelEncoding& encoding) {
-  if (!encoding.is_multilabel) {
-    const char* const wanted = encoding.is_numeric() ? "a number"
-                               : encoding.is_binary()
-                                   ? "one of two classes, as the training data has"
-                                   : "one class, as the training data has";
-    if (auto checked = check_one_each(dataset, wanted); !checked) {
-      return std::unexpected(std::move(checked.error()));
+Loaded<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
+  auto rows = encode_without_weights(dataset, encoding);
+  if (!rows || dataset.weight.empty()) return rows;
+  for (std::uint64_t row = 0; const float weight : dataset.weight) {
+    if (weight < 0.0F || !std::isfinite(weight)) {
+      return bad_row(dataset, row,
+                     "the row has the weight " + number_text(weight) +
+                         "; expected a finite number, not below 0");
     }
+    ++row;
   }
-  if (encoding.is_numeric()) return EncodedLabels{.rows = RowLabels(dataset.label)};
-  if (encoding.is_binary()) return encode_two_classes(dataset, encoding);
-  EncodedLabels encoded = encode_columns(dataset, encoding);
-  if (encoded.unknown > 0 && encoded.unknown == encoded.rows.positive().size()) {
-    const auto labelled = std::find_if(dataset.label.begin(), dataset.label.end(),
-                                       [](float label) { return !std::isnan(label); });
-    const auto row = static_cast<std::uint64_t>(labelled - dataset.label.begin());
-    return std::unexpected(error_at(
-        dataset, row,
-        "label " + label_text(*labelled) +
-            ", and no row has a label that the training data has; expected some of its " +
-            std::to_string(encoding.labels.size()) + " from " +
-            label_text(encoding.labels.front()) + " to " + label_text(encoding.labels.back()) +
-            ", or --loss squared to predict numbers"));
-  }
-  const std::span<const float> unseen = encoded.rows.unseen();
-  if (encoding.labels.size() + unseen.size() > kMostColumns) {
-    const float label = unseen.back();
-    const auto labelled = std::find(dataset.label.begin(), dataset.label.end(), label);
-    const auto further =
-        std::find_if(dataset.further_label.begin(), dataset.further_label.end(),
-                     [&](const FurtherLabel& other) { return other.label == label; });
-    const auto row = labelled != dataset.label.end()
-                         ? static_cast<std::uint64_t>(labelled - dataset.label.begin())
-                         : further->row;
-    return std::unexpected(too_many_labels(dataset, row, label));
-  }
-  return encoded;
+  rows->weigh(dataset.weight);
+  if (rows->mean_weight() > 0.0) return rows;
+  return bad_file(dataset.name, "all rows have the weight 0; expected some above it");
 }
 
 Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
@@ -302,56 +264,27 @@ RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from, const La
   if (to.is_binary()) {
     for (float& label : decoded.label) label = label == to.positive() ? 1.0F : -1.0F;
   }
-  RowLabels labels = to.column_count() == 1 ? RowLabels(std::move(decoded.label))
-                                            : encode_columns(decoded, to).rows;
+  RowLabels labels =
+      to.column_count() == 1 ? RowLabels(std::move(decoded.label)) : encode_columns(decoded, to);
   labels.weigh(rows.weights());
   return labels;
-}
-
-Checked add_weights(const Dataset& dataset, RowLabels& rows) {
-  const std::vector<float>& weights = dataset.weight;
-  const auto is_weight = [](float weight) { return weight >= 0.0F && std::isfinite(weight); };
-  const auto bad = std::ranges::find_if_not(weights, is_weight);
-  if (bad != weights.end()) {
-    return std::unexpected(error_at(dataset, static_cast<std::uint64_t>(bad - weights.begin()),
-                                    "the row has the weight " + std::to_string(*bad) +
-                                        "; expected a finite number, not below 0"));
-  }
-  const bool has_none = std::ranges::all_of(weights, [](float weight) { return weight == 0.0F; });
-  if (!weights.empty() && has_none) {
-    return bad_file(dataset.name, "all rows have the weight 0; expected some above it");
-  }
-  rows.weigh(weights);
-  return {};
-}
-
-void append_label(float label, std::string& out) {
-  char digits[32];
-  // Labels are under 2²⁴ in size: whole ones fit, and keep their zeros (not 1e+05).
-  const bool is_whole = label == std::nearbyint(label) && std::abs(label) < 0x1p31F;
-  const auto end = is_whole ? std::to_chars(std::begin(digits), std::end(digits),
-                                            static_cast<std::int64_t>(label))
-                            : std::to_chars(std::begin(digits), std::end(digits), label);
-  out.append(std::begin(digits), end.ptr);
 }
 
 std::string label_text(float label, std::span<const std::string> names) {
   if (label >= 1.0F && label <= static_cast<float>(names.size())) {
     return names[static_cast<std::size_t>(label) - 1];
   }
-  std::string text;
-  append_label(label, text);
-  return text;
+  const bool is_whole = label == std::nearbyint(label) && std::abs(label) < 0x1p31F;
+  return is_whole ? number_text(static_cast<std::int64_t>(label)) : number_text(label);
 }
 
 std::string size_complaint(std::uint64_t features, std::uint64_t columns) {
   if (columns <= kMostColumns && (features == 0 || columns <= kMostCells / features)) return {};
-  const auto gibibytes = static_cast<std::uint64_t>(
-      std::ceil(16.0 * static_cast<double>(features) * static_cast<double>(columns) / 0x1p30));
-  return std::to_string(features) + " features for each of " + std::to_string(columns) +
-         " labels, which is " + std::to_string(gibibytes) +
-         " GiB in four arrays of 4 bytes a weight; expected at most " + std::to_string(kMostCells) +
-         " weights and " + std::to_string(kMostColumns) + " labels";
+  const double cells = static_cast<double>(features) * static_cast<double>(columns);
+  return fmt::format(
+      "{} features for each of {} labels, which is {:.0f} GiB in four arrays of 4 bytes a weight; "
+      "expected at most {} weights and {} labels",
+      features, columns, std::ceil(16 * cells / 0x1p30), kMostCells, kMostColumns);
 }
 
 }  // namespace hogwild::sgd

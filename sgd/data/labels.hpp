@@ -1,12 +1,11 @@
 #pragma once
 
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
+#include <optional>
 #include <span>
 #include <string>
-#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
@@ -25,8 +24,8 @@ enum class LabelKind : std::uint8_t { kClasses, kNumbers };
 /// What the labels of a training set mean: the columns that a model of it has.
 ///
 ///   two classes      one column; positive scores are for the larger label
-///   more classes     a column a class, one against the rest; the largest score wins
-///   multi-label set  (some row has several labels) a column a label; each decides for itself
+///   more classes     a column per class, one against the rest; the largest score wins
+///   multi-label set  (some row has several labels) a column per label; each decides for itself
 ///   numbers          one column, whose score is the prediction
 ///
 /// Invariant: labels ascend strictly. Numbers have none, all others at least two.
@@ -39,7 +38,7 @@ struct LabelEncoding {
 
   [[nodiscard]] bool is_numeric() const { return labels.empty(); }
   [[nodiscard]] bool is_binary() const { return !is_multilabel && labels.size() == 2; }
-  /// Columns of a model: 1 for two classes and for numbers, else one a label.
+  /// Columns of a model: 1 for two classes and for numbers, else one per label.
   [[nodiscard]] std::uint32_t column_count() const {
     return is_binary() || is_numeric() ? 1 : static_cast<std::uint32_t>(labels.size());
   }
@@ -47,7 +46,7 @@ struct LabelEncoding {
   [[nodiscard]] float negative() const { return labels[0]; }
   [[nodiscard]] float positive() const { return labels[1]; }
 
-  /// What column_of() says of a label that the set has not.
+  /// What column_of() returns for a label that the set lacks.
   static constexpr std::uint32_t kNoColumn = 0xffffffffU;
   /// The position of `label` in labels, or kNoColumn. Cost: a binary search.
   [[nodiscard]] std::uint32_t column_of(float label) const;
@@ -55,11 +54,11 @@ struct LabelEncoding {
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
-/// The labels of rows as columns of a model: a sign a row where there is one column, else the
+/// The labels of rows as columns of a model: a sign per row if there is one column, else the
 /// columns that are positive in each row. Beside them, how much each row counts.
 ///
-/// Owns its arrays. Threads: const, any. Cost: 4 bytes a row with one column; 8 bytes a row and 4 a
-/// label with more.
+/// Owns its arrays. Threads: const, any. Cost: 4 bytes per row with one column; 8 bytes per row and
+/// 4 per label with more.
 class RowLabels {
  public:
   /// No rows, one column.
@@ -90,13 +89,15 @@ class RowLabels {
   /// Labels of test rows that no training row has, ascending. No column of the model stands for
   /// them: positives() has number i of them as column_count() + i. Empty for training rows.
   [[nodiscard]] std::span<const float> unseen() const { return unseen_; }
+  /// How often rows have such labels. Cost: reads all labels.
+  [[nodiscard]] std::uint64_t unseen_count() const;
 
   /// Sets how much each row counts beside the others; nothing: all count alike.
-  /// REQUIRES: none or one a row, none below 0, some above it.
+  /// REQUIRES: none or one per row, none below 0, some above it.
   void weigh(std::span<const float> weights);
-  /// Empty where all rows count alike.
+  /// Empty if all rows count alike.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
-  /// The mean of weights(); 1 where there are none.
+  /// The mean of weights(); 1 if there are none.
   [[nodiscard]] double mean_weight() const { return mean_weight_; }
 
   /// All signs; empty with several columns.
@@ -123,45 +124,32 @@ class RowLabels {
   double mean_weight_ = 1.0;
 };
 
-/// Finds what the labels of `dataset` mean. Any two numbers, or one, are two classes: the class
-/// that a set of only one lacks is its negation; beside 0 it is 1. More numbers are more classes. A
-/// set in which any row has several labels is a multi-label set, and its rows may have none.
-/// Errors: no rows; a row without a label in a set that is not multi-label; more than kMostColumns
-/// labels.
-[[nodiscard]] std::expected<LabelEncoding, DataError> find_classes(const Dataset& dataset);
-/// The same, unless labels are to be numbers. Errors then: no rows; a row without exactly one
-/// label.
-[[nodiscard]] std::expected<LabelEncoding, DataError> find_labels(const Dataset& dataset,
-                                                                  LabelKind kind);
+/// Finds what the labels of `dataset` mean. Without a `kind` they are numbers only if they cannot
+/// be classes. Any two numbers, or one, are two classes: the class that a set of only one lacks is
+/// its negation; beside 0 it is 1. More numbers are more classes. A set in which any row has
+/// several labels is a multi-label set, and its rows may have none. Errors: no rows; a row without
+/// a label in any other set; more than kMostColumns classes.
+[[nodiscard]] Loaded<LabelEncoding> find_labels(
+    const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
 
-/// The labels of a data set as columns of a model.
-struct EncodedLabels {
-  RowLabels rows;
-  std::uint64_t unknown = 0;  ///< how often rows have labels that the encoding has not
-};
-
-/// Translates the labels of `dataset`, in its order.
+/// Translates the labels of `dataset`, in its order, and adds its weights.
 ///
-/// With more than two classes or a multi-label encoding, rows may have labels that it has not: see
+/// With more than two classes or a multi-label encoding, rows may have labels that it lacks: see
 /// RowLabels::unseen(). No model can predict them, so these rows are always wrong.
-/// Errors, at the first row that cannot be: no label or several ones, unless the encoding is
-/// multi-label; with two classes, one that is neither; with more, not a single label that is known,
-/// or more than kMostColumns different ones.
-[[nodiscard]] std::expected<EncodedLabels, DataError> encode_labels(const Dataset& dataset,
-                                                                    const LabelEncoding& encoding);
+/// Errors, at the first such row: no label or several ones, unless the encoding is multi-label;
+/// with two classes, one that is neither; with more, no known label at all, or more than
+/// kMostColumns different ones; a weight below 0 or not finite; no weight above 0.
+[[nodiscard]] Loaded<RowLabels> encode_labels(const Dataset& dataset,
+                                              const LabelEncoding& encoding);
 
 /// The inverse: a data set with labels and weights, and without rows.
 [[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
 
 /// Renumbers the labels of `rows` from the columns of `from` to the columns of `to`. Labels that
 /// `to` lacks become unseen labels. REQUIRES: a binary `to` has each label that a row has; `to` is
-/// multi-label where `from` is; `from` is numeric only where `to` is.
+/// multi-label if `from` is; `from` is numeric only if `to` is.
 [[nodiscard]] RowLabels labels_anew(const RowLabels& rows, const LabelEncoding& from,
                                     const LabelEncoding& to);
-
-/// Gives `rows`, the labels of `dataset` in its order, the weights that it has.
-/// Errors: the first weight below 0 or not a number; no weight above 0.
-[[nodiscard]] Checked add_weights(const Dataset& dataset, RowLabels& rows);
 
 /// More labels than this may be numbers to predict.
 inline constexpr std::uint64_t kManyClasses = 20;
@@ -171,12 +159,11 @@ inline constexpr std::uint64_t kManyClasses = 20;
   return labels > kManyClasses && labels > rows / 2;
 }
 
-/// Appends a label as a file spells it: whole numbers without a point or an exponent.
-void append_label(float label, std::string& out);
-/// A label as text. Labels 1, 2, … are written as `names`, where there are so many.
+/// A label as a file spells it: whole numbers have no point and no exponent. Labels 1, 2, … are
+/// written as `names`, if there are so many.
 [[nodiscard]] std::string label_text(float label, std::span<const std::string> names = {});
 
-/// Why a model of so many features and columns cannot be; empty where it can.
+/// Why a model of so many features and columns cannot be; empty if it can.
 [[nodiscard]] std::string size_complaint(std::uint64_t features, std::uint64_t columns);
 
 }  // namespace hogwild::sgd

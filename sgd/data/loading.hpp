@@ -6,29 +6,45 @@
 #include <functional>
 #include <string>
 #include <utility>
-#include <vector>
 
 namespace hogwild::sgd {
 
 /// Why data or a model cannot be used, and where. Nothing was loaded.
 struct DataError {
   std::string file{};
-  std::uint64_t line = 0;    ///< from 1; 0 where the reason is about the file as a whole
+  std::uint64_t line = 0;    ///< from 1; 0 if the reason is about the file as a whole
   std::uint64_t column = 0;  ///< byte in the line, from 1
   std::string reason{};      ///< what was found and what was expected
 
   /// "FILE:LINE:COLUMN: reason", or "FILE: reason" about a file as a whole.
-  [[nodiscard]] std::string message() const;
+  [[nodiscard]] std::string message() const {
+    if (line == 0) return file + ": " + reason;
+    return file + ":" + std::to_string(line) + ":" + std::to_string(column) + ": " + reason;
+  }
 
   friend bool operator==(const DataError&, const DataError&) = default;
 };
 
-/// The outcome of work on data that returns nothing else.
-using Checked = std::expected<void, DataError>;
+/// The outcome of work on data.
+template <class T>
+using Loaded = std::expected<T, DataError>;
+using Checked = Loaded<void>;
 
 /// The failure of a file as a whole.
 [[nodiscard]] inline std::unexpected<DataError> bad_file(std::string file, std::string reason) {
   return std::unexpected(DataError{.file = std::move(file), .reason = std::move(reason)});
+}
+
+/// Where something is in a text, both from 1; the column in bytes.
+struct TextPlace {
+  std::uint64_t line = 1;
+  std::uint64_t column = 1;
+};
+
+/// The failure at a place of a file.
+[[nodiscard]] inline std::unexpected<DataError> bad_place(std::string file, TextPlace place,
+                                                          std::string reason) {
+  return std::unexpected(DataError{std::move(file), place.line, place.column, std::move(reason)});
 }
 
 /// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must
@@ -38,20 +54,11 @@ using OnDamage = std::function<void(const DataError&)>;
 /// Asked now and then during long work: whether its result is no longer needed. May be empty.
 using IsCancelled = std::function<bool()>;
 
-/// A file among several whose texts are one data set.
-struct SourceFile {
-  std::string name;
-  std::uint64_t lines_before = 0;  ///< in the files before it
-};
-
-/// `error`, whose line counts from the first of `files`, with the file and the line in it.
-[[nodiscard]] DataError located_in(const std::vector<SourceFile>& files, DataError error);
-
 /// The progress of loading a data set, for display.
 /// Threads: any. The counters are independent of each other.
 struct LoadProgress {
-  std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed where it is
-  std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 where nobody knows
+  std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed if it is
+  std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 if unknown
   std::atomic<std::uint64_t> rows{0};
   std::atomic<std::uint64_t> laid_out_rows{0};  ///< once all have been read
 };

@@ -1,9 +1,11 @@
-#include "sgd/data/raw_date.hpp"
-
+// How dates are read.
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <utility>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/raw_values.hpp"
@@ -53,7 +55,7 @@ bool take(std::string_view& text, std::string_view any_of) {
   return true;
 }
 
-/// What is between two parts, where a blank may follow a mark; zero where nothing is.
+/// What is between two parts, where a blank may follow a mark; zero if nothing is.
 char take_mark(std::string_view& text) {
   const char mark = text.empty() ? '\0' : text.front();
   if (!take(text, "-/., ")) return '\0';

@@ -1,7 +1,9 @@
 #include "sgd/data/raw_records.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <cmath>
+#include <utility>
 
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
@@ -109,8 +111,8 @@ void RawRecords::fit_to_header(RawRecord& record) {
   if (count > header_.size() || !std::all_of(header_.begin() + static_cast<std::ptrdiff_t>(count),
                                              header_.end(), is_unnamed)) {
     const TextPlace place = record.places[std::min(count - 1, header_.size())];
-    return reader_.fail(place, std::to_string(count) + " fields; expected " +
-                                   std::to_string(header_.size()) + ", as in the header");
+    return reader_.fail(
+        place, fmt::format("{} fields; expected {}, as in the header", count, header_.size()));
   }
   fields.resize(header_.size());
   record.places.resize(header_.size(), record.places.back());
@@ -137,33 +139,19 @@ std::vector<FoundColumn> RawRecords::columns() const {
   return found;
 }
 
-std::optional<float> raw_label(std::string_view text, char mark) {
-  // "5 %" and "$5" are names of classes.
-  if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return std::nullopt;
-  // So is "02134": as a number it would lose its zero.
-  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') return std::nullopt;
-  const auto number = raw_number(text, mark);
-  if (!number || std::abs(*number) >= 0x1p24) return std::nullopt;
-  return static_cast<float>(*number);
-}
-
 std::string misfit_text(std::string_view value, const RecipeColumn& column) {
   const bool is_date = column.kind == ColumnKind::kDate;
-  return "found " + shown(value) + " in the " + (is_date ? "date" : "numeric") + " column \"" +
-         column.name + "\"; expected a " + (is_date ? "date" : "number") + ", or nothing";
+  return fmt::format(R"(found {} in the {} column "{}"; expected a {}, or nothing)", shown(value),
+                     is_date ? "date" : "numeric", column.name, is_date ? "date" : "number");
 }
 
 std::string names_of(const std::vector<std::string>& header, std::string_view wanted) {
-  std::string text;
-  for (const std::string& name :
-       wanted.empty() ? header : near_names(wanted, header, header.size())) {
-    if (!name.empty()) text += (text.empty() ? "" : ", ") + name;
-  }
-  const auto nameless = static_cast<std::size_t>(std::ranges::count(header, std::string()));
-  if (header.size() - nameless <= std::max<std::size_t>(1, nameless)) {
-    text += "; if that is a title, delete the lines above the column names";
-  }
-  return text;
+  auto names = wanted.empty() ? header : near_names(wanted, header, header.size());
+  const std::size_t nameless = std::erase(names, "");
+  const bool may_be_title = names.size() <= std::max<std::size_t>(1, nameless);
+  return fmt::format(
+      "{}{}", fmt::join(names, ", "),
+      may_be_title ? "; if that is a title, delete the lines above the column names" : "");
 }
 
 }  // namespace hogwild::sgd

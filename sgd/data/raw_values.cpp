@@ -5,7 +5,6 @@
 #include <cctype>
 #include <cmath>
 #include <numeric>
-#include <span>
 #include <utility>
 
 #include "sgd/data/decimal.hpp"
@@ -24,21 +23,14 @@ constexpr std::array<std::string_view, 9> kCurrencies{"$",   "€",   "£",   "�
 constexpr std::array<std::string_view, 5> kGroupMarks{" ", "'", "’", "\u00a0", "\u202f"};
 
 /// In small letters. MySQL writes the zeros.
-constexpr std::array<std::string_view, 26> kMissing{"na",         "n/a",
-                                                    "n.a.",       "nan",
-                                                    "-nan",       "null",
-                                                    "none",       "nil",
-                                                    "nat",        "<na>",
-                                                    "#na",        "#n/a",
-                                                    "#n/a n/a",   "1.#ind",
-                                                    "-1.#ind",    "1.#qnan",
-                                                    "-1.#qnan",   "#null!",
-                                                    "#div/0!",    "#value!",
-                                                    "#ref!",      "#name?",
-                                                    "#num!",      "\u2013",
-                                                    "0000-00-00", "0000-00-00 00:00:00"};
+// clang-format off
+constexpr std::array<std::string_view, 26> kMissing{
+    "na", "n/a", "n.a.", "nan", "-nan", "null", "none", "nil", "nat", "<na>", "#na", "#n/a",
+    "#n/a n/a", "1.#ind", "-1.#ind", "1.#qnan", "-1.#qnan", "#null!", "#div/0!", "#value!", "#ref!",
+    "#name?", "#num!", "\u2013", "0000-00-00", "0000-00-00 00:00:00"};
+// clang-format on
 
-/// The first of `marks` that `text` begins with; empty where there is none.
+/// The first of `marks` that `text` begins with; empty if there is none.
 std::string_view first_mark(std::string_view text, Marks marks) {
   const auto found = std::ranges::find_if(marks, [&](auto mark) { return text.starts_with(mark); });
   return found == marks.end() ? std::string_view() : *found;
@@ -67,7 +59,7 @@ std::size_t move_digits(std::string_view& text, std::string& digits) {
 }
 
 /// The whole part of a number without what is between its groups of three digits (or of two, before
-/// the last one, as in India). False where they are grouped otherwise.
+/// the last one, as in India). False if they are grouped otherwise.
 bool ungroup(std::string_view whole, char mark, std::string& digits) {
   const std::size_t first = move_digits(whole, digits);
   if (whole.empty()) return true;
@@ -179,16 +171,6 @@ std::string_view without_unit(std::string_view text, std::string_view unit) {
   return number;
 }
 
-std::string shown(std::string_view value) {
-  constexpr std::size_t kLongest = 32;
-  std::string text = "\"";
-  for (const char c : value.substr(0, kLongest)) {
-    const auto byte = static_cast<unsigned char>(c);
-    text += byte >= ' ' && byte != 0x7f ? std::string(1, c) : "\\x" + hex_digits(c);
-  }
-  return text + (value.size() > kLongest ? "…\"" : "\"");
-}
-
 std::size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
@@ -205,13 +187,11 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 
 std::vector<std::string> near_names(std::string_view wanted, std::span<const std::string> names,
                                     std::size_t most) {
-  std::vector<std::pair<std::size_t, std::string>> near;
-  const std::string lower = lower_cased(wanted);
-  for (const std::string& name : names)
-    near.emplace_back(edit_distance(lower, lower_cased(name)), name);
-  std::sort(near.begin(), near.end());
-  std::vector<std::string> nearest;
-  for (std::size_t i = 0; i < std::min(most, near.size()); ++i) nearest.push_back(near[i].second);
+  std::vector nearest(names.begin(), names.end());
+  std::ranges::sort(nearest, {}, [lower = lower_cased(wanted)](const std::string& name) {
+    return std::pair(edit_distance(lower, lower_cased(name)), std::string_view(name));
+  });
+  nearest.resize(std::min(most, nearest.size()));
   return nearest;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -26,14 +27,24 @@ namespace hogwild::sgd {
 ///   $(5) = -5   $- = 0   - € = 0   Excel's Accounting format
 [[nodiscard]] std::optional<double> raw_number(std::string_view text, char mark = '.');
 
-/// What stands behind a number, in the singular: "m²" for "194 m²", "month" for "12 months". Empty
-/// where `text` does not begin with a number, or nothing but that is there.
+/// What stands after a number, in the singular: "m²" for "194 m²", "month" for "12 months". Empty
+/// if `text` does not begin with a number, or nothing but that is there.
 [[nodiscard]] std::string_view unit_of(std::string_view text);
 /// The text without that unit at its end, or as it is.
 [[nodiscard]] std::string_view without_unit(std::string_view text, std::string_view unit);
 
-/// A value in quotes as messages show it: shortened, control characters as \xNN.
-[[nodiscard]] std::string shown(std::string_view value);
+/// What comes first in 3/4/2026.
+enum class DateOrder : std::uint8_t { kMonthFirst, kDayFirst };
+
+/// Days since 1970 until a date, with its time as a fraction, as people and programs write it:
+///
+///   2026-08-21   2026/8/21   2026-08         21.8.2026 (always the day first)   8/21/2026 21-8-26
+///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
+///
+/// A time may follow a blank or a T, or stand alone: 14:30, 2:30 PM, 14:30:15.250+02:00. Without a
+/// day the first of the month is meant. Two digits of a year are 1969 to 2068, as for POSIX.
+/// `order` is for numbers with slashes or hyphens, unless the year comes first.
+[[nodiscard]] std::optional<double> raw_date(std::string_view text, DateOrder order);
 
 /// The `most` names that look most like `wanted`, the nearest first: the fewest letters to change,
 /// add or drop, in upper or lower case. For messages about a name that is unknown.

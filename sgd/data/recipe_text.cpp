@@ -1,11 +1,20 @@
 // The form that recipes have in files and models.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <optional>
+#include <cstddef>
+#include <cstdint>
+#include <expected>
 #include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/labels.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/text_blocks.hpp"
@@ -14,223 +23,164 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kFirstLine = "hogwild recipe 1";
-/// Behind the name of a column of numbers or dates: RecipeColumn::is_lenient, order and unit.
-constexpr std::string_view kLenient = "lenient";
-constexpr std::string_view kDayFirst = "day-first";
-constexpr std::string_view kUnit = "unit=";
-constexpr std::string_view kHexDigits = "0123456789abcdef";
 
-/// A name without line ends, blanks at an end, or other control characters.
+/// A name as one word: blanks and control characters become %NN.
 std::string escaped(std::string_view name) {
   std::string text;
   for (const char c : name) {
     const auto byte = static_cast<unsigned char>(c);
-    text += byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : '%' + hex_digits(c);
+    text +=
+        byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : fmt::format("%{:02x}", byte);
   }
   return text;
 }
 
-std::optional<std::string> unescaped(std::string_view text) {
+/// The inverse; empty if `text` is malformed.
+std::string unescaped(std::string_view text) {
   std::string name;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      name += text[i];
-      continue;
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      i += 2;
+      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
+        return {};
     }
-    if (i + 2 >= text.size()) return std::nullopt;
-    const auto high = kHexDigits.find(text[i + 1]);
-    const auto low = kHexDigits.find(text[i + 2]);
-    if (high == std::string_view::npos || low == std::string_view::npos) return std::nullopt;
-    name += static_cast<char>(high << 4U | low);
-    i += 2;
+    name += static_cast<char>(byte);
   }
   return name;
 }
 
-std::string print(double number) {
-  char digits[32];
-  return {digits, std::to_chars(digits, digits + sizeof digits, number).ptr};
-}
-
-/// Reads lines of words. Threads: one.
+/// Reads the lines of a recipe. Each step takes words of the line, and returns whether they fit.
 class RecipeReader {
  public:
-  RecipeReader(std::string_view text, const std::string& name) : name_(name), rest_(text) {}
-
-  std::expected<Recipe, DataError> read() {
-    next_line();
-    if (line_ != kFirstLine) {
-      return std::unexpected(fault("expected \"" + std::string(kFirstLine) + "\""));
+  Loaded<Recipe> read(std::string_view text, const std::string& name) && {
+    std::uint64_t number = text.empty() ? 0 : 1;
+    const auto refuse = [&](std::string_view reason) {
+      return bad_place(name, {number, 1}, fmt::format("no recipe: {}", reason));
+    };
+    if (take_until(text, '\n') != kFirstLine)
+      return refuse(fmt::format("expected \"{}\"", kFirstLine));
+    while (!text.empty()) {
+      ++number;
+      line_ = take_until(text, '\n');
+      expected_ = "a line of a recipe";
+      if (!take_setting(word()) || !line_.empty()) return refuse("expected " + expected_);
     }
-    while (next_line()) {
-      if (!take_line()) return std::unexpected(fault(expected_));
+    if (recipe_.texts == 0)
+      return refuse("ends without \"texts\"; expected the number of those fitted");
+    if (!recipe_.frequency.empty() && recipe_.frequency.back().first >> recipe_.hash_bits != 0) {
+      return refuse("has features that are not under 2^hash");
     }
-    if (auto complaint = whole_complaint(); !complaint.empty()) {
-      return std::unexpected(fault(complaint));
-    }
+    if (names_.contains(recipe_.label_column))
+      return refuse("has the label's column among the others");
     return std::move(recipe_);
   }
 
  private:
-  bool next_line() {
-    if (rest_.empty()) return false;
-    line_ = take_until(rest_, '\n');
-    ++number_;
-    return true;
-  }
-
-  /// The next word of the line; empty at its end.
   std::string_view word() { return take_until(line_, ' '); }
 
-  template <std::size_t N, typename Enum>
-  bool choose(const std::array<std::string_view, N>& names, Enum& value) {
-    const auto found = std::find(names.begin(), names.end(), word());
-    if (found == names.end()) return false;
-    value = static_cast<Enum>(found - names.begin());
-    return true;
-  }
-
-  bool take_line() {
-    const std::string_view key = word();
-    expected_ = "expected a line of a recipe";
-    if (key == "form") return choose(kRawForms, recipe_.form) && line_.empty();
-    if (key == "hash") return take_count(recipe_.hash_bits, 1, 24);
-    if (key == "ngrams") return take_count(recipe_.ngrams, 1, 5);
-    if (key == "weight") return choose(kTermWeights, recipe_.weight) && line_.empty();
-    if (key == "delimiter") {
-      const auto code = parse_number<unsigned>(word());
-      recipe_.delimiter = static_cast<char>(code.value_or(0));
-      return code && *code > 0 && *code < 128 && *code != '"' && *code != '\n' && *code != '\r';
+  bool take_setting(std::string_view key) {
+    if (key == "df") return take_frequency();
+    if (key == "form") return choose(kRawForms, recipe_.form);
+    if (key == "hash") return take_count(recipe_.hash_bits, 24);
+    if (key == "ngrams") return take_count(recipe_.ngrams, 5);
+    if (key == "weight") return choose(kTermWeights, recipe_.weight);
+    if (key == "label") return take_name(recipe_.label_column);
+    if (key == "label-unit") return take_name(recipe_.label_unit);
+    if (key == "column") return take_column(recipe_.columns.emplace_back());
+    if (key == "texts") return take(recipe_.texts);
+    if (char& code = recipe_.delimiter; key == "delimiter") {
+      return take(code) && code > 0 && (code & 0x80) == 0 &&
+             !std::string_view("\"\n\r").contains(code);
     }
     if (key == "decimal") {
       recipe_.decimal_mark = ',';
-      return word() == "," && line_.empty();
+      return word() == ",";
     }
-    if (key == "label") return take_name(recipe_.label_column);
-    if (key == "label-unit") return take_name(recipe_.label_unit);
-    if (key == "column") return take_column();
-    if (key == "class") {
-      expected_ = "expected names of classes that ascend";
-      const std::string before = recipe_.classes.empty() ? "" : recipe_.classes.back();
-      return take_name(recipe_.classes.emplace_back()) && before < recipe_.classes.back() &&
-             recipe_.classes.size() <= kMostColumns;
-    }
-    if (key == "texts") {
-      const auto texts = parse_number<std::uint64_t>(word());
-      recipe_.texts = texts.value_or(0);
-      return texts.has_value() && line_.empty();
-    }
-    return key == "df" && take_frequency();
+    if (key != "class") return false;
+    expected_ = "names of classes that ascend";
+    const std::string before = recipe_.classes.empty() ? "" : recipe_.classes.back();
+    return take_name(recipe_.classes.emplace_back()) && before < recipe_.classes.back() &&
+           recipe_.classes.size() <= kMostColumns;
   }
 
-  bool take_count(unsigned& count, unsigned least, unsigned most) {
-    expected_ = "expected a number from " + std::to_string(least) + " to " + std::to_string(most);
-    count = parse_number<unsigned>(word()).value_or(0);
-    return count >= least && count <= most && line_.empty();
+  template <class Number>
+  bool take(Number& number) {
+    const auto found = parse_number<Number>(word());
+    number = found.value_or(0);
+    return found && std::isfinite(number);
   }
 
-  bool take_name(std::string& name) {
-    const auto found = unescaped(word());
-    name = found.value_or("");
-    return found && !found->empty() && line_.empty();
+  template <std::size_t N, typename Enum>
+  bool choose(const std::array<std::string_view, N>& names, Enum& value) {
+    const auto found = std::ranges::find(names, word());
+    value = static_cast<Enum>(found - names.begin());
+    return found != names.end();
   }
 
-  bool take_column() {
-    RecipeColumn& column = recipe_.columns.emplace_back();
+  bool take_count(unsigned& count, unsigned most) {
+    expected_ = fmt::format("a number from 1 to {}", most);
+    return take(count) && count >= 1 && count <= most;
+  }
+
+  bool take_name(std::string& name) { return !(name = unescaped(word())).empty(); }
+
+  bool take_column(RecipeColumn& column) {
     if (!choose(kColumnKinds, column.kind)) return false;
-    if (column.is_number()) {
-      const auto mean = parse_number<double>(word());
-      const auto deviation = parse_number<double>(word());
-      if (!mean || !deviation || !std::isfinite(*mean) || !std::isfinite(*deviation) ||
-          *deviation < 0.0) {
-        return false;
-      }
-      column.mean = *mean;
-      column.deviation = *deviation;
-    }
-    const auto name = unescaped(word());
-    column.name = name.value_or("");
+    if (column.is_number() && !(take(column.mean) && take(column.deviation))) return false;
+    if (column.deviation < 0.0 || !take_name(column.name)) return false;
     while (column.is_number() && !line_.empty()) {
-      const std::string_view note = word();
-      if (note == kLenient) {
+      std::string_view note = word();
+      if (note == "lenient") {
         column.is_lenient = true;
-      } else if (note == kDayFirst) {
+      } else if (note == "day-first") {
         column.order = DateOrder::kDayFirst;
-      } else if (note.starts_with(kUnit)) {
-        column.unit = unescaped(note.substr(kUnit.size())).value_or("");
+      } else if (take_until(note, '=') == "unit") {
+        column.unit = unescaped(note);
       } else {
         return false;
       }
     }
-    return !column.name.empty() && line_.empty() && names_.insert(column.name).second;
+    return names_.insert(column.name).second;
   }
 
   bool take_frequency() {
-    expected_ = "expected features that ascend, under 2^hash, and in how many texts each is";
-    const auto feature = parse_number<std::uint32_t>(word());
-    const auto count = parse_number<std::uint32_t>(word());
-    if (!feature || !count || !line_.empty() || *count == 0 || *count > recipe_.texts ||
-        *feature >> recipe_.hash_bits != 0 ||
-        (!recipe_.frequency.empty() && *feature <= recipe_.frequency.back().first)) {
-      return false;
-    }
-    recipe_.frequency.emplace_back(*feature, *count);
-    return true;
+    expected_ = "features that ascend, under 2^hash, and in how many texts each is";
+    const std::uint32_t least = recipe_.frequency.empty() ? 0 : recipe_.frequency.back().first + 1;
+    auto& [feature, count] = recipe_.frequency.emplace_back();
+    return take(feature) && take(count) && count > 0 && count <= recipe_.texts &&
+           feature >= least && feature >> recipe_.hash_bits == 0;
   }
 
-  [[nodiscard]] std::string whole_complaint() const {
-    if (recipe_.texts == 0) return "ends without \"texts\"; expected the number of those fitted";
-    if (!recipe_.frequency.empty() && recipe_.frequency.back().first >> recipe_.hash_bits != 0) {
-      return "has features that are not under 2^hash";
-    }
-    if (names_.contains(recipe_.label_column) && !recipe_.label_column.empty()) {
-      return "has the label's column among the others";
-    }
-    return {};
-  }
-
-  [[nodiscard]] DataError fault(const std::string& reason) const {
-    return {.file = name_, .line = number_, .column = 1, .reason = "no recipe: " + reason};
-  }
-
-  // Fixed after construction.
-  const std::string& name_;
-  // Where it is.
-  std::string_view rest_;
-  std::string_view line_;
-  std::uint64_t number_ = 0;
-  std::string expected_;
+  std::string_view line_;  ///< what is left of it
+  std::string expected_;   ///< there, for a message
   Recipe recipe_;
-  std::set<std::string> names_;
+  std::set<std::string> names_;  ///< of columns
 };
 
 }  // namespace
 
 std::string to_text(const Recipe& recipe) {
-  std::string text(kFirstLine);
-  text += "\nform " + spelled(kRawForms, recipe.form);
-  text += "\nhash " + std::to_string(recipe.hash_bits);
-  text += "\nngrams " + std::to_string(recipe.ngrams);
-  text += "\nweight " + spelled(kTermWeights, recipe.weight);
-  text += "\ndelimiter " + std::to_string(static_cast<int>(recipe.delimiter));
+  std::string text =
+      fmt::format("{}\nform {}\nhash {}\nngrams {}\nweight {}\ndelimiter {}", kFirstLine,
+                  spelled(kRawForms, recipe.form), recipe.hash_bits, recipe.ngrams,
+                  spelled(kTermWeights, recipe.weight), int{recipe.delimiter});
   if (recipe.decimal_mark == ',') text += "\ndecimal ,";
   if (!recipe.label_column.empty()) text += "\nlabel " + escaped(recipe.label_column);
   if (!recipe.label_unit.empty()) text += "\nlabel-unit " + escaped(recipe.label_unit);
   for (const RecipeColumn& column : recipe.columns) {
     text += "\ncolumn " + spelled(kColumnKinds, column.kind) + ' ';
-    if (column.is_number()) {
-      text += print(column.mean) + ' ' + print(column.deviation) + ' ';
-    }
+    if (column.is_number())
+      text += number_text(column.mean) + ' ' + number_text(column.deviation) + ' ';
     text += escaped(column.name);
-    if (column.is_lenient) text += ' ' + std::string(kLenient);
-    if (column.order == DateOrder::kDayFirst) text += ' ' + std::string(kDayFirst);
-    if (!column.unit.empty()) text += ' ' + std::string(kUnit) + escaped(column.unit);
+    if (column.is_lenient) text += " lenient";
+    if (column.order == DateOrder::kDayFirst) text += " day-first";
+    if (!column.unit.empty()) text += " unit=" + escaped(column.unit);
   }
   for (const std::string& name : recipe.classes) text += "\nclass " + escaped(name);
-  text += "\ntexts " + std::to_string(recipe.texts) + '\n';
-  for (const auto& [feature, count] : recipe.frequency) {
-    text += "df " + std::to_string(feature) + ' ' + std::to_string(count) + '\n';
-  }
+  text += fmt::format("\ntexts {}\n", recipe.texts);
+  for (const auto& [feature, count] : recipe.frequency)
+    text += fmt::format("df {} {}\n", feature, count);
   return text;
 }
 
@@ -238,16 +188,16 @@ std::vector<std::string> classes_of(std::string_view recipe_text) {
   std::vector<std::string> classes;
   while (!recipe_text.empty() && !recipe_text.starts_with("texts ")) {
     std::string_view line = take_until(recipe_text, '\n');
-    if (take_until(line, ' ') == "class") classes.push_back(unescaped(line).value_or(""));
+    if (take_until(line, ' ') == "class") classes.push_back(unescaped(line));
   }
   return classes;
 }
 
-std::expected<Recipe, DataError> parse_recipe(std::string_view text, const std::string& name) {
-  return RecipeReader(text, name).read();
+Loaded<Recipe> parse_recipe(std::string_view text, const std::string& name) {
+  return RecipeReader().read(text, name);
 }
 
-std::expected<Recipe, DataError> load_recipe(const std::string& path) {
+Loaded<Recipe> load_recipe(const std::string& path) {
   const auto text = read_unpacked({path});
   if (!text) return std::unexpected(text.error());
   return parse_recipe(text->view(), path);

@@ -33,10 +33,7 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes) 
 }
 
 SparseRows rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
-  CacheHeader header{};
-  header.rows = rows;
-  header.nonzeros = nonzeros;
-  const CacheLayout layout = CacheLayout::of(header).value();
+  const CacheLayout layout = CacheLayout::of({.rows = rows, .nonzeros = nonzeros}).value();
   const std::uint64_t bytes = layout[CacheSection::kFeatures].offset;
   // Writing to a mapped page that has no room on disk would end the process.
   if (const int error = posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
@@ -45,16 +42,11 @@ SparseRows rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
   void* const memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (memory == MAP_FAILED) throw std::bad_alloc();
   const std::shared_ptr<void> owner(memory, [bytes](void* mapped) { munmap(mapped, bytes); });
-  const auto array = [&]<class T>(CacheSection section, T /*type*/) {
-    const CachePlace& place = layout[section];
-    T* const first = reinterpret_cast<T*>(static_cast<char*>(memory) + place.offset);
-    return Array<T>::of({first, place.bytes / sizeof(T)}, owner);
-  };
-  return {array(CacheSection::kStarts, std::uint64_t{}),
-          array(CacheSection::kRanks, std::uint32_t{}), array(CacheSection::kValues, float{})};
+  return layout.rows_in(static_cast<const char*>(memory), owner);
 }
 
-SparseRows rows_on_disk(const NewFile& new_file, std::uint64_t rows, std::uint64_t nonzeros) {
+SparseRows new_rows(std::uint64_t rows, std::uint64_t nonzeros, const NewFile& new_file) {
+  if (!new_file) return {rows, nonzeros};
   struct OwnFile {
     int descriptor;
     ~OwnFile() { close(descriptor); }

@@ -19,6 +19,11 @@ struct RowRoom {
   NewFile new_file{};                                     ///< for all others
   std::uint64_t expected = 0;                             ///< bytes of all rows, if that is known
   std::uint64_t least_written = std::uint64_t{1} << 17U;  ///< bytes that are worth a write
+
+  /// Returns `new_file` if rows of so many bytes do not fit into the memory, else nothing.
+  [[nodiscard]] NewFile file_for(std::uint64_t bytes) const {
+    return bytes > memory ? new_file : NewFile();
+  }
 };
 
 /// Writes all bytes at an offset of a file. Throws std::system_error, for example if the disk is
@@ -30,8 +35,8 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 /// room for them, and std::bad_alloc.
 [[nodiscard]] SparseRows rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
 
-/// The same in a file of their own.
-[[nodiscard]] SparseRows rows_on_disk(const NewFile& new_file, std::uint64_t rows,
-                                      std::uint64_t nonzeros);
+/// The same in a `new_file` of their own; in memory if that is empty.
+[[nodiscard]] SparseRows new_rows(std::uint64_t rows, std::uint64_t nonzeros,
+                                  const NewFile& new_file);
 
 }  // namespace hogwild::sgd

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <string_view>
 
 #include "sgd/data/decimal.hpp"
-#include "sgd/data/raw_date.hpp"
 #include "sgd/data/raw_values.hpp"
 
 namespace hogwild::sgd {
@@ -69,7 +69,7 @@ void SeenColumn::add(const std::string& value, TextPlace place) {
   if (!point && !comma) {
     month_first = raw_date(value, DateOrder::kMonthFirst);
     day_first = raw_date(value, DateOrder::kDayFirst);
-    // Behind plain numbers, "12o" is a typo.
+    // After plain numbers, "12o" is a typo.
     const bool is_first = unit_.empty() && with_point_.count == 0 && with_comma_.count == 0;
     if (is_first && !month_first && !day_first) unit_ = unit_of(value);
     const std::string_view number = without_unit(value, unit_);
@@ -111,7 +111,7 @@ ColumnKind SeenColumn::kind(char mark) const {
   const double mean_words = static_cast<double>(words_) / static_cast<double>(count_);
   if (mean_words > kFewWords) return ColumnKind::kText;
   if (has_equal_ || count_ < kFewRows) return ColumnKind::kCategorical;
-  // Categories of one row each say nothing of other rows, but their words may.
+  // Categories of one row each show nothing about other rows, but their words may.
   return mean_words > 1.0 ? ColumnKind::kText : ColumnKind::kIgnored;
 }
 

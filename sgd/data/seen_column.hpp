@@ -39,7 +39,7 @@ struct SeenNumbers {
   /// Whether `largest` causes a quarter of the variance, and is ten deviations away from the
   /// others.
   [[nodiscard]] bool has_extreme() const;
-  /// They are 0, 1, 2, … or 1, 2, 3, …: in a file that is sorted by label they would tell it.
+  /// They are 0, 1, 2, … or 1, 2, 3, …: in a file that is sorted by label they would give it away.
   [[nodiscard]] bool are_row_numbers() const {
     return counts_up && (first == 0.0 || first == 1.0) && count >= kFewRows;
   }
@@ -54,7 +54,7 @@ class SeenColumn {
   /// Of values that are there.
   [[nodiscard]] std::uint64_t count() const { return count_; }
   [[nodiscard]] bool has_comma() const { return has_comma_; }
-  /// Behind the numbers, perhaps none.
+  /// After the numbers, perhaps none.
   [[nodiscard]] const std::string& unit() const { return unit_; }
   /// The column as numbers with that mark before their decimals.
   [[nodiscard]] const SeenNumbers& numbers(char mark) const {
@@ -64,14 +64,14 @@ class SeenColumn {
   [[nodiscard]] const SeenNumbers& dates(char mark) const {
     return order(mark) == DateOrder::kMonthFirst ? month_first_ : day_first_;
   }
-  /// Where both orders fit, a decimal comma speaks for the day first.
+  /// If both orders fit, a decimal comma speaks for the day first.
   [[nodiscard]] DateOrder order(char mark) const;
   /// Whether both orders fit all dates, and give others.
   [[nodiscard]] bool has_unclear_order() const;
   /// Whether the values are codes such as 02134: digits of equal length, some with a leading zero.
   /// Two digits are more often months or hours.
   [[nodiscard]] bool has_codes() const { return has_leading_zero_ && digits_ > 2U; }
-  /// What a column of such values is, if nobody says.
+  /// What a column of such values is, unless the user names its kind.
   [[nodiscard]] ColumnKind kind(char mark) const;
   /// As categories, most values would be learned from a few rows each.
   [[nodiscard]] bool has_rare_values() const;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cassert>
 #include <cstddef>
 #include <cstdint>
@@ -10,9 +11,9 @@
 
 namespace hogwild::sgd {
 
-/// Sparse rows, one behind the other (compressed sparse rows).
+/// Sparse rows, one after the other (compressed sparse rows).
 ///
-/// Owns three arrays; moves, never copies. Cost: 8 bytes a nonzero and 8 a row.
+/// Owns three arrays; moves, never copies. Cost: 8 bytes per nonzero and 8 per row.
 /// Threads: const members from any; filling from several threads that write different rows.
 /// Invariant, once filled: starts() ascends from 0 to nonzero_count(); inside a row features ascend
 /// and none comes twice.
@@ -47,7 +48,7 @@ class SparseRows {
     return value_.span().subspan(start_[row], start_[row + 1] - start_[row]);
   }
 
-  /// Where each row begins in feature() and value(), and behind the last row their size.
+  /// Where each row begins in feature() and value(), and after the last row their size.
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_.span(); }
   [[nodiscard]] std::span<const std::uint32_t> feature() const { return feature_.span(); }
   [[nodiscard]] std::span<const float> value() const { return value_.span(); }
@@ -55,11 +56,18 @@ class SparseRows {
   [[nodiscard]] std::span<std::uint32_t> feature() { return feature_.span(); }
   [[nodiscard]] std::span<float> value() { return value_.span(); }
 
+  /// The first entry of the rows [first, first + count), and the number of their entries. Rows
+  /// after the last one are left out. REQUIRES: first <= row_count().
+  [[nodiscard]] std::pair<std::size_t, std::size_t> entries_of(std::size_t first,
+                                                               std::size_t count) const {
+    return {start_[first], start_[std::min(first + count, row_count())] - start_[first]};
+  }
+
   /// Whether the arrays may be written to: they are not those of a file.
   [[nodiscard]] bool is_own() const { return value_.is_own(); }
   /// Where each row begins, and nothing else.
   [[nodiscard]] SparseRows without_entries() && { return {std::move(start_), {}, {}}; }
-  /// Forgets the rows and entries behind the first ones.
+  /// Forgets the rows and entries after the first ones.
   /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
   void truncate(std::size_t rows, std::size_t nonzeros) {
     assert(rows <= row_count());

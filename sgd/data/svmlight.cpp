@@ -2,16 +2,16 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
-#include <iterator>
-#include <optional>
+#include <expected>
+#include <span>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "sgd/data/decimal.hpp"
-#include "sgd/data/fingerprint.hpp"
+#include "sgd/data/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -49,9 +49,9 @@ class ValueReader {
   float value_ = 0.0F;
 };
 
-/// Reads the rows of a text; used once. It loads up to 24 bytes of the padding behind the text.
+/// Reads the rows of a text; used once. It loads up to 24 bytes of the padding after the text.
 ///
-/// Each step takes a place in the text. It returns the place behind what it has read, or null after
+/// Each step takes a place in the text. It returns the place after what it has read, or null after
 /// it has set error_.
 class SvmlightParser {
  public:
@@ -62,7 +62,7 @@ class SvmlightParser {
         value_(feature_.size()),
         rows_{.name = name} {}
 
-  std::expected<Dataset, DataError> run() && {
+  Loaded<Dataset> run() && {
     for (const char* at = text_.data(); at < end_;) {
       at = read_line(skip_blanks(at));
       if (at == nullptr) return std::unexpected(std::move(error_));
@@ -237,19 +237,12 @@ class SvmlightParser {
     return fail(at, "found " + quote(at) + "; expected " + wanted);
   }
 
-  /// What stands at `at`, as a message shows it: up to the next blank, shortened, unprintable bytes
-  /// as \xNN.
+  /// The word at `at`, as a message shows it.
   [[nodiscard]] std::string quote(const char* at) const {
-    constexpr std::size_t kLongest = 24;
     if (at == end_) return "the end of the file";
     if (*at != '#' && line_after(at) != nullptr) return "the end of the line";
     if (*at == ' ' || *at == '\t') return "a blank";
-    const std::string_view token(at, std::find_if(at + 1, end_, ends_token));
-    std::string quoted = "\"";
-    for (const char c : token.substr(0, kLongest)) {
-      quoted += c >= ' ' && c <= '~' ? std::string(1, c) : "\\x" + hex_digits(c);
-    }
-    return quoted + (token.size() > kLongest ? "…\"" : "\"");
+    return shown({at, std::find_if(at + 1, end_, ends_token)}, /*is_ascii=*/true, 24);
   }
 
   // Fixed after construction.
@@ -266,29 +259,17 @@ class SvmlightParser {
   std::vector<float> unsorted_;
 };
 
-void append_integer(std::uint32_t number, std::string& out) {
-  char digits[16];
-  out.append(std::begin(digits), std::to_chars(std::begin(digits), std::end(digits), number).ptr);
-}
-
-void append_float(float number, std::string& out) {
-  char digits[64];
-  const auto end =
-      std::to_chars(std::begin(digits), std::end(digits), number, std::chars_format::general).ptr;
-  out.append(std::begin(digits), end);
-}
-
 }  // namespace
 
-std::expected<Dataset, DataError> parse_svmlight_lines(const Text& text, const std::string& name) {
+Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name) {
   return SvmlightParser(text.view(), name).run();
 }
 
-std::expected<Dataset, DataError> parse_svmlight(const Text& text, const std::string& name) {
+Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name) {
   auto rows = parse_svmlight_lines(text, name);
   if (!rows) return rows;
   if (rows->row_count() == 0) return std::unexpected(no_rows(name));
-  rows->fingerprint = fingerprint_of(*rows);
+  rows->fingerprint = mix64(rows->row_count()) + fingerprint_terms(*rows, 0);
   return rows;
 }
 
@@ -298,28 +279,30 @@ DataError no_rows(const std::string& name) {
 
 SvmlightWriter::SvmlightWriter(const Dataset& dataset)
     : dataset_(dataset),
-      plus_sign_(std::find(dataset.label.begin(), dataset.label.end(), -1.0F) !=
-                 dataset.label.end()) {}
+      plus_sign_(std::ranges::find(dataset.label, -1.0F) != dataset.label.end()) {}
 
 void SvmlightWriter::append(std::size_t first, std::size_t last, std::string& out) const {
   assert(first <= last && last <= dataset_.row_count());
+  const auto append = [&out](float number) {
+    append_number(number, out, std::chars_format::general);
+  };
   for (std::size_t row = first; row < last; ++row) {
     const float label = dataset_.label[row];
     if (!std::isnan(label)) {
       if (plus_sign_ && label == 1.0F) out += '+';
-      append_float(label, out);
+      append(label);
     }
     for (const FurtherLabel& further : dataset_.further_labels_of(row)) {
       out += ',';
-      append_float(further.label, out);
+      append(further.label);
     }
     const auto features = dataset_.rows.features(row);
     const auto values = dataset_.rows.values(row);
     for (std::size_t i = 0; i < features.size(); ++i) {
       out += ' ';
-      append_integer(features[i] + 1, out);
+      append_number(features[i] + 1, out);
       out += ':';
-      append_float(values[i], out);
+      append(values[i]);
     }
     if (std::isnan(label) && features.empty()) out += " 1:0";  // an empty line is no row
     out += '\n';

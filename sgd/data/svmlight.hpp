@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <expected>
 #include <string>
 
 #include "sgd/data/dataset.hpp"
@@ -25,13 +24,11 @@ namespace hogwild::sgd {
 ///
 /// Rows come out with ascending features, and without a fingerprint. Lines count from the beginning
 /// of `text`. Errors: the first bad line.
-/// Cost: 7 to 10 ns per entry, 20 where values are of many forms.
-[[nodiscard]] std::expected<Dataset, DataError> parse_svmlight_lines(const Text& text,
-                                                                     const std::string& name);
+/// Cost: 7 to 10 ns per entry, 20 if values are of many forms.
+[[nodiscard]] Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name);
 
 /// The same for a whole text, with its fingerprint. Error, too: no row.
-[[nodiscard]] std::expected<Dataset, DataError> parse_svmlight(const Text& text,
-                                                               const std::string& name);
+[[nodiscard]] Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name);
 
 /// What is wrong with a text that has no row.
 [[nodiscard]] DataError no_rows(const std::string& name);
@@ -40,7 +37,7 @@ namespace hogwild::sgd {
 ///
 /// `label id:value id:value …`, ids ascending, values in the shortest form that is exact
 /// (std::to_chars, general; of `synth:` sets these are their six digits). A label 1 is written +1
-/// where the set has a label -1. A row with neither a label nor a feature, which no text gives,
+/// if the set has a label -1. A row with neither a label nor a feature, which no text gives,
 /// gets the entry 1:0. Threads: const, any; the data set must outlive it.
 class SvmlightWriter {
  public:

@@ -1,10 +1,8 @@
-#include "sgd/data/synthetic.hpp"
-
+// How `synth:rcv1` is made.
 #include <algorithm>
 #include <array>
 #include <atomic>
 #include <bit>
-#include <cassert>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +15,7 @@
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/mix64.hpp"
 #include "sgd/data/parallel.hpp"
+#include "sgd/data/rcv1.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -111,60 +110,6 @@ class AliasTable {
   std::vector<Column> columns_;
 };
 
-/// The entries of one row, put in by any order of features and taken out in ascending order.
-///
-/// A bit a feature, a bit for each 64 of these, and a value a feature: about a third of the time of
-/// sorting 76 entries. For features below kMaxFeatures; wider rows are better sorted.
-/// Threads: one. Owns 4 bytes and a bit a feature.
-class EntryBitmap {
- public:
-  static constexpr std::uint32_t kMaxFeatures = std::uint32_t{1} << 18U;
-
-  /// Empty. REQUIRES: feature_count <= kMaxFeatures.
-  explicit EntryBitmap(std::uint32_t feature_count)
-      : words_(feature_count / 64 + 1), summary_(words_.size() / 64 + 1), values_(feature_count) {
-    assert(feature_count <= kMaxFeatures);
-  }
-
-  /// Inserts `feature` with an undefined value. Returns false if it was there already.
-  /// REQUIRES: feature < feature_count.
-  bool insert(std::uint32_t feature) {
-    std::uint64_t& word = words_[feature / 64];
-    const std::uint64_t bit = std::uint64_t{1} << (feature % 64);
-    const bool is_new = (word & bit) == 0;
-    word |= bit;
-    summary_[feature / 4096] |= std::uint64_t{1} << (feature / 64 % 64);
-    return is_new;
-  }
-  /// REQUIRES: `feature` is in.
-  void set_value(std::uint32_t feature, float value) { values_[feature] = value; }
-
-  /// Writes the entries to the beginnings of the two arrays, ascending, and is empty then.
-  /// REQUIRES: room for all of them; each has a value. Cost: about 3 ns per entry.
-  void drain(std::uint32_t* features, float* values) {
-    const float* const stored = values_.data();
-    std::uint64_t* const words = words_.data();
-    for (std::size_t high = 0; high < summary_.size(); ++high) {
-      for (std::uint64_t summary = summary_[high]; summary != 0; summary &= summary - 1) {
-        const std::size_t index = high * 64 + static_cast<std::size_t>(std::countr_zero(summary));
-        for (std::uint64_t word = words[index]; word != 0; word &= word - 1) {
-          const auto feature = static_cast<std::uint32_t>(
-              index * 64 + static_cast<std::size_t>(std::countr_zero(word)));
-          *features++ = feature;
-          *values++ = stored[feature];
-        }
-        words[index] = 0;
-      }
-      summary_[high] = 0;
-    }
-  }
-
- private:
-  std::vector<std::uint64_t> words_;
-  std::vector<std::uint64_t> summary_;
-  std::vector<float> values_;
-};
-
 constexpr std::uint32_t kTerms = 47'236;
 constexpr std::uint32_t kTopics = 50;
 constexpr std::uint64_t kCalibrationRows = 23'149;
@@ -184,42 +129,56 @@ constexpr std::uint64_t kIdStream = 10;
 constexpr std::uint64_t kTopicStream = 11;
 constexpr std::uint64_t kEffectStream = 12;
 
-/// How much more frequent a term is in documents of a class, as a logarithm.
-struct ClassEffect {
-  std::array<float, 2> of_class{};
+/// A set of features that gives them back in ascending order: a bit per feature, and a bit for each
+/// 64 of these. It takes a third of the time of sorting 76 features. Threads: one.
+class FeatureSet {
+ public:
+  /// Returns false if `feature` was there already.
+  bool insert(std::uint32_t feature) {
+    const std::uint64_t bit = std::uint64_t{1} << (feature % 64);
+    summary_[feature / 4096] |= std::uint64_t{1} << (feature / 64 % 64);
+    return (std::exchange(words_[feature / 64], words_[feature / 64] | bit) & bit) == 0;
+  }
+
+  /// Calls take(feature) for each, and is empty then.
+  template <class Take>
+  void drain(const Take& take) {
+    const auto for_each_bit = [](std::uint64_t& bits, std::uint32_t index, const auto& call) {
+      for (auto left = std::exchange(bits, 0); left != 0; left &= left - 1) {
+        call(index * 64 + static_cast<std::uint32_t>(std::countr_zero(left)));
+      }
+    };
+    for (std::uint32_t high = 0; high < summary_.size(); ++high) {
+      for_each_bit(summary_[high], high,
+                   [&](std::uint32_t i) { for_each_bit(words_[i], i, take); });
+    }
+  }
+
+ private:
+  std::array<std::uint64_t, kTerms / 64 + 1> words_{};
+  std::array<std::uint64_t, kTerms / 4096 + 1> summary_{};
 };
+
+/// How much more frequent a term is in documents of a class, as a logarithm.
+using ClassEffect = std::array<float, 2>;
 
 /// How many mentions of each term to expect in a document, by rank: from the shares of documents
 /// that have it, interpolated between these knots on logarithmic scales.
 std::vector<double> term_intensities() {
-  struct Knot {
-    double rank;
-    double share;
-  };
-  constexpr std::array<Knot, 15> kKnots{{{1, .56},
-                                         {2, .43},
-                                         {5, .38},
-                                         {10, .29},
-                                         {20, .247},
-                                         {50, .164},
-                                         {100, .1205},
-                                         {200, .0765},
-                                         {500, .0375},
-                                         {1000, .018},
-                                         {2000, .0066},
-                                         {5000, .0015},
-                                         {10000, .0004},
-                                         {20000, .00011},
-                                         {47236, .00004}}};
+  constexpr std::array kRank{1.,   2.,  5.,  10., 20., 50., 100.,  200.,
+                             500., 1e3, 2e3, 5e3, 1e4, 2e4, 47236.};
+  constexpr std::array kShare{.56,   .43,  .38,   .29,   .247,  .164,   .1205, .0765,
+                              .0375, .018, .0066, .0015, .0004, .00011, .00004};
   std::vector<double> intensities(kTerms);
   std::size_t knot = 0;
   for (std::uint32_t i = 0; i < kTerms; ++i) {
     const double rank = i + 1.0;
-    while (knot + 2 < kKnots.size() && rank > kKnots[knot + 1].rank) ++knot;
-    const auto [rank0, share0] = kKnots[knot];
-    const auto [rank1, share1] = kKnots[knot + 1];
-    const double along = (std::log(rank) - std::log(rank0)) / (std::log(rank1) - std::log(rank0));
-    const double share = std::exp(std::log(share0) + along * (std::log(share1) - std::log(share0)));
+    while (knot + 2 < kRank.size() && rank > kRank[knot + 1]) ++knot;
+    const auto step = [knot](const auto& of) {
+      return std::log(of[knot + 1]) - std::log(of[knot]);
+    };
+    const double along = (std::log(rank) - std::log(kRank[knot])) / step(kRank);
+    const double share = std::exp(std::log(kShare[knot]) + along * step(kShare));
     intensities[i] = -std::log(1.0 - share);
   }
   return intensities;
@@ -244,8 +203,7 @@ std::vector<ClassEffect> class_effects(std::uint64_t seed) {
     const double first = random.gauss();
     const double second = random.gauss();
     if (chance >= kEffectDensity) continue;
-    effect.of_class = {static_cast<float>(kEffectSize * first),
-                       static_cast<float>(kEffectSize * second)};
+    effect = {static_cast<float>(kEffectSize * first), static_cast<float>(kEffectSize * second)};
   }
   return effects;
 }
@@ -256,7 +214,7 @@ AliasTable topic_table(std::uint64_t seed, std::uint32_t topic, std::span<const 
   std::vector<double> weights(kTerms);
   Xoshiro256 random(seed, kTopicStream, topic);
   for (std::uint32_t i = 0; i < kTerms; ++i) {
-    const double effect = static_cast<double>(effects[i].of_class[topic_class]);
+    const double effect = static_cast<double>(effects[i][topic_class]);
     const double mean = effect != 0.0 ? kEffectSize * kEffectSize / 2.0 : 0.0;
     weights[i] = intensities[i] * std::exp(kTopicSpread * random.gauss() -
                                            kTopicSpread * kTopicSpread / 2.0 + effect - mean);
@@ -303,10 +261,10 @@ Opening open_document(std::uint64_t seed, std::uint64_t stream, std::uint64_t in
           .terms = static_cast<std::size_t>(std::clamp(length, 6.0, 600.0))};
 }
 
-/// Draws terms until there are `document.terms` different ones; calls add(rank, times) for each.
-/// `seen` must be empty; the ranks stay in it.
+/// Draws terms until there are `document.terms` different ones; calls add(feature, times) for each.
+/// `seen` must be empty; the features stay in it.
 template <class Add>
-void draw_terms(Opening& document, const World& world, EntryBitmap& seen, const Add& add) {
+void draw_terms(Opening& document, const World& world, FeatureSet& seen, const Add& add) {
   const AliasTable& table = world.topics[document.topic];
   for (std::size_t drawn = 0; drawn < document.terms;) {
     const std::uint32_t rank = table.draw(document.random.next());
@@ -324,16 +282,14 @@ std::vector<float> inverse_frequencies(const World& world, std::uint64_t seed, u
   constexpr std::size_t kStep = 512;
   std::vector<std::uint32_t> frequency(kTerms);
   for_each_range(kCalibrationRows, kStep, threads, [&](std::size_t first, std::size_t last) {
-    EntryBitmap seen(kTerms);
-    std::vector<std::uint32_t> features(kTerms);
-    std::vector<float> unused(kTerms);
+    FeatureSet seen;
     for (std::size_t row = first; row < last; ++row) {
       Opening document = open_document(seed, kCalibrationStream, row);
-      draw_terms(document, world, seen, [&](std::uint32_t feature, std::uint32_t /*times*/) {
+      draw_terms(document, world, seen, [](std::uint32_t, std::uint32_t) {});
+      seen.drain([&](std::uint32_t feature) {
         // Relaxed: only the totals matter, and they are read after the threads have ended.
         std::atomic_ref(frequency[feature]).fetch_add(1, std::memory_order_relaxed);
       });
-      seen.drain(features.data(), unused.data());
     }
   });
   std::vector<float> weights(kTerms);
@@ -344,75 +300,44 @@ std::vector<float> inverse_frequencies(const World& world, std::uint64_t seed, u
   return weights;
 }
 
-/// Writes documents into the rows of a data set. Threads: one; each thread has its own.
-class DocumentWriter {
- public:
-  DocumentWriter(const World& world, std::span<const float> inverse_frequency)
-      : world_(world), inverse_frequency_(inverse_frequency), entries_(kTerms) {
-    for (std::uint32_t times = 1; times <= kMostRepeats; ++times) {
-      repeat_weight_[times] = 1.0F + static_cast<float>(std::log(static_cast<double>(times)));
-    }
-  }
-
-  /// Draws the terms of `document` and writes them, ascending. REQUIRES: room for all of them.
-  void write(Opening& document, std::uint32_t* features, float* values) {
-    drawn_.clear();
-    double square_sum = 0.0;
-    draw_terms(document, world_, entries_, [&](std::uint32_t feature, std::uint32_t times) {
-      const float weight = repeat_weight_[times] * inverse_frequency_[feature];
-      square_sum += static_cast<double>(weight) * static_cast<double>(weight);
-      drawn_.emplace_back(feature, weight);
-    });
-    const auto factor = static_cast<float>(1.0 / std::sqrt(square_sum));
-    for (const auto& [feature, weight] : drawn_) {
-      entries_.set_value(feature, round_to_six_digits(weight * factor));
-    }
-    entries_.drain(features, values);
-  }
-
- private:
-  // Fixed after construction.
-  const World& world_;
-  std::span<const float> inverse_frequency_;
-  std::array<float, kMostRepeats + 1> repeat_weight_{};
-  // Scratch, kept for its memory.
-  EntryBitmap entries_;
-  std::vector<std::pair<std::uint32_t, float>> drawn_;
-};
-
 }  // namespace
 
-std::string SyntheticOptions::name() const {
-  return "synth:rcv1?n=" + std::to_string(rows) + "&seed=" + std::to_string(seed) +
-         "&part=" + (part == DataPart::kTrain ? "train" : "test");
-}
-
-void feed_synthetic_rcv1(const SyntheticOptions& options, unsigned threads, RowSink& sink) {
-  assert(options.rows >= 1 && options.rows <= kMaxSyntheticRows);
+void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink) {
   constexpr std::size_t kStep = 512;
-  const std::uint64_t stream = options.part == DataPart::kTrain ? kTrainStream : kTestStream;
-  const World world = make_world(options.seed, threads);
-  const std::vector<float> inverse_frequency = inverse_frequencies(world, options.seed, threads);
-  for_each_range(options.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
-    DocumentWriter writer(world, inverse_frequency);
+  const std::uint64_t stream = source.part == DataPart::kTrain ? kTrainStream : kTestStream;
+  const World world = make_world(source.seed, threads);
+  const std::vector<float> inverse_frequency = inverse_frequencies(world, source.seed, threads);
+  std::array<float, kMostRepeats + 1> repeat_weight{};
+  for (std::uint32_t times = 1; times <= kMostRepeats; ++times) {
+    repeat_weight[times] = 1.0F + static_cast<float>(std::log(static_cast<double>(times)));
+  }
+  for_each_range(source.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
     std::vector<Opening> documents;
     std::uint64_t terms = 0;
     for (std::size_t row = first; row < last; ++row) {
-      documents.push_back(open_document(options.seed, stream, row));
-      terms += documents.back().terms;
+      terms += documents.emplace_back(open_document(source.seed, stream, row)).terms;
     }
     Dataset part{.rows = SparseRows(documents.size(), terms)};
-    std::uint64_t start = 0;
-    for (std::size_t i = 0; i < documents.size(); ++i) {
-      const std::uint64_t end = start + documents[i].terms;
-      part.label.push_back(documents[i].label);
-      part.rows.starts()[i + 1] = end;
-      writer.write(documents[i], part.rows.feature().data() + start,
-                   part.rows.value().data() + start);
-      start = end;
+    FeatureSet seen;
+    Array<float> weight(kTerms);
+    std::uint64_t entry = 0;
+    for (Opening& document : documents) {
+      double square_sum = 0.0;
+      draw_terms(document, world, seen, [&](std::uint32_t feature, std::uint32_t times) {
+        weight[feature] = repeat_weight[times] * inverse_frequency[feature];
+        square_sum += static_cast<double>(weight[feature]) * static_cast<double>(weight[feature]);
+      });
+      const std::span values = part.rows.value().subspan(entry, document.terms);
+      seen.drain([&](std::uint32_t feature) {
+        part.rows.feature()[entry] = feature;
+        part.rows.value()[entry++] = weight[feature];
+      });
+      const auto factor = static_cast<float>(1.0 / std::sqrt(square_sum));
+      for (float& value : values) value = round_to_six_digits(value * factor);
+      part.label.push_back(document.label);
+      part.rows.starts()[part.label.size()] = entry;
     }
-    const auto features = std::as_const(part).rows.feature();
-    part.feature_count = *std::max_element(features.begin(), features.end()) + 1;
+    part.feature_count = std::ranges::max(part.rows.feature()) + 1;
     sink.take(std::move(part), first);
   });
 }

@@ -1,12 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -28,7 +28,7 @@ namespace hogwild::sgd {
   for (std::size_t i = bytes.size(); i > at; --i) {
     tail = tail << 8U | static_cast<unsigned char>(bytes[i - 1]);
   }
-  hash ^= scramble(tail);  // of 0 where there is none: 0
+  hash ^= scramble(tail);  // of 0 if there is none: 0
   hash ^= static_cast<std::uint32_t>(bytes.size());
   hash = (hash ^ hash >> 16U) * 0x85ebca6bU;
   hash = (hash ^ hash >> 13U) * 0xc2b2ae35U;
@@ -52,22 +52,38 @@ class Terms {
   template <typename Take>
   void for_each(std::string_view column, std::string_view text, Take take) {
     read(text);
-    for (std::size_t first = 0; first < spans_.size(); ++first) {
-      for (std::size_t last = first; last < std::min(first + ngrams_, spans_.size()); ++last) {
-        const std::size_t begin = spans_[first].first;
-        const auto term = std::string_view(joined_).substr(begin, spans_[last].second - begin);
+    for (std::size_t first = 0; first + 1 < starts_.size(); ++first) {
+      for (std::size_t end = first + 1; end <= std::min(first + ngrams_, starts_.size() - 1);
+           ++end) {
+        const auto term =
+            std::string_view(words_).substr(starts_[first], starts_[end] - starts_[first] - 1);
         take(column.empty() ? term : named_.assign(column).append(1, ':').append(term));
       }
     }
   }
 
  private:
-  void read(std::string_view text);
+  void read(std::string_view text) {
+    const auto is_letter = [](unsigned char c) {
+      return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
+             c > 127;
+    };
+    words_.clear();
+    starts_.assign(1, 0);
+    for (auto at = text.begin(); at != text.end();) {
+      const auto first = std::find_if(at, text.end(), is_letter);
+      at = std::find_if_not(first, text.end(), is_letter);
+      if (at - first < 2) continue;
+      for (const char c : std::string_view(first, at)) {
+        words_ += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+      }
+      starts_.push_back((words_ += ' ').size());
+    }
+  }
 
   unsigned ngrams_;
-  /// The words in lower case, with a blank between two, so that n words in a row are one view.
-  std::string joined_;
-  std::vector<std::pair<std::size_t, std::size_t>> spans_;
+  std::string words_;  ///< in lower case, a blank after each: n words in a row are one view
+  std::vector<std::size_t> starts_;  ///< of each word, and then the end
   std::string named_;
 };
 

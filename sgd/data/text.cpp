@@ -1,7 +1,11 @@
 #include "sgd/data/text.hpp"
 
+#include <fmt/format.h>
+
+#include <cstdint>
 #include <cstring>
 #include <new>
+#include <utility>
 
 namespace hogwild::sgd {
 
@@ -31,10 +35,14 @@ void Text::append(std::string_view bytes) {
   bytes.copy(data() + size_ - bytes.size(), bytes.size());
 }
 
-std::string hex_digits(char byte) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  const auto bits = static_cast<unsigned char>(byte);
-  return {kHex[bits >> 4U], kHex[bits & 15U]};
+std::string shown(std::string_view text, bool is_ascii, std::size_t longest) {
+  std::string quoted = "\"";
+  for (const char c : text.substr(0, longest)) {
+    const auto byte = static_cast<unsigned char>(c);
+    const bool is_plain = byte >= ' ' && (byte < 0x7f || (byte > 0x7f && !is_ascii));
+    quoted += is_plain ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
+  }
+  return quoted + (text.size() > longest ? "…\"" : "\"");
 }
 
 DataError error_in(std::string file, std::string_view text, std::size_t offset,

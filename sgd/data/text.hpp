@@ -1,12 +1,9 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
-#include <cstdint>
 #include <cstdlib>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// Readable zero bytes behind every Text, so that a parser may load words at its end.
+/// Readable zero bytes after every Text, so that a parser may load words at its end.
 inline constexpr std::size_t kTextPadding = 64;
 
 /// What some programs write before text in UTF-8.
@@ -59,17 +56,10 @@ class Text {
   return line.substr(0, line.size() - (line.ends_with('\r') ? 1 : 0));
 }
 
-/// The number that all of `text` is, as std::from_chars reads it.
-template <class Number>
-[[nodiscard]] std::optional<Number> parse_number(std::string_view text) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
-/// A byte as two hexadecimal digits.
-[[nodiscard]] std::string hex_digits(char byte);
+/// Text in quotes, as messages show it: cut after `longest` bytes, and with \xNN for control
+/// characters. If it `is_ascii`, all other bytes are shown so too.
+[[nodiscard]] std::string shown(std::string_view text, bool is_ascii = false,
+                                std::size_t longest = 32);
 
 /// An error at byte `offset` of `text`, with its line and column.
 [[nodiscard]] DataError error_in(std::string file, std::string_view text, std::size_t offset,

@@ -1,9 +1,106 @@
 #include "sgd/data/text_blocks.hpp"
 
+#include <bzlib.h>
+#include <fmt/format.h>
+#include <zlib.h>
+#include <zstd.h>
+
 #include <algorithm>
+#include <memory>
+#include <new>
 #include <utility>
 
 namespace hogwild::sgd {
+
+struct TextBlocks::Packing {
+  const char* name;
+  const char* members;
+  Unpack (*begin_member)();  ///< throws std::bad_alloc
+};
+
+namespace {
+
+using Stepped = std::expected<TextBlocks::Step, std::string>;
+
+/// A stream of zlib or bzip2 that is given to `end` before it is freed.
+template <class Stream>
+std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
+  return {new Stream{}, [end](Stream* stream) {
+            end(stream);
+            delete stream;
+          }};
+}
+
+/// Runs `code` on such a stream. Returns what it returns, and the bytes that it moved.
+template <class Stream, class Code>
+std::pair<int, TextBlocks::Step> run(Stream& stream, std::string_view packed, std::span<char> room,
+                                     Code code) {
+  const auto at_once = [](std::size_t size) {
+    return static_cast<unsigned>(std::min<std::size_t>(size, 1U << 30U));
+  };
+  // The interfaces are not const-correct; they do not write there.
+  stream.next_in = reinterpret_cast<decltype(stream.next_in)>(const_cast<char*>(packed.data()));
+  stream.next_out = reinterpret_cast<decltype(stream.next_out)>(room.data());
+  const unsigned offered = stream.avail_in = at_once(packed.size());
+  const unsigned free = stream.avail_out = at_once(room.size());
+  const int result = code(&stream);
+  return {result, {offered - stream.avail_in, free - stream.avail_out, false}};
+}
+
+TextBlocks::Unpack begin_gzip() {
+  constexpr int kGzipOnly = 16;
+  const auto stream = new_stream(inflateEnd);
+  if (inflateInit2(stream.get(), MAX_WBITS + kGzipOnly) != Z_OK) throw std::bad_alloc();
+  return [stream](std::string_view packed, std::span<char> room) -> Stepped {
+    auto [result, step] =
+        run(*stream, packed, room, [](z_stream* own) { return inflate(own, Z_NO_FLUSH); });
+    if (result == Z_MEM_ERROR) throw std::bad_alloc();
+    step.has_ended_member = result == Z_STREAM_END;
+    if (result == Z_OK || result == Z_STREAM_END || result == Z_BUF_ERROR) return step;
+    return std::unexpected(stream->msg == nullptr ? "" : stream->msg);
+  };
+}
+
+TextBlocks::Unpack begin_bzip2() {
+  const auto stream = new_stream(BZ2_bzDecompressEnd);
+  if (BZ2_bzDecompressInit(stream.get(), 0, 0) != BZ_OK) throw std::bad_alloc();
+  return [stream](std::string_view packed, std::span<char> room) -> Stepped {
+    auto [result, step] = run(*stream, packed, room, BZ2_bzDecompress);
+    if (result == BZ_MEM_ERROR) throw std::bad_alloc();
+    step.has_ended_member = result == BZ_STREAM_END;
+    if (result == BZ_OK || result == BZ_STREAM_END) return step;
+    return std::unexpected(result == BZ_DATA_ERROR ? "a checksum differs" : "");
+  };
+}
+
+TextBlocks::Unpack begin_zstd() {
+  const std::shared_ptr<ZSTD_DCtx> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
+  if (!context) throw std::bad_alloc();
+  return [context](std::string_view packed, std::span<char> room) -> Stepped {
+    ZSTD_inBuffer in{packed.data(), packed.size(), 0};
+    ZSTD_outBuffer out{room.data(), room.size(), 0};
+    const std::size_t result = ZSTD_decompressStream(context.get(), &out, &in);
+    if (ZSTD_isError(result) != 0U) return std::unexpected(ZSTD_getErrorName(result));
+    return TextBlocks::Step{in.pos, out.pos, result == 0};
+  };
+}
+
+/// The packing whose members begin as `bytes` do; null for plain text.
+const TextBlocks::Packing* packing_of(std::string_view bytes) {
+  static constexpr TextBlocks::Packing kGzip{"gzip", "gzip members", begin_gzip};
+  static constexpr TextBlocks::Packing kBzip2{"bzip2", "bzip2 streams", begin_bzip2};
+  static constexpr TextBlocks::Packing kZstd{"zstd", "zstd frames", begin_zstd};
+  if (bytes.starts_with("\x1f\x8b")) return &kGzip;
+  if (bytes.size() < 4) return nullptr;
+  if (bytes.starts_with("BZh") && bytes[3] >= '1' && bytes[3] <= '9') return &kBzip2;
+  // Frames 0x184D2A50 to …5F hold no data. pzstd begins files so.
+  const bool is_skippable = (bytes[0] & 0xf0) == 0x50 && bytes.substr(1, 3) == "\x2a\x4d\x18";
+  return bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable ? &kZstd : nullptr;
+}
+
+}  // namespace
+
+bool looks_packed(std::string_view bytes) { return packing_of(bytes) != nullptr; }
 
 TextBlocks::TextBlocks(std::string path, LoadProgress* progress)
     : input_(std::move(path), progress) {}
@@ -15,10 +112,7 @@ TextBlocks::TextBlocks(const TextSegment& segment, std::size_t block_bytes)
 
 std::optional<Text> TextBlocks::next() {
   if (is_over_) return std::nullopt;
-  if (input_.offset() == 0) {
-    packing_ = packing_of(beginning());
-    if (packing_ != nullptr) unpacker_ = packing_->make_unpacker();
-  }
+  if (input_.offset() == 0) packing_ = packing_of(beginning());
   Text text;
   text.append(std::exchange(begun_line_, {}));
   while (!is_over_) {
@@ -42,7 +136,7 @@ void TextBlocks::fill(Text& text, std::size_t count) {
   text.resize(filled + count);
   while (filled < text.size() && !is_over_) {
     const std::span room(text.data() + filled, text.size() - filled);
-    const std::size_t got = unpacker_ ? read_packed(room) : input_.read(room);
+    const std::size_t got = is_packed() ? read_packed(room) : input_.read(room);
     is_over_ = got == 0;
     filled += got;
     text_bytes_ += got;
@@ -52,40 +146,43 @@ void TextBlocks::fill(Text& text, std::size_t count) {
 
 /// Returns 0 at the end and after an error.
 std::size_t TextBlocks::read_packed(std::span<char> room) {
-  while (status() && (is_in_member_ || begin_member())) {
+  while (status() && (unpack_ || begin_member())) {
     const std::string_view bytes = input_.peek(1);
-    const auto step = unpacker_->step(bytes, room);
+    const auto step = unpack_(bytes, room);
     if (!step) {
       fail("are corrupt" + (step.error().empty() ? "" : " (" + step.error() + ")"));
       break;
     }
     input_.take(step->taken);
-    is_in_member_ = !step->has_ended_member;
+    if (step->has_ended_member) unpack_ = nullptr;
     if (step->made > 0) return step->made;
-    if (is_in_member_ && step->taken == 0) fail(bytes.empty() ? "end early" : "are corrupt");
+    if (unpack_ && step->taken == 0) fail(bytes.empty() ? "end early" : "are corrupt");
   }
   return 0;
 }
 
 bool TextBlocks::begin_member() {
-  if (packing_of(input_.peek(kPackingBytes)) == packing_) return true;
+  if (packing_of(input_.peek(4)) == packing_) {
+    unpack_ = packing_->begin_member();
+    return true;
+  }
   // Padding, as tapes leave it, reaches to the end of the file.
   while (input_.peek(1).starts_with('\0')) input_.take(1);
-  if (!input_.peek(1).empty()) {
-    input_.fail("byte " + std::to_string(input_.offset() + 1) + " follows the last of the " +
-                packing_->members +
-                " and is no beginning of another one; expected the end of the file");
-  }
+  if (input_.peek(1).empty()) return false;
+  input_.fail(
+      fmt::format("byte {} follows the last of the {} and is no beginning of another one; expected "
+                  "the end of the file",
+                  input_.offset() + 1, packing_->members));
   return false;
 }
 
 void TextBlocks::fail(const std::string& what) {
-  input_.fail("the " + std::string(packing_->name) + " data " + what + ", " +
-              std::to_string(text_bytes_) +
-              " bytes of text after the beginning; expected complete " + packing_->members);
+  input_.fail(
+      fmt::format("the {} data {}, {} bytes of text after the beginning; expected complete {}",
+                  packing_->name, what, text_bytes_, packing_->members));
 }
 
-std::expected<Text, DataError> read_unpacked(const std::vector<std::string>& paths) {
+Loaded<Text> read_unpacked(const std::vector<std::string>& paths) {
   Text text;
   for (const std::string& path : paths) {
     if (text.size() > 0 && !text.view().ends_with('\n')) text.append("\n");

@@ -1,13 +1,21 @@
 #include "sgd/data/text_files.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <bit>
+#include <cstddef>
+#include <expected>
 #include <mutex>
+#include <span>
+#include <string_view>
 #include <utility>
 
 #include "sgd/data/cache.hpp"
 #include "sgd/data/csr_file.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset_builder.hpp"
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/raw_values.hpp"
@@ -17,14 +25,12 @@
 namespace hogwild::sgd {
 namespace {
 
-bool is_packed(const std::string& file) {
-  return packing_of(mappable_beginning(file, kPackingBytes)) != nullptr;
-}
+bool is_packed(const std::string& file) { return looks_packed(mappable_beginning(file, 4)); }
 
 /// Reads a file with a weight per line, plain or packed. svmlight text has no place for weights, so
 /// they are in a file beside it: PATH.weight, as XGBoost expects it.
 /// Returns nothing if there is no such file. Errors: the first line that is not a number.
-std::expected<std::vector<float>, DataError> load_row_weights(const std::string& path) {
+Loaded<std::vector<float>> load_row_weights(const std::string& path) {
   if (size_of(path) == 0) return {};
   const auto text = read_unpacked({path});
   if (!text) return std::unexpected(text.error());
@@ -32,10 +38,9 @@ std::expected<std::vector<float>, DataError> load_row_weights(const std::string&
   for (std::string_view rest = text->view(); !rest.empty();) {
     const std::string_view line = trimmed(take_line(rest));
     const auto weight = parse_number<float>(line);
-    if (!weight) {
-      return std::unexpected(
-          DataError{path, weights.size() + 1, 1, "found " + shown(line) + "; expected a weight"});
-    }
+    if (!weight)
+      return bad_place(path, {weights.size() + 1, 1},
+                       "found " + shown(line) + "; expected a weight");
     weights.push_back(*weight);
   }
   return weights;
@@ -49,8 +54,7 @@ class FileInTurn : public RowSink {
   FileInTurn(const Turn& turn, const TextExtent& before, std::uint64_t memory, RowSink& next)
       : turn_(turn), before_(before), memory_(memory), next_(next) {}
 
-  std::expected<TextExtent, DataError> read(const std::string& path, unsigned threads,
-                                            LoadProgress* progress) {
+  Loaded<TextExtent> read(const std::string& path, unsigned threads, LoadProgress* progress) {
     const std::string weight_path = path + std::string(kWeightEnding);
     auto weights = load_row_weights(weight_path);
     if (!weights) return std::unexpected(weights.error());
@@ -61,10 +65,11 @@ class FileInTurn : public RowSink {
       return bad_file(
           path, form + ", which are mapped; expected svmlight text, or the name of a regular file");
     }
+    if (auto form = foreign_form(blocks.beginning()); !form.empty()) return bad_file(path, form);
     auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, progress, *this);
     if (!fed || weights_.empty() || fed->rows == weights_.size()) return fed;
-    return bad_file(weight_path, std::to_string(weights_.size()) + " weights for " +
-                                     std::to_string(fed->rows) + " rows; expected one per row");
+    return bad_file(weight_path, fmt::format("{} weights for {} rows; expected one per row",
+                                             weights_.size(), fed->rows));
   }
 
   /// Blocks if the rows that wait fill the memory.
@@ -104,13 +109,12 @@ class FileInTurn : public RowSink {
 
 }  // namespace
 
-std::expected<TextExtent, DataError> feed_blocks(TextBlocks& blocks, const ParseText& parse,
-                                                 unsigned threads, LoadProgress* progress,
-                                                 RowSink& sink, std::uint64_t first_row) {
+Loaded<TextExtent> feed_blocks(TextBlocks& blocks, const ParseText& parse, unsigned threads,
+                               LoadProgress* progress, RowSink& sink, std::uint64_t first_row) {
   TextExtent read;
   const auto feed = [&](const Text& block, Turn& turn) -> Checked {
     auto part = parse(block, blocks.name());
-    if (!part) return std::unexpected(std::move(part.error()));
+    if (!part) return std::unexpected(part.error());
     if (!turn.await()) return {};
     const std::uint64_t row = first_row + read.rows;
     read.rows += part->row_count();
@@ -124,20 +128,18 @@ std::expected<TextExtent, DataError> feed_blocks(TextBlocks& blocks, const Parse
       threads, [&] { return blocks.next(); }, feed);
   if (!fed && fed.error().line != 0) {
     fed.error().line += read.lines;
-    // Damaged packed data give wrong text before a checksum tells: read on for about a second.
+    // Damaged packed data give wrong text before a checksum fails: read on for about a second.
     constexpr int kMostBlocks = 256;
     for (int i = 0; blocks.is_packed() && i < kMostBlocks && blocks.next();) ++i;
   }
   if (!blocks.status() && (fed || blocks.is_packed())) fed = blocks.status();
-  if (!fed) return std::unexpected(std::move(fed.error()));
+  if (!fed) return std::unexpected(fed.error());
   return read;
 }
 
-std::expected<std::vector<SourceFile>, DataError> feed_text_files(const std::string& path,
-                                                                  unsigned threads,
-                                                                  std::uint64_t memory,
-                                                                  LoadProgress* progress,
-                                                                  RowSink& sink) {
+Loaded<std::vector<SourceFile>> feed_text_files(const std::string& path, unsigned threads,
+                                                std::uint64_t memory, LoadProgress* progress,
+                                                RowSink& sink) {
   const std::vector<std::string> names = files_of(path);
   for (const std::string& name : names) {
     if (progress != nullptr) progress->total_bytes += size_of(name);
@@ -193,7 +195,7 @@ Checked feed_segment(const TextSegment& segment, RowSink& sink, const IsCancelle
   return {};
 }
 
-std::expected<Dataset, DataError> sample_of(const std::vector<TextSegment>& segments) {
+Loaded<Dataset> sample_of(const std::vector<TextSegment>& segments) {
   std::uint64_t total = 0;
   for (const TextSegment& segment : segments) total += segment.bytes;
   const std::uint64_t bytes = std::clamp<std::uint64_t>(total / 64, 1U << 20U, 1U << 23U);

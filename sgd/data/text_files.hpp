@@ -1,8 +1,6 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <string>
 #include <vector>
@@ -15,8 +13,7 @@
 namespace hogwild::sgd {
 
 /// Makes rows of some lines, as parse_svmlight_lines() does. Threads: several at a time.
-using ParseText =
-    std::function<std::expected<Dataset, DataError>(const Text&, const std::string& name)>;
+using ParseText = std::function<Loaded<Dataset>(const Text&, const std::string& name)>;
 
 /// How much of a text was read.
 struct TextExtent {
@@ -27,11 +24,11 @@ struct TextExtent {
 /// Feeds the rows of a text to `sink`, the first of them as row `first_row`. Each thread holds one
 /// block, and unpacking runs beside parsing. `progress` may be null.
 ///
-/// Errors: the first of the text. Where a packed text has a bad line, damage that is found behind
+/// Errors: the first of the text. If a packed text has a bad line, damage that is found after
 /// it is the error instead. The sink then has some of the rows. Throws what `sink` throws.
-[[nodiscard]] std::expected<TextExtent, DataError> feed_blocks(
-    TextBlocks& blocks, const ParseText& parse, unsigned threads, LoadProgress* progress,
-    RowSink& sink, std::uint64_t first_row = 0);
+[[nodiscard]] Loaded<TextExtent> feed_blocks(TextBlocks& blocks, const ParseText& parse,
+                                             unsigned threads, LoadProgress* progress,
+                                             RowSink& sink, std::uint64_t first_row = 0);
 
 /// Feeds the svmlight files that `path` names (files_of()) as one text, with the weights that lie
 /// beside them. Returns where each file begins. `progress` may be null.
@@ -39,9 +36,11 @@ struct TextExtent {
 /// Only one thread can unpack a file, so several packed files are read at once. The rows of later
 /// files wait for their indices meanwhile, in about `memory` bytes.
 /// Errors: the first one in the text; no rows; weights that do not match the rows.
-[[nodiscard]] std::expected<std::vector<SourceFile>, DataError> feed_text_files(
-    const std::string& path, unsigned threads, std::uint64_t memory, LoadProgress* progress,
-    RowSink& sink);
+[[nodiscard]] Loaded<std::vector<SourceFile>> feed_text_files(const std::string& path,
+                                                              unsigned threads,
+                                                              std::uint64_t memory,
+                                                              LoadProgress* progress,
+                                                              RowSink& sink);
 
 /// Cuts regular files into segments. Plain text gives some hundred, of 64 KiB to 64 MiB, or larger
 /// ones beyond a terabyte. The result depends only on the sizes and the first bytes of the files.
@@ -54,7 +53,7 @@ struct TextExtent {
 
 /// Returns the first rows of up to 32 segments from all over the text, 1 to 8 MiB of it together.
 /// Their line numbers have no meaning. Errors: as feed_segment().
-[[nodiscard]] std::expected<Dataset, DataError> sample_of(const std::vector<TextSegment>& segments);
+[[nodiscard]] Loaded<Dataset> sample_of(const std::vector<TextSegment>& segments);
 
 /// Turns a line in a segment into the line in its file. Cost: reads the file up to the segment.
 [[nodiscard]] DataError located_in(const TextSegment& segment, DataError error);

@@ -3,14 +3,13 @@
 #include <sys/mman.h>
 
 #include <algorithm>
-#include <atomic>
 #include <bit>
 #include <cmath>
+#include <expected>
 #include <functional>
 #include <limits>
 #include <span>
 #include <utility>
-#include <vector>
 
 #include "sgd/data/array.hpp"
 #include "sgd/data/parallel.hpp"
@@ -45,7 +44,7 @@ double norm_of(std::span<const float> values) {
   return std::sqrt((squares[0] + squares[1]) + (squares[2] + squares[3]));
 }
 
-/// Sums of squares by rank, as integers: they do not depend on who adds what, and when.
+/// Sums of squares by rank, as integers: they do not depend on the order of the additions.
 class SquareSums {
  public:
   /// REQUIRES: no row is longer than `largest_norm`.
@@ -94,6 +93,14 @@ class SquareSums {
   std::vector<Lane> sums_;
 };
 
+/// 64 buckets, or up to 256, so that the rows of one are little beside the memory.
+unsigned bucket_bits(const RowRoom& room) {
+  const std::uint64_t wanted = 4 * (room.expected / std::max<std::uint64_t>(room.memory, 1));
+  const std::uint64_t most = room.memory >> 20U;  // a bucket takes some pages, however small it is
+  return static_cast<unsigned>(
+      std::bit_width(std::clamp<std::uint64_t>(std::min(wanted, most), 64, 256)) - 1);
+}
+
 }  // namespace
 
 /// The final rows in the making. Threads: each lays out other buckets.
@@ -120,8 +127,8 @@ class TrainingBuilder::Layout {
     if (!rows_.is_own()) return clear(used);
     const std::size_t first = places_[index].entry;
     const std::size_t count = places_[index + 1].entry - first;
-    used.feature.give_to(rows_.feature().subspan(first, count));
-    used.value.give_to(rows_.value().subspan(first, count));
+    used.feature.give_to(std::as_writable_bytes(rows_.feature().subspan(first, count)));
+    used.value.give_to(std::as_writable_bytes(rows_.value().subspan(first, count)));
   }
 
   /// Puts the rows of bucket `index` into their places, and adds up their squares.
@@ -171,6 +178,11 @@ class TrainingBuilder::Layout {
   }
 
  private:
+  /// Where the rows of a bucket begin among the final ones.
+  struct Place {
+    std::uint64_t row = 0;
+    std::uint64_t entry = 0;
+  };
   struct Taken {
     std::uint64_t key;
     std::uint64_t index;
@@ -197,8 +209,7 @@ class TrainingBuilder::Layout {
       taken.push_back({row_key(row.index), row.index, entry, row.entries});
       entry += row.entries;
     }
-    std::sort(taken.begin(), taken.end(),
-              [](const Taken& a, const Taken& b) { return a.key < b.key; });
+    std::ranges::sort(taken, {}, &Taken::key);
     return taken;
   }
 
@@ -211,14 +222,6 @@ class TrainingBuilder::Layout {
   std::vector<std::size_t> source_;
   std::atomic<bool> is_exact_{true};
 };
-
-/// 64 buckets, or up to 256, so that the rows of one are little beside the memory.
-unsigned TrainingBuilder::bucket_bits(const RowRoom& room) {
-  const std::uint64_t wanted = 4 * (room.expected / std::max<std::uint64_t>(room.memory, 1));
-  const std::uint64_t most = room.memory >> 20U;  // a bucket takes some pages, however small it is
-  return static_cast<unsigned>(
-      std::bit_width(std::clamp<std::uint64_t>(std::min(wanted, most), 64, 256)) - 1);
-}
 
 TrainingBuilder::TrainingBuilder(std::optional<LabelKind> kind, RowRoom room)
     : kind_(kind),
@@ -267,26 +270,28 @@ void TrainingBuilder::take(Dataset part, std::uint64_t first_row) {
       bucket.feature.append(rows.features(row));
       bucket.value.append(rows.values(row));
     }
-    if (i < resident || bucket.feature.memory().held() < worth_writing / 2) continue;
+    if (i < resident || bucket.feature.held() < worth_writing / 2) continue;
     for (GrowingMemory* memory : bucket.memories()) memory->move_to_file(room_.new_file);
   }
 }
 
-std::expected<LabelEncoding, DataError> TrainingBuilder::find_labels(const Dataset& noted) const {
-  auto labels = sgd::find_labels(noted, kind_.value_or(LabelKind::kClasses));
-  if (labels || kind_) return labels;
-  auto numbers = sgd::find_labels(noted, LabelKind::kNumbers);
-  return numbers ? numbers : labels;
-}
-
+/// 1 if no norm is above 1.001. Else the power of two that brings the median norm of the rows that
+/// are not empty into [0.5005, 1.001), and 1 at most.
 RowScale TrainingBuilder::find_scale() const {
+  constexpr double kUnitNorm = 1.001;  // a row printed with few digits is not exactly of length one
   std::vector<double> norms;
   for (const Bucket& bucket : buckets_) {
     for (const TakenRow& row : bucket.row.span()) {
       if (row.norm > 0.0) norms.push_back(row.norm);
     }
   }
-  return scale_of_norms(std::move(norms));
+  RowScale scale{.largest_norm = norms.empty() ? 0.0 : std::ranges::max(norms)};
+  if (scale.largest_norm <= kUnitNorm) return scale;
+  const auto median = norms.begin() + std::ssize(norms) / 2;
+  std::ranges::nth_element(norms, median);
+  scale.median_norm = *median;
+  scale.factor = std::min(1.0F, std::ldexp(0.5F, -std::ilogb(*median / kUnitNorm)));
+  return scale;
 }
 
 FeatureOrder::Numbering TrainingBuilder::begin_numbering(std::uint32_t feature_count,
@@ -310,18 +315,16 @@ FeatureOrder::Numbering TrainingBuilder::begin_numbering(std::uint32_t feature_c
   return {sample, all, feature_count, threads};
 }
 
-std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, unsigned threads,
-                                                              std::optional<int> file,
-                                                              LoadProgress* progress) && {
+Loaded<TrainingSet> TrainingBuilder::finish(std::string name, unsigned threads,
+                                            std::optional<int> file, LoadProgress* progress) && {
   const Dataset noted = std::move(notes_).finish(std::move(name));
-  auto labels = find_labels(noted);
-  if (!labels) return std::unexpected(std::move(labels.error()));
-  auto file_labels = encode_labels(noted, *labels);
-  if (!file_labels) return std::unexpected(std::move(file_labels.error()));
-  if (auto weighted = add_weights(noted, file_labels->rows); !weighted) {
-    return std::unexpected(std::move(weighted.error()));
+  auto labels = find_labels(noted, kind_);
+  if (!labels) return std::unexpected(labels.error());
+  const auto file_labels = encode_labels(noted, *labels);
+  if (!file_labels) return std::unexpected(file_labels.error());
+  if (std::ranges::none_of(buckets_, [](const Bucket& bucket) { return bucket.feature.size(); })) {
+    return bad_file(noted.name, "no row has a feature; expected some to learn from");
   }
-
   for (Bucket& bucket : buckets_) {
     for (GrowingMemory* memory : bucket.memories()) memory->gather();
   }
@@ -329,17 +332,11 @@ std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, 
                   .scale = find_scale(),
                   .fingerprint = noted.fingerprint,
                   .feature_count = noted.feature_count};
-  if (std::ranges::all_of(buckets_,
-                          [](const Bucket& bucket) { return bucket.feature.size() == 0; })) {
-    return std::unexpected(DataError{
-        .file = noted.name, .reason = "no row has a feature; expected some to learn from"});
-  }
   FeatureOrder::Numbering numbering = begin_numbering(noted.feature_count, threads);
 
   const auto make_rows = [&](std::uint64_t rows, std::uint64_t nonzeros) {
-    if (file) return rows_in_file(*file, rows, nonzeros);
-    if (taken_bytes_ > room_.memory) return rows_on_disk(room_.new_file, rows, nonzeros);
-    return SparseRows(rows, nonzeros);
+    return file ? rows_in_file(*file, rows, nonzeros)
+                : new_rows(rows, nonzeros, room_.file_for(taken_bytes_));
   };
   Layout layout(buckets_, numbering, set.scale, make_rows);
   // All threads' sums are about the rows at most; their buckets are no more than the memory.
@@ -352,25 +349,22 @@ std::expected<TrainingSet, DataError> TrainingBuilder::finish(std::string name, 
                      set.scale.largest_norm * static_cast<double>(set.scale.factor), lanes,
                      numbering.expected_size());
   std::vector<Bucket*> used(lanes);  // by each thread, last
-  const auto lay_out = [&](std::size_t i, std::size_t /*last*/,
-                           Turn& turn) -> std::expected<void, DataError> {
+  const auto lay_out = [&](std::size_t i, std::size_t /*last*/, Turn& turn) -> Checked {
     if (Bucket* before = std::exchange(used[turn.thread()], &buckets_[i])) layout.reuse(*before, i);
     layout.lay_out(i, buckets_[i], squares, turn);
     if (progress != nullptr) progress->laid_out_rows += buckets_[i].row.size();
-    buckets_[i].row.memory().clear();
+    buckets_[i].row.clear();
     return {};
   };
   for_each_range_in_turn(buckets_.size(), 1, static_cast<unsigned>(lanes), lay_out).value();
   for (Bucket& bucket : buckets_) Layout::clear(bucket);
   set.order = std::move(numbering).finish();
-  if (auto complaint = size_complaint(set.order.size(), set.labels.column_count());
-      !complaint.empty()) {
-    return std::unexpected(DataError{.file = noted.name, .reason = std::move(complaint)});
-  }
+  const std::string complaint = size_complaint(set.order.size(), set.labels.column_count());
+  if (!complaint.empty()) return bad_file(noted.name, complaint);
   if (progress != nullptr) progress->laid_out_rows = 0;  // others may be read now
   set.scale.is_exact = layout.is_exact();
   set.mean_square = squares.means(set.order.size(), layout.row_count(), threads);
-  RowLabels row_labels = file_labels->rows.in_order(layout.source());
+  RowLabels row_labels = file_labels->in_order(layout.source());
   set.rows = TrainingRows(std::move(layout).finish(), std::move(row_labels), set.order.size());
   return set;
 }

@@ -2,8 +2,8 @@
 
 #include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -42,9 +42,9 @@ class TrainingBuilder : public RowSink {
   /// Errors: labels that cannot be trained on (find_labels()), not a single feature in any row, or
   /// more weights than a model may have.
   /// Cost: one pass over the rows, and the memory of FeatureOrder::Numbering.
-  [[nodiscard]] std::expected<TrainingSet, DataError> finish(std::string name, unsigned threads,
-                                                             std::optional<int> file = std::nullopt,
-                                                             LoadProgress* progress = nullptr) &&;
+  [[nodiscard]] Loaded<TrainingSet> finish(std::string name, unsigned threads,
+                                           std::optional<int> file = std::nullopt,
+                                           LoadProgress* progress = nullptr) &&;
 
  private:
   struct TakenRow {
@@ -58,20 +58,11 @@ class TrainingBuilder : public RowSink {
     GrowingArray<float> value;
     GrowingArray<TakenRow> row;
 
-    [[nodiscard]] std::array<GrowingMemory*, 3> memories() {
-      return {&feature.memory(), &value.memory(), &row.memory()};
-    }
-  };
-  /// Where the rows of a bucket begin among the final ones.
-  struct Place {
-    std::uint64_t row = 0;
-    std::uint64_t entry = 0;
+    [[nodiscard]] std::array<GrowingMemory*, 3> memories() { return {&feature, &value, &row}; }
   };
   class Layout;
 
-  [[nodiscard]] static unsigned bucket_bits(const RowRoom& room);
   [[nodiscard]] std::size_t resident_buckets(std::uint64_t taken_bytes) const;
-  [[nodiscard]] std::expected<LabelEncoding, DataError> find_labels(const Dataset& noted) const;
   [[nodiscard]] RowScale find_scale() const;
   [[nodiscard]] FeatureOrder::Numbering begin_numbering(std::uint32_t feature_count,
                                                         unsigned threads) const;

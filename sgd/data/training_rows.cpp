@@ -1,22 +1,17 @@
 #include "sgd/data/training_rows.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <cassert>
-#include <cmath>
-#include <utility>
+#include <bit>
+#include <cstdlib>
+#include <exception>
+#include <expected>
+#include <numeric>
 
-#include "sgd/data/lazy_rows.hpp"
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/training_builder.hpp"
 
 namespace hogwild::sgd {
 namespace {
-
-/// Norms up to this count as one: a row printed with few digits is not exactly of length one.
-constexpr double kUnitNorm = 1.001;
-constexpr std::size_t kRowStep = 2048;
-constexpr std::size_t kEntryStep = std::size_t{1} << 17U;
 
 /// Moves the entries that have a rank to where the others were.
 void drop_unknown(SparseRows& rows) {
@@ -35,11 +30,13 @@ void drop_unknown(SparseRows& rows) {
 
 }  // namespace
 
-TrainingRows::TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count)
+TrainingRows::TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count,
+                           std::shared_ptr<const RowCheck> check)
     : rows_(std::make_shared<SparseRows>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
-      feature_count_(feature_count) {
+      feature_count_(feature_count),
+      check_(std::move(check)) {
   assert(labels_->row_count() == row_count_);
 }
 
@@ -62,25 +59,63 @@ TrainingRows::Place TrainingRows::find(std::uint64_t row) const {
 }
 
 bool TrainingRows::has_read(std::uint64_t row) const {
-  return lazy_ ? lazy_->has(row) : !check_ || check_->is_checked(row);
+  return lazy_ ? lazy_->has(row) : !check_ || check_->is_checked[row / kStretchRows];
 }
 
-std::vector<std::uint64_t> TrainingRows::hashes(unsigned threads) const {
-  if (!check_) return stretch_hashes(unchecked(), threads);
-  return {check_->hashes().begin(), check_->hashes().end()};
+std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows) {
+  // Each segment is a mapping, and a process may have 65,530 of them.
+  const std::uint64_t size =
+      std::max(std::clamp<std::uint64_t>(std::bit_floor(all_rows / 256), kStretchRows, 1U << 20U),
+               std::bit_ceil(all_rows / 16'384 + 1));
+  std::vector<std::uint64_t> segments(rows / size, size);
+  if (rows % size != 0) segments.push_back(rows % size);
+  return segments;
 }
 
-RowScale scale_of_norms(std::vector<double> norms) {
-  RowScale scale;
-  for (const double norm : norms) scale.largest_norm = std::max(scale.largest_norm, norm);
-  if (scale.largest_norm <= kUnitNorm) return scale;
-  const auto median = norms.begin() + static_cast<std::ptrdiff_t>(norms.size() / 2);
-  std::nth_element(norms.begin(), median, norms.end());
-  scale.median_norm = *median;
-  int exponent = 0;
-  std::frexp(scale.median_norm / kUnitNorm, &exponent);
-  scale.factor = std::min(1.0F, std::ldexp(1.0F, -exponent));
-  return scale;
+LazyRows::LazyRows(std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros, Make make,
+                   OnDamage on_damage)
+    : first_rows_(segment_rows.size() + 1),
+      nonzeros_(nonzeros),
+      make_(std::move(make)),
+      on_damage_(std::move(on_damage)),
+      segments_(segment_rows.size()) {
+  std::inclusive_scan(segment_rows.begin(), segment_rows.end(), first_rows_.begin() + 1);
+}
+
+std::size_t LazyRows::segment_of(std::uint64_t row) const {
+  assert(row < row_count());
+  const auto next = std::ranges::upper_bound(first_rows_, row);
+  return static_cast<std::size_t>(next - first_rows_.begin()) - 1;
+}
+
+bool LazyRows::has(std::uint64_t row) const { return segments_[segment_of(row)].is_made; }
+
+TrainingRows::Place LazyRows::find(std::uint64_t row) const {
+  const std::size_t index = segment_of(row);
+  if (!segments_[index].is_made) load(row, {});
+  return {segments_[index].rows, row - first_rows_[index]};
+}
+
+bool LazyRows::load(std::uint64_t row, const IsCancelled& is_cancelled) const {
+  const std::size_t index = segment_of(row);
+  Segment& segment = segments_[index];
+  if (segment.is_made) return true;
+  const std::lock_guard lock(segment.making);
+  if (segment.is_made) return true;
+  try {
+    auto rows = make_(index, is_cancelled);
+    if (rows) {
+      assert(rows->row_count() == first_rows_[index + 1] - first_rows_[index]);
+      segment.rows = std::move(*rows);
+      segment.is_made = true;
+      return true;
+    }
+    if (is_cancelled && is_cancelled()) return false;
+    on_damage_(rows.error());
+  } catch (const std::exception& error) {
+    on_damage_({.file = "the training data", .reason = error.what()});
+  }
+  std::abort();
 }
 
 std::vector<std::size_t> training_order(std::size_t rows) {
@@ -92,14 +127,7 @@ std::vector<std::size_t> training_order(std::size_t rows) {
   return order;
 }
 
-void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink) {
-  for_each_range(dataset.row_count(), kRowStep, threads, [&](std::size_t first, std::size_t last) {
-    sink.take(rows_of(dataset, first, last, [](std::size_t) { return true; }), first);
-  });
-}
-
-std::expected<TrainingSet, DataError> prepare_training(const Dataset& dataset, unsigned threads,
-                                                       LabelKind kind) {
+Loaded<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads, LabelKind kind) {
   TrainingBuilder builder(kind);
   feed_dataset(dataset, threads, builder);
   auto set = std::move(builder).finish(dataset.name, threads);
@@ -107,31 +135,25 @@ std::expected<TrainingSet, DataError> prepare_training(const Dataset& dataset, u
   return set;
 }
 
-std::expected<ScoringSet, DataError> prepare_scoring(Dataset dataset, const FeatureOrder& order,
-                                                     const LabelEncoding& labels,
-                                                     const RowScale& scale, unsigned threads) {
-  auto encoded = encode_labels(dataset, labels);
-  if (!encoded) return std::unexpected(std::move(encoded.error()));
-  if (auto weighted = add_weights(dataset, encoded->rows); !weighted) {
-    return std::unexpected(std::move(weighted.error()));
-  }
+Loaded<ScoringSet> prepare_scoring(Dataset dataset, const TrainingSet& like, unsigned threads) {
+  constexpr std::size_t kEntryStep = std::size_t{1} << 17U;
+  auto labels = encode_labels(dataset, like.labels);
+  if (!labels) return std::unexpected(labels.error());
   SparseRows rows = std::move(dataset.rows);
   std::atomic<std::uint64_t> unknown{0};
   const auto translate = [&](std::size_t first, std::size_t last) {
     std::uint64_t unknown_here = 0;
     for (std::size_t entry = first; entry < last; ++entry) {
-      const std::uint32_t rank = order.rank_of(rows.feature()[entry]);
+      const std::uint32_t rank = like.order.rank_of(rows.feature()[entry]);
       rows.feature()[entry] = rank;
-      rows.value()[entry] *= scale.factor;
+      rows.value()[entry] *= like.scale.factor;
       unknown_here += rank == FeatureOrder::kNoRank ? 1U : 0U;
     }
     unknown += unknown_here;
   };
   for_each_range(rows.nonzero_count(), kEntryStep, threads, translate);
   if (unknown > 0) drop_unknown(rows);
-  return ScoringSet{.rows = TrainingRows(std::move(rows), std::move(encoded->rows), order.size()),
-                    .unknown_entries = unknown,
-                    .unknown_labels = encoded->unknown};
+  return ScoringSet{{std::move(rows), std::move(*labels), like.order.size()}, unknown};
 }
 
 }  // namespace hogwild::sgd

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <atomic>
 #include <cassert>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <utility>
@@ -15,12 +17,24 @@
 #include "sgd/data/labels.hpp"
 #include "sgd/data/loading.hpp"
 #include "sgd/data/mix64.hpp"
-#include "sgd/data/row_check.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
 
 class LazyRows;
+
+/// Rows that are hashed together: what is read from a disk at once, and whole blocks of training.
+inline constexpr std::uint64_t kStretchRows = 256;
+
+/// Checks the rows of a mapped cache when they are first read, so that opening it reads few of
+/// them. Threads: const, any.
+struct RowCheck {
+  std::vector<std::uint64_t> hashes;  ///< of each stretch, as it was written
+  /// Returns only if the stretch is what was written, and safe to train on.
+  std::function<void(std::uint64_t stretch)> check_stretch{};
+  /// Relaxed: the rows do not change, so a thread may read what another one has checked.
+  mutable std::vector<std::atomic<bool>> is_checked = std::vector<std::atomic<bool>>(hashes.size());
+};
 
 /// Rows as the learner reads them: features are ranks, in no order; values are scaled; each
 /// row has a sign, or the columns in which it is positive. Labels are not folded into the values.
@@ -32,8 +46,9 @@ class TrainingRows {
   /// No rows.
   TrainingRows() : TrainingRows(SparseRows(), RowLabels(), 0) {}
   /// REQUIRES: labels for each row; every feature < feature_count.
-  TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count);
-  /// Two classes: a sign a row.
+  TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count,
+               std::shared_ptr<const RowCheck> check = {});
+  /// Two classes: a sign per row.
   TrainingRows(SparseRows rows, std::vector<float> sign, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(sign)), feature_count) {}
   /// Rows that are made on demand, with the labels and the number of features of `like`. If `like`
@@ -70,7 +85,7 @@ class TrainingRows {
   [[nodiscard]] std::span<const std::uint32_t> positives(std::uint64_t row) const {
     return labels_->positives(row);
   }
-  /// How much each row counts beside the others; empty where all count alike.
+  /// How much each row counts beside the others; empty if all count alike.
   [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
   /// The same rows as three arrays. REQUIRES: they are not lazy. Cost: all have to be checked.
   [[nodiscard]] const SparseRows& sparse() const {
@@ -91,12 +106,15 @@ class TrainingRows {
   }
   /// Makes sure that `count` rows from `first` on are what was written.
   void check(std::uint64_t first, std::uint64_t count) const {
-    if (check_) check_->check(first, count);
+    if (!check_ || count == 0) return;
+    for (std::uint64_t i = first / kStretchRows; i * kStretchRows < first + count; ++i) {
+      if (check_->is_checked[i].load(std::memory_order_relaxed)) continue;
+      check_->check_stretch(i);
+      check_->is_checked[i].store(true, std::memory_order_relaxed);
+    }
   }
-  /// Rows of a cache, which `check` is about.
-  void check_by(std::shared_ptr<const RowCheck> check) { check_ = std::move(check); }
-  /// stretch_hashes(), which are known of rows of a cache.
-  [[nodiscard]] std::vector<std::uint64_t> hashes(unsigned threads) const;
+  /// Null unless the rows are those of a cache.
+  [[nodiscard]] const RowCheck* row_check() const { return check_.get(); }
   [[nodiscard]] const RowLabels& labels() const { return *labels_; }
   /// All signs; empty with several columns.
   [[nodiscard]] std::span<const float> signs() const { return labels_->signs(); }
@@ -126,13 +144,59 @@ class TrainingRows {
   std::shared_ptr<const RowCheck> check_;  ///< null: nothing to check
 };
 
+/// Cuts the first `rows` of `all_rows` rows into segments, and returns the rows of each. There are
+/// some hundred segments of equal size, or up to 16,384 for very many rows.
+[[nodiscard]] std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows);
+
+/// Rows in segments, each of which is made when one of its rows is first read.
+///
+/// So a node reads and keeps only the segments that it trains on. They are in mapped files: the
+/// system keeps in memory what is in use and fits. Threads: any. The thread that first reads a
+/// segment makes it, and other readers of that segment wait, as they would for a page on disk.
+class LazyRows {
+ public:
+  /// Returns the rows of a segment, in a mapped file. It may throw, and may fail if it is
+  /// cancelled.
+  using Make = std::function<Loaded<TrainingRows>(std::size_t segment, const IsCancelled&)>;
+
+  /// `on_damage` gets the reason if a segment cannot be made.
+  LazyRows(std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros, Make make,
+           OnDamage on_damage);
+
+  [[nodiscard]] std::uint64_t row_count() const { return first_rows_.back(); }
+  [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
+  /// Whether the segment of a row is made. REQUIRES: row < row_count().
+  [[nodiscard]] bool has(std::uint64_t row) const;
+  /// Makes the segment of a row unless it is made. False if that was cancelled.
+  bool load(std::uint64_t row, const IsCancelled& is_cancelled) const;
+  /// Returns the segment of a row, and its index there. REQUIRES: row < row_count().
+  [[nodiscard]] TrainingRows::Place find(std::uint64_t row) const;
+
+ private:
+  struct Segment {
+    std::mutex making;
+    std::atomic<bool> is_made{false};
+    TrainingRows rows;
+  };
+
+  [[nodiscard]] std::size_t segment_of(std::uint64_t row) const;
+
+  // Fixed after construction.
+  std::vector<std::uint64_t> first_rows_;  ///< of each segment, and then the number of rows
+  std::uint64_t nonzeros_;
+  Make make_;
+  OnDamage on_damage_;
+
+  mutable std::vector<Segment> segments_;
+};
+
 /// The power of two by which all values of a run are multiplied, so that rows have a norm of about
 /// one at most and integer sums have the range that they need.
 ///
 /// Training on c·x with λ·c² finds w' = w/c: the objective stays the user's, and w = c·w'.
 struct RowScale {
   float factor = 1.0F;        ///< c
-  double median_norm = 0.0;   ///< before scaling; 0 where no row is so long that it was asked for
+  double median_norm = 0.0;   ///< before scaling; 0 if no row is so long that it was asked for
   double largest_norm = 0.0;  ///< before scaling
   /// Whether the scaled values can give back those of the source. Only a value that is so small
   /// that scaled it is no normal float cannot.
@@ -143,10 +207,6 @@ struct RowScale {
     return lambda * static_cast<double>(factor) * static_cast<double>(factor);
   }
 };
-
-/// The scale of rows with these norms, empty rows left out: 1 where no norm is above 1.001, else
-/// the power of two that brings the median norm into [0.5005, 1.001), and 1 at most.
-[[nodiscard]] RowScale scale_of_norms(std::vector<double> norms);
 
 /// The order in which rows are trained, whatever their data: by ascending keys of their indexes in
 /// the source. A shuffle, since keys are as good as random, and a permutation, since no two are
@@ -162,37 +222,36 @@ struct TrainingSet {
   FeatureOrder order{};    ///< what ranks mean
   LabelEncoding labels{};  ///< what signs or columns mean
   RowScale scale{};
-  std::vector<double> mean_square{};  ///< v: mean over all rows of x_j², scaled, one a rank
+  std::vector<double> mean_square{};  ///< v: mean over all rows of x_j², scaled, one per rank
   std::uint64_t fingerprint = 0;      ///< of the data set
   std::uint32_t feature_count = 0;    ///< of the data set: the largest id
   std::string shared_source{};        ///< of the data set
   std::string names{};                ///< of features of raw data, see join_names()
+
+  /// Gives the rows the columns of other labels. REQUIRES: as labels_anew().
+  void relabel(LabelEncoding to) {
+    rows.reshape(labels_anew(rows.labels(), labels, to), rows.feature_count());
+    labels = std::move(to);
+  }
 };
 
 /// The order of row_key(): training row i is row training_order()[i] of the data set.
 [[nodiscard]] std::vector<std::size_t> training_order(std::size_t rows);
 
-/// Gives the rows of `dataset` to `sink`, part by part. Cost: a copy of each.
-void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink);
-
 /// Lays `dataset` out for training, as TrainingBuilder does with rows that come one by one.
 /// Errors: those of TrainingBuilder::finish(). Cost: as many bytes as the data set again.
-[[nodiscard]] std::expected<TrainingSet, DataError> prepare_training(
-    const Dataset& dataset, unsigned threads, LabelKind kind = LabelKind::kClasses);
+[[nodiscard]] Loaded<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
+                                                   LabelKind kind = LabelKind::kClasses);
 
 /// A set of rows to be scored with a model of a training set.
 struct ScoringSet {
   TrainingRows rows{};                ///< in the file's order
   std::uint64_t unknown_entries = 0;  ///< dropped: of features that no training row has
-  std::uint64_t unknown_labels = 0;   ///< left out: of columns that the training set has not
 };
 
-/// Lays `dataset` out for scoring, in the order, classes and scale of a training set, where it is.
+/// Lays `dataset` out for scoring, in place, with the order, labels and scale of `like`.
 /// Errors: those of encode_labels().
-[[nodiscard]] std::expected<ScoringSet, DataError> prepare_scoring(Dataset dataset,
-                                                                   const FeatureOrder& order,
-                                                                   const LabelEncoding& labels,
-                                                                   const RowScale& scale,
-                                                                   unsigned threads);
+[[nodiscard]] Loaded<ScoringSet> prepare_scoring(Dataset dataset, const TrainingSet& like,
+                                                 unsigned threads);
 
 }  // namespace hogwild::sgd

@@ -32,7 +32,7 @@ std::string ClassWeightSetting::text() const {
     if (!text.empty()) text += ',';
     text += label;
     text += '=';
-    append_label(weight, text);
+    text += label_text(weight);
   }
   return text;
 }

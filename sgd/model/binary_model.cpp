@@ -1,5 +1,7 @@
 #include "sgd/model/binary_model.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -7,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <expected>
 #include <optional>
 #include <span>
 #include <utility>
@@ -22,7 +25,6 @@ static_assert(std::endian::native == std::endian::little, "the file's numbers ar
 constexpr std::string_view kMagic{"\x89HWM\r\n\x1a\n", 8};
 constexpr std::uint32_t kVersion = 1;
 constexpr std::uint32_t kByteOrder = 0x01020304;
-constexpr std::uint32_t kOtherByteOrder = 0x04030201;
 constexpr std::uint32_t kMultilabelFlag = 1;
 constexpr std::uint32_t kInterceptFlag = 2;
 constexpr std::uint32_t kSigmoidFlag = 4;
@@ -61,11 +63,6 @@ std::uint64_t checksum(std::string_view bytes) {
   return sum;
 }
 
-template <class T>
-void append(std::span<const T> values, std::string& out) {
-  out.append(reinterpret_cast<const char*>(values.data()), values.size_bytes());
-}
-
 void append_varint(std::uint32_t value, std::string& out) {
   for (; value >= 0x80; value >>= 7U) out += static_cast<char>(0x80U | (value & 0x7fU));
   out += static_cast<char>(value);
@@ -73,9 +70,9 @@ void append_varint(std::uint32_t value, std::string& out) {
 
 /// Takes values from the front of untrusted bytes. Remembers the first thing that is wrong; after
 /// that it takes nothing more.
-class Bytes {
+class FieldReader {
  public:
-  explicit Bytes(std::string_view bytes) : left_(bytes) {}
+  explicit FieldReader(std::string_view bytes) : left_(bytes) {}
 
   /// Returns whether all is well so far.
   bool require(bool holds, std::string_view complaint) {
@@ -127,11 +124,10 @@ std::string complaint_of(const Head& head) {
   const bool is_numeric = head.loss != kNoLoss && sgd::is_numeric(static_cast<Loss>(head.loss));
   if (is_numeric && head.labels == 0 && !head.has(kMultilabelFlag) && head.columns == 1) return {};
   if (is_numeric || head.labels < 2 || head.labels > kMostColumns) {
-    return std::to_string(head.labels) + " labels; expected from 2 to " +
-           std::to_string(kMostColumns);
+    return fmt::format("{} labels; expected from 2 to {}", head.labels, kMostColumns);
   }
   if (head.columns != (head.labels == 2 && !head.has(kMultilabelFlag) ? 1 : head.labels)) {
-    return std::to_string(head.columns) + " columns for " + std::to_string(head.labels) + " labels";
+    return fmt::format("{} columns for {} labels", head.columns, head.labels);
   }
   if (head.largest_id > kMostIds) return "more than " + std::to_string(kMostIds) + " ids";
   return {};
@@ -146,7 +142,7 @@ bool are_labels(std::vector<float> labels) {
 
 bool is_finite(double value) { return std::isfinite(value); }
 
-std::vector<std::uint32_t> read_features(const Head& head, Bytes& bytes) {
+std::vector<std::uint32_t> read_features(const Head& head, FieldReader& bytes) {
   if (!bytes.require(head.features <= bytes.left(), kEndsEarly)) return {};
   std::vector<std::uint32_t> features(head.features);
   std::uint64_t next = 0;
@@ -159,7 +155,7 @@ std::vector<std::uint32_t> read_features(const Head& head, Bytes& bytes) {
 }
 
 /// A weight per cell, zeros included.
-std::vector<double> read_weights(const Head& head, Bytes& bytes) {
+std::vector<double> read_weights(const Head& head, FieldReader& bytes) {
   const auto present = bytes.take<std::uint64_t>(head.words());
   std::uint64_t count = 0;
   for (const std::uint64_t word : present) count += static_cast<std::uint64_t>(std::popcount(word));
@@ -186,7 +182,7 @@ std::vector<double> read_weights(const Head& head, Bytes& bytes) {
 }
 
 /// Reads what lies between the head and the checksum. The error is the reason.
-std::expected<LinearModel, std::string> read_body(const Head& head, Bytes bytes) {
+std::expected<LinearModel, std::string> read_body(const Head& head, FieldReader bytes) {
   LinearModel model{.loss = std::nullopt,
                     .labels = bytes.take<float>(head.labels),
                     .is_multilabel = head.has(kMultilabelFlag),
@@ -230,12 +226,12 @@ std::expected<LinearModel, std::string> read_file(std::string_view bytes) {
   if (bytes.size() < kMagic.size() + sizeof(Head) + sizeof sum) return std::unexpected(kEndsEarly);
   Head head;
   std::memcpy(&head, bytes.data() + kMagic.size(), sizeof head);
-  if (head.byte_order == kOtherByteOrder) {
+  if (head.byte_order == std::byteswap(kByteOrder)) {
     return std::unexpected("written on a machine of the other byte order");
   }
   if (head.version != kVersion || head.byte_order != kByteOrder) {
-    return std::unexpected("version " + std::to_string(head.version) +
-                           " of the form; expected version " + std::to_string(kVersion));
+    return std::unexpected(
+        fmt::format("version {} of the form; expected version {}", head.version, kVersion));
   }
   const std::string_view content = bytes.substr(0, bytes.size() - sizeof sum);
   std::memcpy(&sum, bytes.data() + content.size(), sizeof sum);
@@ -245,7 +241,7 @@ std::expected<LinearModel, std::string> read_file(std::string_view bytes) {
   if (auto complaint = complaint_of(head); !complaint.empty()) {
     return std::unexpected(std::move(complaint));
   }
-  return read_body(head, Bytes(content.substr(kMagic.size() + sizeof head)));
+  return read_body(head, FieldReader(content.substr(kMagic.size() + sizeof head)));
 }
 
 }  // namespace
@@ -270,32 +266,24 @@ std::string to_binary(const LinearModel& model) {
     values.push_back(model.weight[i]);
   }
   std::string out(kMagic);
-  append(std::span<const Head>(&head, 1), out);
-  append(std::span<const float>(model.labels), out);
-  append(std::span<const double>(model.intercept), out);
-  append(std::span<const Sigmoid>(model.sigmoids), out);
-  if (!model.recipe.empty()) {
-    const std::uint64_t length = model.recipe.size();
-    append(std::span<const std::uint64_t>(&length, 1), out);
-    out += model.recipe;
-  }
-  if (model.rows > 0) append(std::span<const std::uint64_t>(&model.rows, 1), out);
+  const auto append = [&out](const auto&... arrays) {
+    (out.append(reinterpret_cast<const char*>(arrays.data()), std::span(arrays).size_bytes()), ...);
+  };
+  append(std::array{head}, model.labels, model.intercept, model.sigmoids);
+  if (head.has(kRecipeFlag))
+    append(std::array<std::uint64_t, 1>{model.recipe.size()}, model.recipe);
+  if (head.has(kRowsFlag)) append(std::array{model.rows});
   std::uint32_t next = 0;
   for (const std::uint32_t feature : model.feature) {
     append_varint(feature - next, out);
     next = feature + 1;
   }
-  append(std::span<const std::uint64_t>(present), out);
-  append(std::span<const double>(values), out);
-  if (const TrainingState& state = model.state; !state.feature.empty()) {
-    append<std::uint64_t>(
-        std::array<std::uint64_t, 2>{state.feature.size(), state.subgradient.size()}, out);
-    append<std::uint32_t>(state.feature, out);
-    append<float>(state.scale, out);
-    append<float>(state.subgradient, out);
+  append(present, values);
+  if (const auto& [feature, scale, subgradient] = model.state; head.has(kStateFlag)) {
+    append(std::array<std::uint64_t, 2>{feature.size(), subgradient.size()}, feature, scale,
+           subgradient);
   }
-  const std::uint64_t sum = checksum(out);
-  append(std::span<const std::uint64_t>(&sum, 1), out);
+  append(std::array{checksum(out)});
   return out;
 }
 
@@ -305,7 +293,7 @@ bool looks_binary(std::string_view bytes) {
   return !bytes.empty() && bytes.front() == kMagic.front();
 }
 
-std::expected<LinearModel, DataError> parse_binary(std::string_view bytes, std::string name) {
+Loaded<LinearModel> parse_binary(std::string_view bytes, std::string name) {
   auto model = read_file(bytes);
   if (!model)
     return bad_file(std::move(name), "not a whole model of this program: " + model.error());

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <expected>
 #include <string>
 #include <string_view>
 
@@ -20,19 +19,19 @@ namespace hogwild::sgd {
 ///   u32     labels L (0 of a model of numbers), columns K (1, or L), largest id D, features F that
 ///           have weights
 ///   f32[L]  labels
-///   f64[K]  intercepts, where flagged
-///   f64[2K] slope and offset of each column's sigmoid, where flagged
-///   u64, u8[] length of the recipe and its text, where flagged
-///   u64     rows that it was learned from, where flagged
+///   f64[K]  intercepts, if flagged
+///   f64[2K] slope and offset of each column's sigmoid, if flagged
+///   u64, u8[] length of the recipe and its text, if flagged
+///   u64     rows that it was learned from, if flagged
 ///   u8[]    for each feature, by id: ids passed over since the one before, as a LEB128 varint
 ///   u64[⌈F·K/64⌉]  bit i·K + c, from the low end: feature i has a weight in column c
 ///   f64[]   the weights that are there, in that order; none is 0
-///   u64 N, u64 G, u32[N], f32[N], f32[G]  features, scales and subgradients, where flagged
+///   u64 N, u64 G, u32[N], f32[N], f32[G]  features, scales and subgradients, if flagged
 ///   u64     checksum of all bytes before
 ///
-/// So a file takes about a byte per feature, a bit a cell (feature times column) and eight bytes a
-/// weight that is not zero, and one that lies about its size cannot make the reader allocate more
-/// than 64 times its own length.
+/// So a file takes about a byte per feature, a bit per cell (feature times column) and eight bytes
+/// per weight that is not zero, and one that lies about its size cannot make the reader allocate
+/// more than 64 times its own length.
 
 /// The model in this form. Equal models give equal bytes.
 [[nodiscard]] std::string to_binary(const LinearModel& model);
@@ -41,7 +40,6 @@ namespace hogwild::sgd {
 [[nodiscard]] bool looks_binary(std::string_view bytes);
 
 /// Reads this form. Errors: what is wrong with the file; any changed byte is one.
-[[nodiscard]] std::expected<LinearModel, DataError> parse_binary(std::string_view bytes,
-                                                                 std::string name);
+[[nodiscard]] Loaded<LinearModel> parse_binary(std::string_view bytes, std::string name);
 
 }  // namespace hogwild::sgd

@@ -1,10 +1,19 @@
 #include "sgd/model/main_effects.hpp"
 
+#include <fmt/format.h>
+
+#include <Eigen/Core>
 #include <algorithm>
-#include <cstdio>
+#include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <map>
+#include <numeric>
 #include <unordered_map>
 #include <utility>
+
+#include "sgd/data/csv.hpp"
+#include "sgd/data/decimal.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -23,30 +32,58 @@ std::string shown_name(std::string_view name) {
   return text;
 }
 
-/// The effects of a model's features: weight times spread, where the weight of a category is the
-/// one less the average of its column over the rows.
+/// What positive weights of the label's column speak for.
+std::string spoken_for(const LinearModel& model, std::size_t label, const FeatureNotes& notes) {
+  if (model.is_numeric()) return label == 0 ? "more" : "less";
+  return label_text(model.labels[label], notes.classes);
+}
+
+/// The effect of each weight of a feature with a name: weight times spread. A category is compared
+/// with the average of its column; otherwise all of them could predict one label.
 class Effects {
  public:
-  /// Both must outlive it.
+  using Matrix = Eigen::Array<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
+
+  /// `notes` must outlive it.
   Effects(const LinearModel& model, const FeatureNotes& notes)
-      : model_(model), notes_(notes), labels_(model.column_count()) {
-    find_columns();
-    find_averages();
+      : notes_(notes),
+        effects_(Matrix::Map(model.weight.data(), std::ssize(notes.name), model.column_count())) {
+    std::unordered_map<std::string_view, const RecipeColumn*> by_name;
+    for (const RecipeColumn& column : notes.columns) by_name.emplace(column.name, &column);
+    std::map<const RecipeColumn*, std::vector<Eigen::Index>> categories;
+    // Features are called `COLUMN`, `COLUMN=VALUE` or `COLUMN:word`.
+    for (const std::string_view name : notes.name) {
+      auto found = by_name.find(name);
+      for (std::size_t end = name.find_first_of("=:"); found == by_name.end() && end != name.npos;
+           end = name.find_first_of("=:", end + 1)) {
+        found = by_name.find(name.substr(0, end));
+      }
+      const RecipeColumn* const column = found == by_name.end() ? nullptr : found->second;
+      if (column != nullptr && column->kind == ColumnKind::kCategorical)
+        categories[column].push_back(std::ssize(column_));
+      column_.push_back(column);
+    }
+    const auto share = Eigen::ArrayXd::Map(notes.share.data(), std::ssize(notes.share));
+    for (const auto& [column, features] : categories) {
+      Matrix sum = Matrix::Zero(1, effects_.cols());
+      double rows = 0.0;
+      for (const Eigen::Index i : features) {
+        sum += share[i] * effects_.row(i);
+        rows += share[i];
+      }
+      for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
+    }
+    effects_.colwise() *= Eigen::ArrayXd::Map(notes.spread.data(), effects_.rows());
   }
 
-  /// Of feature `i` on the model's column for a label.
-  [[nodiscard]] double of(std::size_t i, std::size_t label) const {
-    double weight = model_.weight[i * labels_ + label];
-    if (is_category(i)) weight -= average_[column_[i] * labels_ + label];
-    return weight * notes_.spread[i];
-  }
+  /// Of feature `i`, one per column of the model.
+  [[nodiscard]] auto of(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
 
   [[nodiscard]] std::string name(std::size_t i) const {
+    const RecipeColumn* const column = column_[i];
     const std::string name = shown_name(notes_.name[i]);
-    if (column_[i] == kNoColumn) return name;
-    const RecipeColumn& column = notes_.columns[column_[i]];
-    if (!column.is_number() || notes_.name[i] != column.name) return name;
-    return (column.kind == ColumnKind::kDate ? "later " : "higher ") + name;
+    if (column == nullptr || !column->is_number() || notes_.name[i] != column->name) return name;
+    return (column->kind == ColumnKind::kDate ? "later " : "higher ") + name;
   }
 
   /// The columns of the table that matter most; nothing unless there are several.
@@ -57,74 +94,55 @@ class Effects {
     for (const auto& column : notes_.columns) shares.push_back({.name = shown_name(column.name)});
     double total = 0.0;
     for (std::size_t i = 0; i < column_.size(); ++i) {
-      if (column_[i] == kNoColumn) continue;
-      for (std::size_t label = 0; label < labels_; ++label) {
-        const double effect = of(i, label);
-        shares[column_[i]].effect += effect * effect;
-        total += effect * effect;
-      }
+      if (column_[i] == nullptr) continue;
+      shares.begin()[column_[i] - notes_.columns.data()].effect += of(i).square().sum();
+      total += of(i).square().sum();
     }
     std::ranges::stable_sort(shares, std::ranges::greater{}, &MainEffect::effect);
     for (MainEffect& share : shares) share.effect /= total;
     std::erase_if(shares, [](const MainEffect& share) { return !(share.effect >= kLeastShown); });
-    if (shares.size() > kMostOfLabel) shares.resize(kMostOfLabel);
+    shares.resize(std::min(shares.size(), kMostOfLabel));
     return shares;
   }
 
  private:
-  static constexpr std::size_t kNoColumn = static_cast<std::size_t>(-1);
-
-  [[nodiscard]] bool is_category(std::size_t i) const {
-    return column_[i] != kNoColumn && notes_.columns[column_[i]].kind == ColumnKind::kCategorical;
-  }
-
-  /// Features are called `COLUMN`, `COLUMN=VALUE` or `COLUMN:word`.
-  void find_columns() {
-    std::unordered_map<std::string_view, std::size_t> places;
-    for (std::size_t i = 0; i < notes_.columns.size(); ++i) {
-      places.emplace(notes_.columns[i].name, i);
-    }
-    for (const std::string_view name : notes_.name) {
-      auto found = places.find(name);
-      for (std::size_t end = name.find_first_of("=:"); found == places.end() && end != name.npos;
-           end = name.find_first_of("=:", end + 1)) {
-        found = places.find(name.substr(0, end));
-      }
-      column_.push_back(found == places.end() ? kNoColumn : found->second);
-    }
-  }
-
-  void find_averages() {
-    average_.resize(notes_.columns.size() * labels_);
-    std::vector<double> rows(notes_.columns.size());
-    for (std::size_t i = 0; i < column_.size(); ++i) {
-      if (!is_category(i)) continue;
-      rows[column_[i]] += notes_.share[i];
-      for (std::size_t label = 0; label < labels_; ++label) {
-        average_[column_[i] * labels_ + label] +=
-            notes_.share[i] * model_.weight[i * labels_ + label];
-      }
-    }
-    for (std::size_t at = 0; at < average_.size(); ++at)
-      average_[at] /= std::max(1.0, rows[at / labels_]);
-  }
-
-  const LinearModel& model_;
   const FeatureNotes& notes_;
-  std::size_t labels_;                 ///< columns of the model
-  std::vector<std::size_t> column_{};  ///< of the table, one a feature
-  std::vector<double> average_{};      ///< of weights, for each column of the table and the model
+  Matrix effects_;
+  std::vector<const RecipeColumn*> column_;  ///< of the table, for each feature; perhaps null
 };
 
 }  // namespace
 
-std::vector<double> effects_of(const LinearModel& model, const FeatureNotes& notes) {
-  const Effects all(model, notes);
-  std::vector<double> effects;
-  for (std::size_t i = 0; i < notes.name.size(); ++i) {
-    for (std::size_t c = 0; c < model.column_count(); ++c) effects.push_back(all.of(i, c));
+std::string to_weights_csv(const LinearModel& model, const FeatureNotes& notes) {
+  const std::size_t columns = model.column_count();
+  const bool is_named = !notes.name.empty();
+  std::string out = is_named       ? "id,weight,name,label,effect\n"
+                    : columns == 1 ? "id,weight\n"
+                                   : "id,weight,label\n";
+  const auto append_lines = [&](std::uint32_t id, const double* weight, std::string_view name,
+                                const double* effect) {
+    for (std::size_t c = 0; c < columns; ++c) {
+      if (weight[c] == 0.0) continue;
+      append_number(id, out);
+      append_number(weight[c], out += ',');
+      if (is_named) append_field(name, out += ',');
+      if (is_named || columns > 1) append_field(spoken_for(model, c, notes), out += ',');
+      if (is_named) out += ',';
+      if (effect != nullptr) append_number(effect[c], out);
+      out += '\n';
+    }
+  };
+  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr);
+  std::vector<std::size_t> order(model.feature.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  const Effects effects(model, notes);
+  const auto largest_effect = [&](std::size_t i) { return effects.of(i).abs().maxCoeff(); };
+  if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), largest_effect);
+  for (const std::size_t i : order) {
+    append_lines(model.feature[i] + 1, &model.weight[i * columns], is_named ? notes.name[i] : "",
+                 is_named ? effects.of(i).data() : nullptr);
   }
-  return effects;
+  return out;
 }
 
 std::vector<MainEffect> main_effects(const LinearModel& model, const FeatureNotes& notes) {
@@ -139,7 +157,7 @@ std::vector<MainEffect> main_effects(const LinearModel& model, const FeatureNote
     const double sign = label < columns ? 1.0 : -1.0;
     std::vector<std::pair<double, std::size_t>> found;
     for (std::size_t i = 0; i < notes.name.size(); ++i) {
-      const double effect = sign * all.of(i, label < columns ? label : 0);
+      const double effect = sign * all.of(i).data()[label < columns ? label : 0];
       if (effect > 0.0 && !notes.name[i].empty()) found.emplace_back(-effect, i);
     }
     const std::size_t count = std::min(each, found.size());
@@ -156,7 +174,7 @@ std::vector<MainEffect> main_effects(const LinearModel& model, const FeatureNote
 
 std::string effects_text(std::span<const MainEffect> effects, double errors_left) {
   const auto is_large = [](const MainEffect& effect) { return effect.effect >= 1000.0; };
-  const char* const form = std::ranges::any_of(effects, is_large) ? "%9.0f  " : "%9.4f  ";
+  const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
   std::string text;
   const std::string* label = nullptr;
   for (const MainEffect& effect : effects) {
@@ -165,10 +183,8 @@ std::string effects_text(std::span<const MainEffect> effects, double errors_left
       text += label->empty() ? "what matters most:\n"
                              : "what predicts \"" + *label + "\" (weight times spread):\n";
     }
-    char number[32];
-    std::snprintf(number, sizeof number, label->empty() ? "%7.0f %%  " : form,
-                  label->empty() ? 100.0 * effect.effect : effect.effect);
-    text += number + effect.name + '\n';
+    text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
+                           : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);
   }
   constexpr double kSuspicious = 0.02;
   constexpr double kAlone = 0.8;
@@ -182,10 +198,10 @@ std::string effects_text(std::span<const MainEffect> effects, double errors_left
     return effect.name.starts_with(name + ':');
   };
   if (std::ranges::any_of(effects, is_word)) return text;
-  return text + "column \"" + name +
-         "\" alone gives nearly every answer; if it is not known in time, leave it out with "
-         "--columns '" +
-         name + "=ignored'\n";
+  return text + fmt::format(
+                    "column \"{0}\" alone gives nearly every answer; if it is not known in time, "
+                    "leave it out with --columns '{0}=ignored'\n",
+                    name);
 }
 
 }  // namespace hogwild::sgd

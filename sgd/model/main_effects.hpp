@@ -2,11 +2,28 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "sgd/model/weight_table.hpp"
+#include "sgd/data/recipe.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
+
+/// What makes weights readable: a name and a size for each of LinearModel::feature.
+struct FeatureNotes {
+  std::vector<std::string_view> name{};  ///< empty: unknown, so are the sizes
+  /// How far values are from zero, or from the mean if training centred them (root mean square).
+  std::vector<double> spread{};
+  std::vector<double> share{};          ///< of categories: how many of the rows have each
+  std::vector<RecipeColumn> columns{};  ///< of the table; empty: there is none
+  std::vector<std::string> classes{};   ///< names of the labels 1, 2, …
+};
+
+/// `id,weight` and a line for each weight that is not zero; an intercept has the id 0. With several
+/// columns `id,weight,label`. With names `id,weight,name,label,effect`: a positive weight speaks
+/// for the label, and the effect is the weight times the spread; the largest effects come first.
+[[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureNotes& notes = {});
 
 /// A feature that matters much, and the class that it speaks for; or a column of the table.
 struct MainEffect {
@@ -19,16 +36,12 @@ struct MainEffect {
   friend bool operator==(const MainEffect&, const MainEffect&) = default;
 };
 
-/// The effect of each weight, in the order of LinearModel::weight: weight times spread. A category
-/// is compared with the average of its column; otherwise all of them could predict one label.
-/// Nothing without names.
-[[nodiscard]] std::vector<double> effects_of(const LinearModel& model, const FeatureNotes& notes);
 /// The columns of a table that matter most. Then the features with the largest effects on each
 /// label: 10 for each of two labels, fewer if there are more labels. Nothing without names.
 [[nodiscard]] std::vector<MainEffect> main_effects(const LinearModel& model,
                                                    const FeatureNotes& notes);
 /// The same as a table for people; nothing if there are none. `errors_left` is the share of the
-/// errors of always guessing the largest class that the model still makes on test rows: where it
+/// errors of always guessing the largest class that the model still makes on test rows: if it
 /// makes nearly none, and one column is why, the text asks whether that column can be known.
 [[nodiscard]] std::string effects_text(std::span<const MainEffect> effects,
                                        double errors_left = 1.0);

@@ -1,21 +1,23 @@
 #include "sgd/model/prediction_table.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
 
 #include "sgd/data/csv.hpp"
+#include "sgd/data/decimal.hpp"
 #include "sgd/data/raw_values.hpp"
 #include "sgd/data/terms.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// As many digits as a float has: more say nothing.
+/// As many digits as a float has: more mean nothing.
 std::string shortened(std::string_view number, char decimal_mark) {
-  float value = 0.0F;
-  std::from_chars(number.data(), number.data() + number.size(), value);
-  char digits[32];
-  std::string text(digits, std::to_chars(digits, digits + sizeof digits, value).ptr);
+  std::string text = number_text(parse_number<float>(number).value_or(0.0F));
   std::ranges::replace(text, '.', decimal_mark);
   return text;
 }
@@ -96,9 +98,9 @@ std::vector<std::string> unknown_categories(const LinearModel& model, const Reci
   std::vector<std::string> warnings;
   for (const auto& [found, count, first] : columns) {
     if (count == 0) continue;
-    warnings.push_back("column \"" + found.column.name + "\": the model has no weight for " +
-                       std::to_string(count) + " of " + std::to_string(rows) + " values, such as " +
-                       first);
+    warnings.push_back(
+        fmt::format(R"(column "{}": the model has no weight for {} of {} values, such as {})",
+                    found.column.name, count, rows, first));
   }
   return warnings;
 }

@@ -1,11 +1,16 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <expected>
+#include <functional>
 #include <span>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
 
+#include "sgd/data/dataset.hpp"
+#include "sgd/data/text_blocks.hpp"
 #include "sgd/learn/measures.hpp"
 #include "sgd/model/model_file.hpp"
 
@@ -16,71 +21,31 @@ struct PredictionTally {
   std::uint64_t rows = 0;
   std::uint64_t labelled = 0;        ///< rows with a label
   std::uint64_t correct = 0;         ///< rows predicted as they are labelled; see Predictor
-  std::uint64_t unknown_labels = 0;  ///< that the model has not
+  std::uint64_t unknown_labels = 0;  ///< that the model lacks
   MeasureTally measures{};           ///< of labelled rows; of all rows of a multi-label model
-  RegressionTally regression{};      ///< of labelled rows, where the model predicts numbers
+  RegressionTally regression{};      ///< of labelled rows, if the model predicts numbers
 
   PredictionTally& operator+=(PredictionTally&& other);
 };
 
-/// What a line tells of a row beside its label.
+/// What a line shows of a row beside its label.
 enum class PredictionForm : std::uint8_t { kLabels, kScores, kProbabilities };
 
-/// Why the scores of a model are no probabilities; empty where they can be made some.
+/// Why the scores of a model are no probabilities; empty if they can be made some.
 [[nodiscard]] std::string probability_complaint(const LinearModel& model);
 
-/// A model made ready to predict: what a line says, and which column a label is.
-///
-/// Threads: const, any.
-class Predictor {
- public:
-  /// The model must outlive it. Labels 1, 2, … are written as `names`, where there are so many.
-  /// `separator` makes lines of fields: it is before each score, which then has no label.
-  /// REQUIRES: sigmoids of the model, where `form` is kProbabilities.
-  Predictor(const LinearModel& model, PredictionForm form, std::span<const std::string> names = {},
-            char separator = '\0');
-
-  [[nodiscard]] const LinearModel& model() const { return model_; }
-  [[nodiscard]] PredictionForm form() const { return form_; }
-  /// Zero: lines are not of fields.
-  [[nodiscard]] char separator() const { return separator_; }
-  /// Those of the model's columns; empty where its scores are no probabilities.
-  [[nodiscard]] const Sigmoids& sigmoids() const { return sigmoids_; }
-  /// The model's labels as measures have them: ascending.
-  [[nodiscard]] std::vector<float> ascending_labels() const;
-  /// Where label number `index` of the model is in that order.
-  [[nodiscard]] std::uint32_t rank_of(std::size_t index) const { return ranks_[index]; }
-  [[nodiscard]] const std::string& label_text(std::size_t index) const { return texts_[index]; }
-  /// The weights of a feature (id less one), one a column; null where it has none.
-  [[nodiscard]] const double* weights_of(std::uint32_t feature) const {
-    const std::uint32_t place = feature < places_.size() ? places_[feature]
-                                : has_all_places_        ? kNoPlace
-                                                         : find_place(feature);
-    return place == kNoPlace ? nullptr : model_.weight.data() + std::size_t{place} * column_count_;
-  }
-  /// The position of a label in the model's, or LabelEncoding::kNoColumn.
-  [[nodiscard]] std::uint32_t index_of(float label) const;
-
- private:
-  static constexpr std::uint32_t kNoPlace = 0xffffffffU;
-
-  [[nodiscard]] std::uint32_t find_place(std::uint32_t feature) const;
-
-  const LinearModel& model_;
-  PredictionForm form_;
-  char separator_;
-  Sigmoids sigmoids_;
-  std::uint32_t column_count_;
-  /// Where the model has each feature: a table, unless ids are so wide that it would be more than
-  /// the model. Then it is empty, and they are searched.
-  std::vector<std::uint32_t> places_;
-  bool has_all_places_;
-  std::vector<std::string> texts_;                          ///< one a label
-  std::vector<std::pair<float, std::uint32_t>> positions_;  ///< by label
-  std::vector<std::uint32_t> ranks_;                        ///< of the model's labels
+/// Why predicting ended early. The lines of all rows before that were written.
+struct PredictionFailure {
+  bool is_of_data = false;  ///< the rows cannot be used; else the lines cannot be written
+  std::string message{};
 };
 
-/// Predicts row after row. Threads: one; each has its own.
+using Predicted = std::expected<PredictionTally, PredictionFailure>;
+
+/// Takes lines of predictions, in the order of the rows. The error is why it cannot.
+using WriteLines = std::function<std::expected<void, std::string>(std::string_view)>;
+
+/// Predicts rows with a model. Any number of threads gives the same. Threads: const, any.
 ///
 /// A row gives a line:
 ///
@@ -92,43 +57,47 @@ class Predictor {
 /// so that the lines of a multi-label model are svmlight text themselves. With probabilities each
 /// has LABEL:PROBABILITY … of all labels in the model's order, two classes as well.
 ///
-/// Right is a row of one label that is the predicted one; with a multi-label model, one whose set
-/// of labels is the predicted one. So a label that the model has not makes a row wrong.
-class RowPredictor {
+/// A row is correct if its one label is the predicted one; with a multi-label model, if its set of
+/// labels is. So a label that the model lacks makes a row wrong. Unknown features are skipped.
+class Predictor {
  public:
-  explicit RowPredictor(const Predictor& predictor);
+  /// The model must outlive it. Labels 1, 2, … are written as `names`, if there are so many.
+  /// `separator` makes lines of fields: it is before each score, which then has no label.
+  /// REQUIRES: sigmoids of the model, if `form` is kProbabilities.
+  Predictor(const LinearModel& model, PredictionForm form, std::span<const std::string> names = {},
+            char separator = '\0');
 
-  /// Appends the line of a row to `out`; counts it. `labels` are those that it has. Features are
-  /// 0-based; those that the model has not are passed over.
-  /// Cost: for each entry one add a column, in double, in the order of the row.
-  void predict(std::span<const std::uint32_t> features, std::span<const float> values,
-               std::span<const float> labels, std::string& out);
+  /// Cost: for each entry one addition per column, in double, in the order of the row.
+  [[nodiscard]] Predicted predict(const Dataset& rows, unsigned threads,
+                                  const WriteLines& write) const;
+  /// The same for svmlight text, of which each thread holds one block. Error, too: a bad line.
+  [[nodiscard]] Predicted predict(TextBlocks&& blocks, unsigned threads,
+                                  const WriteLines& write) const;
 
-  [[nodiscard]] const PredictionTally& tally() const { return tally_; }
-  /// REQUIRES: no row is predicted afterwards.
-  [[nodiscard]] PredictionTally take_tally() { return std::move(tally_); }
+  [[nodiscard]] const LinearModel& model() const { return model_; }
+  [[nodiscard]] PredictionForm form() const { return form_; }
+  /// The model's labels in the order of measures.
+  [[nodiscard]] const std::vector<float>& ascending_labels() const { return ascending_.labels; }
+  [[nodiscard]] const std::string& label_text(std::size_t index) const { return texts_[index]; }
 
  private:
-  void score(std::span<const std::uint32_t> features, std::span<const float> values);
-  void append_number_of(std::span<const float> labels, std::string& out);
-  void append_winner(std::span<const float> labels, std::string& out);
-  void append_set(std::span<const float> labels, std::string& out);
-  /// Of the row's labels, which were counted already, against its scores.
-  void measure(std::span<const float> labels, std::size_t winner);
-  void append_scores(std::string& out) const;
-  /// A score or a probability of the label with that index.
-  void append_figure(std::size_t label, double figure, std::string& out) const;
-  void append_probabilities(std::string& out);
+  class Rows;
+  class Pieces;
 
-  // Fixed after construction.
-  const Predictor& predictor_;
+  /// The weights of a feature, one per column; null if it has none.
+  [[nodiscard]] const double* weights_of(std::uint32_t feature) const;
+
   const LinearModel& model_;
-  // Of the row at hand.
-  std::vector<double> score_;        ///< one a column
-  std::vector<double> probability_;  ///< one a label
-  std::vector<bool> is_actual_;      ///< of a multi-label model: one a label
-  // Gathered.
-  PredictionTally tally_;
+  PredictionForm form_;
+  char separator_;
+  Sigmoids sigmoids_;  ///< empty if the scores are no probabilities
+  std::size_t column_count_;
+  /// Where the model has each feature. Empty if ids are so wide that they are better searched.
+  std::vector<std::uint32_t> places_;
+  std::vector<std::string> texts_;       ///< of the model's labels
+  LabelEncoding ascending_;              ///< the place of a label there is its rank
+  std::vector<std::uint32_t> rank_of_;   ///< each label of the model
+  std::vector<std::uint32_t> index_of_;  ///< the inverse
 };
 
 }  // namespace hogwild::sgd

@@ -11,7 +11,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// What find_classes() says of a set with these labels.
+/// What find_labels() returns for a set with these labels.
 LabelEncoding encoding_of(const std::set<float>& labels, bool is_multilabel) {
   LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
   if (encoding.labels.size() == 1) {
@@ -272,8 +272,7 @@ std::expected<TrainingSet, std::string> laid_out_for(const TrainingSet& part,
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
   const SparseRows& own = part.rows.sparse();
-  SparseRows rows = new_file ? rows_on_disk(new_file, own.row_count(), own.nonzero_count())
-                             : SparseRows(own.row_count(), own.nonzero_count());
+  SparseRows rows = new_rows(own.row_count(), own.nonzero_count(), new_file);
   std::ranges::copy(own.starts(), rows.starts().begin());
   std::ranges::transform(own.feature(), rows.feature().begin(),
                          [&](std::uint32_t rank) { return rank_in_run[rank]; });

@@ -63,6 +63,13 @@ class LargerThanTheMemory(SwarmTest):
             ended = self.run_small("data", "info", "--json", source)
             self.assertEqual({**json.loads(ended.stdout), "name": ""}, {**expected, "name": ""})
 
+    def test_a_cache_is_predicted_in_the_order_of_its_text(self):
+        cache, model = self.directory / "t.hwd", self.directory / "m"
+        hogwild("data", "convert", self.data + "all.svm", cache)
+        hogwild("train", cache, "--epochs", "1", "--model", model)
+        expected = hogwild("predict", "--model", model, "--data", self.data + "all.svm", "--scores")
+        self.assertEqual(self.run_small("predict", "--model", model, "--data", cache, "--scores").stdout, expected.stdout)
+
     def test_too_little_memory_and_disk_is_said_with_both_figures_before_the_data_are_read(self):
         for arguments in [["train", "--train", self.data + "all.svm"], ["train", "--train", self.data + "part-*.svm.gz"]]:
             ended = self.run_small(*arguments, TMPDIR="/proc", code=1)  # which has no room

@@ -1,8 +1,7 @@
 #include "sgd/data/array.hpp"
 
-#include <algorithm>
 #include <boost/test/unit_test.hpp>
-#include <utility>
+#include <cstdint>
 #include <vector>
 
 #include "sgd/data/growing_array.hpp"
@@ -52,7 +51,7 @@ BOOST_AUTO_TEST_CASE(growing_array_keeps_what_was_appended_and_can_begin_again) 
     }
     BOOST_TEST(
         (std::equal(expected.begin(), expected.end(), array.span().begin(), array.span().end())));
-    array.memory().clear();
+    array.clear();
     BOOST_TEST(array.size() == 0U);
   }
 }
@@ -64,14 +63,14 @@ BOOST_AUTO_TEST_CASE(growing_array_that_waits_in_a_file_is_whole_once_it_is_gath
     const std::vector<std::uint32_t> values(run * 17, run);
     array.append(values);
     expected.insert(expected.end(), values.begin(), values.end());
-    if (run % 10 == 3) array.memory().move_to_file(nameless_file);
+    if (run % 10 == 3) array.move_to_file(nameless_file);
   }
   BOOST_TEST(array.size() == expected.size());
-  array.memory().gather();
+  array.gather();
   BOOST_TEST(std::ranges::equal(array.span(), expected));
-  array.memory().bring_back();
+  array.bring_back();
   BOOST_TEST(std::ranges::equal(array.span(), expected));
-  array.memory().clear();
+  array.clear();
   array.append(std::vector<std::uint32_t>{5});
   BOOST_TEST(array.span()[0] == 5U);
 }
@@ -83,7 +82,7 @@ BOOST_AUTO_TEST_CASE(memory_that_is_given_away_leaves_what_lies_beside_the_room)
     GrowingArray<std::uint32_t> growing;
     growing.append(std::vector<std::uint32_t>(given, 8U));
     const std::span<std::uint32_t> room = array.span().subspan(100'001, 300'000);
-    growing.give_to(room);
+    growing.give_to(std::as_writable_bytes(room));
     BOOST_TEST(growing.size() == 0U);
     std::ranges::fill(room, 9U);
     BOOST_TEST(std::ranges::count(array.span(), 7U) == 700'000);

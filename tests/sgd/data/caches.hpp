@@ -1,8 +1,13 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
 #include <cstring>
+#include <expected>
 #include <functional>
+#include <memory>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -45,20 +50,14 @@ inline std::string with_header(std::string cache, const std::function<void(Cache
 
 /// Writes the hashes of rows that are there: forged starts may lead anywhere.
 inline void set_row_hashes(std::string& cache, const CacheLayout& layout) {
-  const auto array = [&]<class T>(CacheSection section, T /*type*/) {
-    Array<T> copy(layout[section].bytes / sizeof(T));
-    if (copy.size() > 0) {
-      std::memcpy(copy.data(), cache.data() + layout[section].offset, layout[section].bytes);
-    }
-    return copy;
-  };
-  auto starts = array(CacheSection::kStarts, std::uint64_t{});
-  auto ranks = array(CacheSection::kRanks, std::uint32_t{});
-  if (starts[starts.size() - 1] != ranks.size() || !std::ranges::is_sorted(starts.span())) return;
-  const auto hashes = stretch_hashes(
-      SparseRows(std::move(starts), std::move(ranks), array(CacheSection::kValues, float{})), 1);
-  std::memcpy(cache.data() + layout[CacheSection::kRowHashes].offset, hashes.data(),
-              8 * hashes.size());
+  const SparseRows rows = layout.rows_in(cache.data(), std::make_shared<int>());
+  if (rows.starts().back() != rows.nonzero_count() || !std::ranges::is_sorted(rows.starts()))
+    return;
+  const auto [offset, bytes] = layout[CacheSection::kRowHashes];
+  for (std::size_t i = 0; i < bytes / 8; ++i) {
+    const std::uint64_t hash = stretch_hash(rows, i);
+    std::memcpy(cache.data() + offset + 8 * i, &hash, 8);
+  }
 }
 
 /// A cache whose hashes all agree with its contents.

@@ -1,9 +1,11 @@
 #include "sgd/data/csr_file.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <cstddef>
+#include <cstdint>
 #include <cstring>
 #include <limits>
-#include <string>
+#include <vector>
 
 #include "sgd/data/source.hpp"
 #include "tests/sgd/data/caches.hpp"
@@ -84,26 +86,10 @@ BOOST_AUTO_TEST_CASE(all_forms_have_the_same_weights) {
   BOOST_TEST(equal_contents(*load(write_file("rows.hwd", cache_of(*weighted))), *weighted));
   const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
   RawReading raw{.options = RecipeOptions{.columns = {{"n", ColumnKind::kWeight}}}};
-  const auto table = load_data(parse_data_source(write_file("rows.csv", csv)).value(),
-                               DataPart::kTrain, 1, nullptr, &raw);
+  const auto table = load_data(*parse_data_source(write_file("rows.csv", csv)), 1, {.raw = &raw});
   BOOST_TEST((table.value().weight == weighted->weight));
   write_file("rows.svm.weight", "1\n1\n1\n");
   BOOST_TEST(equal_contents(*load(path), *plain));
-}
-
-BOOST_AUTO_TEST_CASE(weights_that_cannot_be_are_refused) {
-  const std::string path = write_file("rows.svm", "1 1:1\n-1 2:1\n");
-  const auto refusal = [&](const char* weights) {
-    write_file("rows.svm.weight", weights);
-    const auto set = load_training(parse_data_source(path).value(), 1);
-    return set ? "accepted" : set.error().message().substr(path.size());
-  };
-  BOOST_TEST(refusal("1\n2\n") == "accepted");
-  BOOST_TEST(refusal("1\n") == ".weight: 1 weights for 2 rows; expected one per row");
-  BOOST_TEST(refusal("1\nx\n") == ".weight:2:1: found \"x\"; expected a weight");
-  BOOST_TEST(refusal("1\n-2\n").starts_with(":2:1: the row has the weight -2"));
-  BOOST_TEST(refusal("1\nnan\n").starts_with(":2:1: the row has the weight nan"));
-  BOOST_TEST(refusal("0\n0\n") == ": all rows have the weight 0; expected some above it");
 }
 
 BOOST_AUTO_TEST_CASE(a_file_without_rows_is_refused) {

@@ -1,9 +1,9 @@
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <expected>
 #include <map>
 #include <span>
 #include <sstream>
@@ -19,27 +19,26 @@
 #include "sgd/data/labels.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
-#include "sgd/data/synthetic.hpp"
 #include "sgd/data/text_files.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
 
 /// What parse_svmlight() makes of `text`.
-inline std::expected<Dataset, DataError> parse(std::string_view text) {
+inline Loaded<Dataset> parse(std::string_view text) {
   return parse_svmlight(Text::copy_of(text), "train.svm");
 }
 
 /// The value of a result that must not be an error.
 template <class T>
-T valid(std::expected<T, DataError> result) {
+T valid(Loaded<T> result) {
   if (!result) throw std::runtime_error(result.error().message());
   return std::move(*result);
 }
 
 /// The message of an error, or "accepted".
 template <class T>
-std::string message_of(const std::expected<T, DataError>& result) {
+std::string message_of(const Loaded<T>& result) {
   return result ? "accepted" : result.error().message();
 }
 
@@ -49,8 +48,8 @@ inline TrainingSet training_set_of(std::string_view text, unsigned threads = 1) 
   return valid(prepare_training(parse_valid(text), threads));
 }
 
-inline std::expected<Dataset, DataError> load(const std::string& source, unsigned threads = 2) {
-  return load_data(parse_data_source(source).value(), DataPart::kTrain, threads);
+inline Loaded<Dataset> load(const std::string& source, unsigned threads = 2) {
+  return load_data(parse_data_source(source).value(), threads);
 }
 
 /// The words of `text` between `separator`s.
@@ -62,9 +61,8 @@ inline std::vector<std::string> words_of(const std::string& text, char separator
 }
 
 /// Reads a file of these bytes in blocks. Errors name it as parse() does.
-inline std::expected<Dataset, DataError> parse_in_blocks(const Files& files, std::string_view bytes,
-                                                         std::size_t block_bytes,
-                                                         unsigned threads) {
+inline Loaded<Dataset> parse_in_blocks(const Files& files, std::string_view bytes,
+                                       std::size_t block_bytes, unsigned threads) {
   TextBlocks blocks({files.write_file("train.svm", bytes), 0, bytes.size()}, block_bytes);
   DatasetBuilder builder;
   auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, nullptr, builder);
@@ -129,18 +127,12 @@ inline std::vector<std::pair<std::uint32_t, float>> entries(const Dataset& datas
 
 inline LabelEncoding two_classes(float negative, float positive) { return {{negative, positive}}; }
 
-inline Dataset make_synthetic_rcv1(const SyntheticOptions& options, unsigned threads) {
-  DatasetBuilder builder;
-  feed_synthetic_rcv1(options, threads, builder);
-  return std::move(builder).finish(options.name(), threads);
-}
-
 /// Synthetic training rows of seed 1, made once for all tests of a program: what all rows have in
 /// common takes longest, seconds under a sanitizer. Threads: one.
 inline const Dataset& synthetic_rows(std::uint64_t count) {
   static std::map<std::uint64_t, Dataset> made;
   const auto [at, is_new] = made.try_emplace(count);
-  if (is_new) at->second = make_synthetic_rcv1({.rows = count}, 2);
+  if (is_new) at->second = valid(load("synth:rcv1?n=" + std::to_string(count)));
   return at->second;
 }
 

@@ -1,8 +1,6 @@
-#include "sgd/data/fingerprint.hpp"
-
 #include <boost/test/unit_test.hpp>
+#include <cstdint>
 #include <set>
-#include <string>
 
 #include "tests/sgd/data/datasets.hpp"
 
@@ -11,7 +9,7 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(fingerprint)
 
-BOOST_AUTO_TEST_CASE(fingerprint_is_the_same_for_ever) {
+BOOST_AUTO_TEST_CASE(fingerprint_is_the_same_forever) {
   // Rows are shuffled by it, and nodes of one run compare it: a change is a new format.
   BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint == 5733359089833367081U);
 }

@@ -1,11 +1,10 @@
-#include "sgd/data/held_out.hpp"
-
 #include <boost/test/unit_test.hpp>
+#include <cstddef>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/fingerprint.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/training_rows.hpp"
 #include "tests/sgd/data/datasets.hpp"
@@ -58,7 +57,7 @@ BOOST_AUTO_TEST_CASE(about_the_share_is_held_out_and_no_row_is_lost) {
     BOOST_TEST_REQUIRE((entries(part, at) == entries(dataset, row)));
     BOOST_TEST_REQUIRE(part.label[at] == dataset.label[row]);
   }
-  BOOST_TEST(split.train.fingerprint == fingerprint_of(split.train));
+  BOOST_TEST(split.train.fingerprint == parse_valid(write_all(split.train)).fingerprint);
   BOOST_TEST(split.test.feature_count == dataset.feature_count);
 }
 
@@ -78,11 +77,12 @@ BOOST_AUTO_TEST_CASE(use_of_columns_does_not_change_which_raw_rows_are_held_out)
         std::to_string(i % 2) + "," + std::to_string(i * i) + "," + std::to_string(i % 7) + "\n";
   }
   const auto labels_of_test = [&text](const RecipeOptions& options) {
-    const auto fitted = fit_recipe(options, Text::copy_of(text), "f");
+    std::vector<std::string> notes;
+    const auto fitted = fit_recipe(options, Text::copy_of(text), "f", notes);
     DatasetBuilder train;
     DatasetBuilder test;
     HoldingOut sides(0.2, train, test);
-    BOOST_TEST(feed_raw(fitted->recipe, Text::copy_of(text), "f", 2, sides).has_value());
+    BOOST_TEST(feed_raw(*fitted, Text::copy_of(text), "f", 2, sides).has_value());
     return std::move(test).finish("f", 1).label;
   };
   const auto usual = labels_of_test({.form = RawForm::kCsv});

@@ -1,7 +1,9 @@
-#include "sgd/data/raw_date.hpp"
-
 #include <boost/test/unit_test.hpp>
+#include <string>
+#include <string_view>
+#include <utility>
 
+#include "sgd/data/raw_values.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {

@@ -1,6 +1,10 @@
 #include "sgd/data/raw_values.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <utility>
+
+#include "sgd/data/text.hpp"
+#include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -76,22 +80,14 @@ BOOST_AUTO_TEST_CASE(missing_values_are_those_that_pandas_knows_and_marks_alone)
 }
 
 BOOST_AUTO_TEST_CASE(units_are_what_stands_behind_a_number) {
-  const std::pair<std::string_view, std::string_view> units[] = {{"194 m²", "m²"},
-                                                                 {"194 m2", "m2"},
-                                                                 {"1,234.5 kWh", "kWh"},
-                                                                 {"1 234 km", "km"},
-                                                                 {"12 months", "month"},
-                                                                 {"5ms", "ms"},
-                                                                 {"55\"", "\""},
-                                                                 {"-3 °C", "°C"},
-                                                                 {"3 of 5", "of 5"},
-                                                                 {"5", ""},
-                                                                 {"", ""},
-                                                                 {"A5", ""},
-                                                                 {"5-7", ""},
-                                                                 {"room 5 left", ""},
-                                                                 {"5 ", ""}};
-  for (const auto& [text, unit] : units) BOOST_TEST(unit_of(text) == unit, text);
+  // The number, and then its unit.
+  for (const std::string& text : words_of("194 |m²;194 |m2;1,234.5 |kWh;1 234 |km;5|ms;55|\";-3 "
+                                          "|°C;3 |of 5;5|;|;A5|;5-7|;room 5 left|;5 |",
+                                          ';')) {
+    const std::size_t bar = text.find('|');
+    BOOST_TEST(unit_of(std::string(text).erase(bar, 1)) == text.substr(bar + 1), text);
+  }
+  BOOST_TEST(unit_of("12 months") == "month");
   BOOST_TEST(raw_number(without_unit("1,234.5 kWh", "kWh")).value() == 1234.5);
   BOOST_TEST(raw_number(without_unit("1 month", "month")).value() == 1);
   BOOST_TEST(raw_number(without_unit("12 months", "month")).value() == 12);

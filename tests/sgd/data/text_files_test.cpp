@@ -1,12 +1,13 @@
 #include "sgd/data/text_files.hpp"
 
 #include <boost/test/unit_test.hpp>
-#include <string>
-#include <vector>
+#include <cstddef>
+#include <expected>
+#include <utility>
 
 #include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/lazy_rows.hpp"
 #include "sgd/data/source.hpp"
+#include "sgd/data/training_rows.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 
@@ -50,7 +51,7 @@ BOOST_AUTO_TEST_CASE(files_of_every_form_are_the_same_data_set) {
         write_file("two.bz2", bzip2(first) + bzip2(second)),
         write_file("two.zst", zstd(first) + zstd(second))}) {
     LoadProgress progress;
-    const auto dataset = load_data(*parse_data_source(path), DataPart::kTest, 2, &progress);
+    const auto dataset = load_data(*parse_data_source(path), 2, {&progress});
     BOOST_TEST_REQUIRE(dataset.has_value(), path);
     BOOST_TEST(equal_contents(*dataset, expected), path);
     BOOST_TEST(dataset->name == path);
@@ -93,8 +94,7 @@ BOOST_AUTO_TEST_CASE(plain_files_are_cut_and_packed_ones_are_not) {
 
 BOOST_AUTO_TEST_CASE(reading_that_is_cancelled_is_no_damage_and_can_be_done_again) {
   const auto segments = text_segments({write_file("t", "1 1:1\n")});
-  const auto make = [&](std::size_t i,
-                        const IsCancelled& is_cancelled) -> std::expected<TrainingRows, DataError> {
+  const auto make = [&](std::size_t i, const IsCancelled& is_cancelled) -> Loaded<TrainingRows> {
     DatasetBuilder builder;
     if (auto fed = feed_segment(segments[i], builder, is_cancelled); !fed)
       return std::unexpected(fed.error());

@@ -1,11 +1,16 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <span>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "sgd/model/model_file.hpp"
+#include "sgd/model/predictor.hpp"
 
 namespace hogwild::sgd {
 
@@ -18,6 +23,25 @@ inline LinearModel dense(LinearModel model) {
     model.add_feature(i, std::span(weight).subspan(i * columns, columns));
   }
   return model;
+}
+
+struct Outcome {
+  std::string lines{};
+  Predicted tally{};
+
+  [[nodiscard]] Measures measures() const { return MeasureTally(tally.value().measures).finish(); }
+};
+
+/// Predicts a data set, or the blocks of a text.
+template <class Rows>
+Outcome predict(const LinearModel& model, PredictionForm form, Rows&& rows, unsigned threads = 1) {
+  Outcome outcome;
+  outcome.tally = Predictor(model, form)
+                      .predict(std::forward<Rows>(rows), threads, [&](std::string_view lines) {
+                        outcome.lines += lines;
+                        return std::expected<void, std::string>();
+                      });
+  return outcome;
 }
 
 }  // namespace hogwild::sgd

@@ -1,9 +1,15 @@
-#include "sgd/data/feature_names.hpp"
-
+// How features of raw data get their names.
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
 
-#include "sgd/data/csv.hpp"
 #include "sgd/data/raw_records.hpp"
+#include "sgd/data/raw_values.hpp"
+#include "sgd/data/recipe.hpp"
 #include "sgd/data/terms.hpp"
 
 namespace hogwild::sgd {
@@ -28,13 +34,13 @@ std::string shortened(std::string_view name) {
 class Election {
  public:
   explicit Election(unsigned hash_bits)
-      : hash_bits_(hash_bits), seat_(std::size_t{1} << hash_bits, kNobody) {}
+      : hash_bits_(hash_bits), seat_(std::size_t{1} << hash_bits, kEmpty) {}
 
   void vote(std::string_view name) {
     const std::uint32_t feature = hashed_feature(name, hash_bits_);
     std::uint32_t& seat = seat_[feature];
     if (seat == kDecided) return;
-    if (seat == kNobody) {
+    if (seat == kEmpty) {
       if (leaders_.size() == kMostNames) return;
       seat = static_cast<std::uint32_t>(leaders_.size());
       leaders_.push_back({.feature = feature});
@@ -55,7 +61,7 @@ class Election {
   }
 
  private:
-  static constexpr std::uint32_t kNobody = 0xffffffffU;
+  static constexpr std::uint32_t kEmpty = 0xffffffffU;
   static constexpr std::uint32_t kDecided = 0xfffffffeU;
   /// With such a lead a name has won: frequent words cost no more than a look.
   static constexpr std::uint32_t kEnough = 16;
@@ -81,33 +87,22 @@ FeatureNames name_features(const Recipe& recipe, const Text& text) {
   for (RawRecord record; records.next(record);) {
     for (const auto& [column, field] : columns) {
       const std::string& value = record.fields[field];
-      switch (column.kind) {
-        case ColumnKind::kNumeric:
-          election.vote(column.name);
-          break;
-        case ColumnKind::kDate:
-          name = column.name;
-          if (!column.number_of(value, recipe.decimal_mark)) name += '=';
-          election.vote(name);
-          break;
-        case ColumnKind::kText:
-          terms.for_each(column.name, value, [&](std::string_view term) { election.vote(term); });
-          break;
-        case ColumnKind::kCategorical:
-          election.vote(name.assign(column.name).append(1, '=').append(value));
-          break;
-        case ColumnKind::kIgnored:
-        case ColumnKind::kWeight:
-          break;
+      if (column.kind == ColumnKind::kText) {
+        terms.for_each(column.name, value, [&](std::string_view term) { election.vote(term); });
+      } else if (column.kind == ColumnKind::kCategorical) {
+        election.vote(name.assign(column.name).append(1, '=').append(value));
+      } else if (column.is_number()) {
+        const bool is_no_date = column.kind == ColumnKind::kDate && !raw_date(value, column.order);
+        election.vote(is_no_date ? name.assign(column.name).append(1, '=') : column.name);
       }
     }
   }
   return election.result();
 }
 
-std::string join_names(const FeatureNames& names, const FeatureOrder& order) {
+std::string join_names(const FeatureNames& names, std::span<const std::uint32_t> features) {
   std::string joined;
-  for (const std::uint32_t feature : order.features()) {
+  for (const std::uint32_t feature : features) {
     if (const auto found = names.find(feature); found != names.end()) joined += found->second;
     joined += '\0';
   }
