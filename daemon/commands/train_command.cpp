@@ -428,6 +428,12 @@ void print_result(const Job& job, const Trained& trained, const Result& result) 
   if (const auto advice = sgd::advice_of(losses, result.measures, search); !advice.empty()) {
     say(stdout, "{}\n", advice);
   }
+  // Few rows cannot be summed up well in a model (docs/algorithm.md, "Training that continues").
+  constexpr std::uint64_t kFewRows = 100'000;
+  if (job.info.settings.rows_before() && !job.learn.forget && job.info.rows_learned() < kFewRows) {
+    say(stdout, "--init: with only {} rows so far, training on all files at once may be better\n",
+        job.info.rows_learned());
+  }
   const auto& labels = job.data.train->labels.labels;
   if (test) say(stdout, "{}", measures_text(result.measures, labels, result.notes.classes));
   say(stdout, "{}",
