@@ -136,14 +136,14 @@ void NodeTraining::flush(Instant now) {
 
 void NodeTraining::workers_left() {
   session_->pool.join();
-  const bool has_fault = session_->pace.has_fault.load();
+  const bool has_overflowed = session_->pace.has_overflowed.load();
   nonzeros_before_ += session_->pool.nonzeros();
   updates_before_ += session_->own.examples_made();
   // The session ends with the call: what its workers left is published in it.
   const auto session = std::move(session_);
   node_.call_run(&sgd::Run::workers_stopped, &session->own);
   // After an overflow nothing more is published, and this node leaves.
-  if (has_fault) {
+  if (has_overflowed) {
     node_.fail("training left the range of its numbers: values of the rows are too large");
   }
 }

@@ -123,7 +123,7 @@ bool LocalTrainer::must_end() const {
 }
 
 bool LocalTrainer::is_over() const {
-  return published_.examples() >= most_updates_ || pace_.has_fault.load() || must_end();
+  return published_.examples() >= most_updates_ || pace_.has_overflowed.load() || must_end();
 }
 
 std::uint64_t LocalTrainer::next_look() const {
@@ -155,7 +155,7 @@ LocalProgress LocalTrainer::train_on() {
     }
     progress.train_loss = rule_.loss_scale * loss / examples;
   }
-  progress.has_overflowed = pace_.has_fault.load();
+  progress.has_overflowed = pace_.has_overflowed.load();
   progress.is_over = is_over();
   if (progress.is_over) pool_.reset();  // the model gets the memory of the replicas
   return progress;

@@ -20,7 +20,7 @@ struct Pace {
   std::atomic<float> row_weight{1.0F};
   /// Set by a worker that computed a value that is not finite, or whose node's sums left their
   /// range; all workers stop then. Read by the network thread.
-  std::atomic<bool> has_fault{false};
+  std::atomic<bool> has_overflowed{false};
   /// Ranges popped from the queue at which more rows are asked for; the largest number: not at all.
   /// Written by the network thread when it fills the queue, taken back by the worker that asks.
   std::atomic<std::uint64_t> refill_at{kNever};
