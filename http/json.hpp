@@ -190,11 +190,21 @@ template <typename T>
     value = from.to_number<T>(error);
     if (error) value = std::numeric_limits<T>::quiet_NaN();  // 0 for integers
   } else if constexpr (Optional<T>) {
-    if (!from.is_null()) value = from_json<typename T::value_type>(from);
+    using Held = typename T::value_type;
+    boost::system::error_code error;
+    if constexpr (std::is_arithmetic_v<Held> && !std::same_as<Held, bool>) {
+      static_cast<void>(from.to_number<Held>(error));
+    }
+    if (!from.is_null() && !error) value = from_json<Held>(from);
   } else if constexpr (Described<T>) {
     for_each_member<T>([&](auto member) {
       auto& each = value.*member.pointer;
       each = from_json<std::remove_cvref_t<decltype(each)>>(part(from, member.name));
+      if constexpr (std::same_as<decltype(each), Omissible<double>&>) {  // unknown, not omitted
+        if (!each && from.is_object() && from.get_object().contains(member.name)) {
+          each = std::numeric_limits<double>::quiet_NaN();
+        }
+      }
     });
   } else if constexpr (Named<T>) {
     if (!from.is_object()) return value;

@@ -72,7 +72,9 @@ void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
 }
 
 http::WallTime wall_time(membership::Instant then) {
-  return wall_now() - round<std::chrono::milliseconds>(std::chrono::steady_clock::now() - then);
+  // Rounded once, so that each answer has the same time.
+  const auto ago = std::chrono::steady_clock::now() - then;
+  return floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - ago);
 }
 
 }  // namespace

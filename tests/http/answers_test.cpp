@@ -189,6 +189,7 @@ BOOST_AUTO_TEST_CASE(what_an_answer_lacks_is_unknown) {
     BOOST_TEST(status_line(status, {}).contains("state=- alive=0 epoch=-"));
     BOOST_TEST(from_json<MemberList>(parse_json(text)).members.empty());
   }
+  BOOST_TEST(!from_json<std::optional<std::uint64_t>>(parse_json("-1")));
   const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
   BOOST_TEST(status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
 }
