@@ -5,6 +5,7 @@
 #include <cctype>
 #include <cmath>
 #include <numeric>
+#include <set>
 #include <utility>
 
 #include "sgd/data/decimal.hpp"
@@ -187,11 +188,15 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 
 std::vector<std::string> near_names(std::string_view wanted, std::span<const std::string> names,
                                     std::size_t most) {
-  std::vector nearest(names.begin(), names.end());
-  std::ranges::sort(nearest, {}, [lower = lower_cased(wanted)](const std::string& name) {
-    return std::pair(edit_distance(lower, lower_cased(name)), std::string_view(name));
-  });
-  nearest.resize(std::min(most, nearest.size()));
+  const std::string lower = lower_cased(wanted);
+  std::set<std::pair<std::size_t, std::string_view>> by_distance;
+  for (const std::string& name : names) {
+    by_distance.emplace(edit_distance(lower, lower_cased(name)), name);
+  }
+  std::vector<std::string> nearest;
+  for (const auto& [distance, name] : by_distance) {
+    if (nearest.size() < most) nearest.emplace_back(name);
+  }
   return nearest;
 }
 

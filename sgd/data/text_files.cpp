@@ -34,6 +34,7 @@ Loaded<std::vector<float>> load_row_weights(const std::string& path) {
   if (size_of(path) == 0) return {};
   const auto text = read_unpacked({path});
   if (!text) return std::unexpected(text.error());
+  if (auto form = foreign_form(text->view()); !form.empty()) return bad_file(path, form);
   std::vector<float> weights;
   for (std::string_view rest = text->view(); !rest.empty();) {
     const std::string_view line = trimmed(take_line(rest));
