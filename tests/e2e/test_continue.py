@@ -67,13 +67,17 @@ class Days(Rows):
 
     def test_train_advises_all_files_at_once_while_the_rows_are_few(self):
         rows = self.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
-        self.train(rows, "--epochs", 1)
 
         def is_advised(*more):
-            ended = run("train", rows, "--epochs", 1, "--init", self.model, "--model", self.model, *more)
+            ended = run("train", rows, "--epochs", 1, "--model", self.directory / "next", *more)
             self.assertEqual(ended.returncode, 0, ended.stderr)
             return "all files at once" in ended.stdout
-        self.assertEqual([is_advised(), is_advised(), is_advised("--forget", 100)], [True, False, False])
+        self.assertFalse(is_advised())
+        self.train(rows, "--epochs", 1)
+        self.assertTrue(is_advised("--init", self.model))
+        self.assertFalse(is_advised("--init", self.model, "--forget", 100))
+        self.train(rows, "--epochs", 1, "--init", self.model)
+        self.assertFalse(is_advised("--init", self.model))
 
     def objective(self, rows, strength=1e-4):
         """λ/2·‖w‖² + the mean hinge loss of the present model."""
