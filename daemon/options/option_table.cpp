@@ -132,9 +132,9 @@ constexpr OptionSpec kTable[] = {
      "process may use, and above 1. on is slower if other processes use these CPUs.",
      into<&Options::learn, &LearnOptions::pin>()},
     {"seed", "S", kLearning, {}, "random, and logged",
-     "The seed for the order of the rows. The same seed gives the same model, bit for bit, in train "
-     "with one thread, and on nodes in sync mode with a --broadcast-interval in updates. Ids and "
-     "keys never depend on it.",
+     "The seed for the order of the rows. The same seed gives the same model, bit for bit, with "
+     "one thread on one node, and in sync mode with a --broadcast-interval in updates. Options "
+     "that use the clock, such as --rate, can prevent that. Ids and keys never depend on it.",
      into<&Options::learn, &LearnOptions::seed>()},
     // When it ends.
     {"epochs", "E", kLearning,

@@ -16,7 +16,6 @@ namespace hogwild::daemon {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr std::uint64_t kAlone = 1;
 /// The interval at which interruptions are noticed.
 constexpr std::chrono::duration<double> kLook(0.05);
 
@@ -51,7 +50,7 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan left_out,
       rule_(std::move(rule)),
       limits_(limits),
       most_updates_(most_updates(limits, row_count_)),
-      plan_(row_count_, seed, kAlone),
+      plan_(row_count_, seed, /*self=*/0),
       published_({rule_.feature_count(), rows.column_count()}),
       own_(published_.layout()),
       queue_(queue_capacity(row_count_)),

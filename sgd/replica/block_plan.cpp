@@ -61,13 +61,15 @@ void BlockPlan::begin_epoch(std::uint64_t epoch) {
   const std::uint64_t turn = (rank + epoch) % members;
   piece_ = {block_count_ * turn / members, block_count_ * (turn + 1) / members};
   done_of_piece_ = 0;
+  order_ = members == 1 ? 1 : self_;
 }
 
 // While members disagree about the roster, two pieces may overlap. Each member takes its blocks in
-// an order of its own, so two members rarely train the same block twice.
+// an order of its own, so two members rarely train the same block twice. The order of a single
+// member follows from the seed alone.
 std::uint64_t BlockPlan::drawn_place(std::uint64_t epoch, std::uint64_t i,
                                      std::uint64_t size) const {
-  const std::uint64_t key = mix64(self_ ^ mix64(seed_ ^ mix64(epoch)));
+  const std::uint64_t key = mix64(order_ ^ mix64(seed_ ^ mix64(epoch)));
   std::uint64_t stride = rows_ >= kManyRows ? 1 : 1 + key % size;
   while (std::gcd(stride, size) != 1) ++stride;
   return (mix64(key) % size + i * stride) % size;

@@ -111,6 +111,7 @@ class BlockPlan {
   std::uint64_t epoch_ = 0;
   Piece piece_;                      ///< this member's of epoch_
   std::uint64_t done_of_piece_ = 0;  ///< blocks
+  std::uint64_t order_ = 0;          ///< the key of drawn_place() in epoch_
   std::uint64_t open_epoch_ = 0;     ///< the first one of which nothing was shared out
   double last_epochs_ = 0;           ///< see help_after(); 0: never
   std::uint64_t looked_at_ = 0;      ///< blocks of the last two epochs, in order to help

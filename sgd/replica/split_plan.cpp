@@ -71,7 +71,8 @@ bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, 
 // each epoch. Text may be sorted, so random groups of its segments are read side by side.
 void SplitPlan::deal(const std::set<std::uint64_t>& members) {
   const std::vector<std::uint64_t> owner = owners(members);
-  const std::uint64_t random = self_ ^ mix64(seed_ ^ mix64(progress_->epoch));
+  const std::uint64_t order = members.size() == 1 ? 0 : self_;  // as in BlockPlan::drawn_place()
+  const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
   std::map<std::uint64_t, const Segment*> own;  // by their places in this epoch
   for (std::size_t i = 0; i < segments_.size(); ++i) {
     segments_[i].is_own = owner[i] == self_;
