@@ -17,10 +17,7 @@ from ._program import read_model, train
 try:
     from sklearn.utils.validation import validate_data
 except ImportError:  # scikit-learn before 1.6
-
-    def validate_data(estimator, *rows, **options):
-        return estimator._validate_data(*rows, **options)
-
+    validate_data = BaseEstimator._validate_data
 
 _FEW_ROWS = 10_000
 _MOST_PASSES = 1000  # that the program chooses
@@ -255,8 +252,8 @@ class HogwildClassifierCV(_LinearClassifier):
         self._find_classes(labels)
         epochs = self._epochs(np.clip(_SEARCH_WORK // (1 + rows.nnz * len(self.classes_)), 5, 20))
         if isinstance(self.cv, Integral):
-            report = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)
-            self.scores_ = np.array([setting["accuracies"] for setting in report["search"]["settings"]])
+            search = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)["search"]
+            self.scores_ = np.array([setting["accuracies"] for setting in search["settings"]])
         else:  # the program knows only its own folds
             shared = {name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")}
             one = HogwildClassifier(**shared).set_params(max_iter=epochs)
@@ -264,7 +261,8 @@ class HogwildClassifierCV(_LinearClassifier):
             results = grid.fit(X, y, sample_weight=sample_weight).cv_results_
             self.scores_ = np.column_stack([results[f"split{fold}_test_score"] for fold in range(grid.n_splits_)])
         self.alpha_ = self.alphas[self.scores_.mean(axis=1).argmax()]
-        self._train(rows, labels, weights, [self.alpha_], epochs)
+        if not isinstance(self.cv, Integral) or self.alpha_ != search["best_lambda"]:  # the program chooses by the loss
+            self._train(rows, labels, weights, [self.alpha_], epochs)
         return self
 
 

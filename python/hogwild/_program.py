@@ -1,13 +1,14 @@
 """Runs the program: rows go in as its CSR form (docs/formats.md), and a model comes out in its binary form."""
 
-import contextlib
+import io
 import json
 import os
-import pathlib
 import shutil
-import subprocess
+import struct
 import sysconfig
 import tempfile
+from pathlib import Path
+from subprocess import PIPE, STDOUT, Popen
 
 import numpy as np
 
@@ -15,23 +16,11 @@ import numpy as np
 _PASSED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
 
 
-def find_program():
-    """The program of this package, or else the one on PATH."""
-    found = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
-    if not found:
-        raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
-    return found
-
-
 def write_rows(file, rows, labels, weights):
     """Writes rows in canonical CSR form. The arrays are copied only if their types differ from the file's."""
-    file.write(b"\x89HWR\r\n\x1a\n")
-    has_weights = np.any(weights != 1)
-    counts = [rows.shape[0], rows.nnz, int(has_weights)]
-    for numbers, kind in (
-        (counts, "<u8"), (rows.indptr, "<u8"), (rows.indices, "<u4"), (rows.data, "<f4"), (labels, "<f4"),
-        (weights if has_weights else [], "<f4"),
-    ):  # fmt: skip
+    weights = weights if np.any(weights != 1) else []
+    file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<3Q", rows.shape[0], rows.nnz, len(weights) > 0))
+    for numbers, kind in (rows.indptr, "<u8"), (rows.indices, "<u4"), (rows.data, "<f4"), (labels, "<f4"), (weights, "<f4"):
         file.write(np.ascontiguousarray(numbers, kind))
     file.flush()
 
@@ -40,14 +29,11 @@ def read_model(model, n_features=None):
     """Loss, labels, weights (columns × features) and intercepts of the binary form (sgd/model/binary_model.hpp)."""
     if model[:8] != b"\x89HWM\r\n\x1a\n":
         raise ValueError("expected a model in the binary form: a node's model.bin, or train --model FILE.bin")
-    flags, loss, n_labels, n_columns, largest_id, n_used = np.frombuffer(model, "<u4", 6, 16).tolist()
-    at = 40
+    file = io.BytesIO(model)
+    flags, loss, n_labels, n_columns, largest_id, n_used = struct.unpack("<16x6I", file.read(40))
 
     def take(kind, count):
-        nonlocal at
-        taken = np.frombuffer(model, kind, count, at)
-        at += taken.nbytes
-        return taken
+        return np.frombuffer(file.read(count * np.dtype(kind).itemsize), kind, count)
 
     labels = take("<f4", n_labels)
     intercept = take("<f8", n_columns).copy() if flags & 2 else np.zeros(n_columns)
@@ -59,11 +45,9 @@ def read_model(model, n_features=None):
         raise ValueError(f"X has {n_features} features, but the model has {largest_id}")
     if n_used:
         # How many features are passed over before each one that has weights: seven bits per byte, the last one below 128.
-        digits = np.frombuffer(model, np.uint8, min(5 * n_used, len(model) - at), at)
-        ends = np.flatnonzero(digits < 128)[:n_used]
-        starts = np.append(0, ends[:-1] + 1)
-        digits = take("u1", ends[-1] + 1).astype(np.int64)
-        place = np.arange(len(digits)) - np.repeat(starts, ends - starts + 1)
+        ends = np.flatnonzero(np.frombuffer(model, "u1", offset=file.tell())[: 5 * n_used] < 128)[:n_used] + 1
+        starts, digits = np.append(0, ends[:-1]), take("u1", ends[-1]).astype(np.int64)
+        place = np.arange(len(digits)) - np.repeat(starts, ends - starts)
         features = np.cumsum(np.add.reduceat((digits & 127) << 7 * place, starts) + 1) - 1
         bits = take("u1", -(-n_used * n_columns // 64) * 8)
         has_weight = np.unpackbits(bits, count=n_used * n_columns, bitorder="little").astype(bool)
@@ -73,15 +57,32 @@ def read_model(model, n_features=None):
     return loss, labels, coef, intercept
 
 
+def _run(command, verbose, **options):
+    """Raises the output of a command that fails: as a ValueError if its options or data are wrong."""
+    output = ""
+    with Popen(command, stdout=PIPE, stderr=STDOUT, text=True, errors="replace", **options) as process:
+        try:
+            for line in process.stdout:
+                output += line
+                if verbose:
+                    print(line, end="", flush=True)
+            process.wait()
+        finally:
+            process.terminate()  # after Ctrl-C
+    if process.returncode != 0:
+        raise (ValueError if process.returncode in (2, 3) else RuntimeError)(output.strip() or f"exit code {process.returncode}")
+
+
 def train(rows, labels, weights, options, start=None, join=None, key_file=None, verbose=False):
     """Trains on this machine, or with the nodes that `join` leads to. Returns the model's bytes and the report."""
-    with contextlib.ExitStack() as stack:
-        directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hogwild-")))
-        file = stack.enter_context(open(os.memfd_create("rows"), "wb"))
+    program = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
+    if not program:
+        raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
+    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, open(os.memfd_create("rows"), "wb") as file:
         write_rows(file, rows, labels, weights)
         options = [*options, f"--train=/dev/fd/{file.fileno()}", f"--log-level={int(verbose)}", "--exit-with-parent"]
         if start is not None:
-            (directory / "start.bin").write_bytes(start)
+            Path(directory, "start.bin").write_bytes(start)
             options.append(f"--init={directory}/start.bin")
         if join is None:
             command = ["train", f"--model={directory}/model.bin", f"--report={directory}/report.json"]
@@ -89,19 +90,5 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
             command = ["node", f"--join={join}", "--join-timeout=30s", f"--out={directory}", "--http=127.0.0.1:0"]
             command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
         environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
-        process = stack.enter_context(
-            subprocess.Popen(
-                [find_program(), *command, *options], env=environment, pass_fds=[file.fileno()],
-                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-            )
-        )  # fmt: skip
-        stack.callback(process.terminate)  # of Ctrl-C; no effect on a process that has ended
-        lines = []
-        for line in process.stdout:
-            lines.append(line)
-            if verbose:
-                print(line, end="", flush=True)
-        if process.wait() != 0:
-            unusable = process.returncode in (2, 3)
-            raise (ValueError if unusable else RuntimeError)("".join(lines).strip() or f"exit code {process.returncode}")
-        return (directory / "model.bin").read_bytes(), json.loads((directory / "report.json").read_text())
+        _run([program, *command, *options], verbose, env=environment, pass_fds=[file.fileno()])
+        return Path(directory, "model.bin").read_bytes(), json.loads(Path(directory, "report.json").read_text())

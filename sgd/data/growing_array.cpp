@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <cstdint>
 #include <new>
@@ -14,9 +15,11 @@ namespace hogwild::sgd {
 
 void GrowingMemory::grow(std::size_t bytes) {
   constexpr std::size_t kLeast = std::size_t{1} << 20U;
-  constexpr std::size_t kStep = std::size_t{1} << 16U;  // a multiple of any page size
+  constexpr std::size_t kLargestStep = std::size_t{1} << 16U;  // a multiple of any page size
   if (bytes > static_cast<std::size_t>(-1) / 4) throw std::bad_alloc();
-  const std::size_t wanted = (bytes + kStep - 1) / kStep * kStep;
+  const auto page = static_cast<std::size_t>(getpagesize());
+  const std::size_t step = std::min(std::max(std::bit_ceil(bytes), page), kLargestStep);
+  const std::size_t wanted = (bytes + step - 1) / step * step;
   if (wanted > capacity_) {
     const std::size_t capacity = std::max({wanted, 2 * capacity_, kLeast});
     void* const moved = data_ == nullptr ? mmap(nullptr, capacity, PROT_READ | PROT_WRITE,
@@ -79,7 +82,7 @@ void GrowingMemory::clear() {
 }
 
 void GrowingMemory::give_to(std::span<std::byte> room) {
-  static const auto page = static_cast<std::uintptr_t>(sysconf(_SC_PAGESIZE));
+  const auto page = static_cast<std::uintptr_t>(getpagesize());
   const auto begin = reinterpret_cast<std::uintptr_t>(room.data());
   const std::uintptr_t first = (begin + page - 1) / page * page;
   const std::uintptr_t last = std::min((begin + room.size()) / page * page, first + populated_);

@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 /// Memory that grows at its end without being copied: pages are moved to another address.
 ///
 /// Owns its pages, which it gives back as soon as it is gone. Addresses are doubled freely, memory
-/// comes in steps of 64 KiB: a page fault for each page would take longer than filling it.
+/// comes in steps of up to 64 KiB: a page fault for each page would take longer than filling it.
 /// Its beginning may wait in a file, if memory is short. Throws std::bad_alloc, and
 /// std::system_error for what the disk does not take.
 class GrowingMemory {
