@@ -30,7 +30,7 @@ template <std::integral Number>
 
 /// For programs: the shortest text that reads back as `number`, or `unknown` if it is not finite.
 [[nodiscard]] std::string number_text(double number, std::string_view unknown = "null");
-/// Six significant digits, without an exponent from 1e-4 to 1e15.
+/// Six significant digits, or all digits before the point. No exponent from 1e-4 to 1e15.
 [[nodiscard]] std::string rounded_text(std::optional<double> number);
 /// A number with this many decimals, or none from 100,000 on. `unit` follows if it is known.
 [[nodiscard]] std::string decimals(std::optional<double> number, int digits,

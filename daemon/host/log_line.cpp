@@ -35,7 +35,8 @@ void append_value(std::string& line, const LogValue& value, bool is_json) {
         if constexpr (std::same_as<Any, std::string_view>) {
           is_json || needs_quotes(any) ? append_quoted(line, any) : void(line += any);
         } else if constexpr (std::same_as<Any, double>) {
-          line += is_json ? http::number_text(any) : http::rounded_text(any);
+          const auto six_digits = http::parse_number(fmt::format("{:.6g}", any));
+          line += is_json ? http::number_text(any) : http::rounded_text(six_digits);
         } else {
           line += fmt::format("{}", any);
         }

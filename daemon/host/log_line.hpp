@@ -26,7 +26,7 @@ struct LogOptions {
 /// What the level lets through; each holds those before it.
 enum class LogLevel : std::uint8_t {
   kMinimal = 0,      ///< warnings, the final result, the links
-  kEvaluations = 1,  ///< each evaluation
+  kEvaluations = 1,  ///< each evaluation; joins and deaths, on the oldest node
   kMembership = 2,   ///< joins, leaves, suspicions, elections
   kTraffic = 3,      ///< rounds, each send and each receive
 };

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/host/clocks.hpp"
@@ -20,13 +21,27 @@ void lower_priority_of_this_thread() {
   static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
 }
 
+/// Whether no member that is alive started before this one.
+bool is_oldest(const membership::MemberTable& members) {
+  const auto age = [](const membership::Member& member) {
+    return std::pair(member.profile.start_time_unix_ms, member.profile.id);
+  };
+  return std::ranges::none_of(members.all(), [&](const membership::Member& other) {
+    return other.state == membership::MemberState::kAlive && age(other) < age(members.self());
+  });
+}
+
 }  // namespace
 
 void Node::on_member_event(const membership::MemberEvent& event) {
   using Type = membership::MemberEventType;
   const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
-  base_.log.event(LogLevel::kMembership, name,
+  // At the default level, the cluster logs one line per join and death.
+  const bool is_news =
+      event.type == Type::kJoined || event.type == Type::kFailed || event.type == Type::kReturned;
+  const bool is_shown = is_news && is_oldest(base_.members());
+  base_.log.event(is_shown ? LogLevel::kEvaluations : LogLevel::kMembership, name,
                   {{"name", member},
                    {"id", membership::to_string(event.member.profile.id)},
                    {"incarnation", event.member.incarnation},

@@ -14,7 +14,11 @@ void RememberedPeers::recall(SeedFinder& seeds) {
   if (!peers) return node_.log.warning("peers_forgotten", {{"reason", peers.error()}});
   for (const RememberedPeer& peer : *peers) seeds.add(peer.gossip);
   if (peers->empty()) return;
-  node_.log.event(LogLevel::kMembership, "peers_remembered", {{"count", peers->size()}});
+  node_.log.event(LogLevel::kEvaluations, "peers_remembered",
+                  {{"count", peers->size()},
+                   {"first", peers->front().gossip.text()},
+                   {"file", peer_file_path(node_.options.state).string()},
+                   {"hint", "this node joins them; to start alone, use another --state"}});
 }
 
 // Dead members are saved, too: they may only be unreachable. Members that left are not.

@@ -205,8 +205,8 @@ void RunResults::upload() {
 }
 
 void RunResults::uploads_done(http::UploadOutcome outcome) {
-  if (!outcome.links.empty()) uploads_total_["success"] += outcome.links.size();
-  if (!outcome.errors.empty()) uploads_total_["failure"] += outcome.errors.size();
+  uploads_total_["success"] += outcome.links.size();
+  uploads_total_["failure"] += outcome.errors.size();
   if (!outcome.first_failure.empty()) {
     for (const auto& [name, reason] : outcome.errors) {
       node_.log.event(LogLevel::kMembership, "file_not_uploaded",

@@ -71,7 +71,7 @@ class RunResults {
   std::vector<MemberChange> changes_;
   std::optional<http::Uploader> uploader_;
   std::map<std::string, std::string> upload_errors_;
-  std::map<std::string, std::uint64_t> uploads_total_;
+  std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
   std::vector<sgd::MainEffect> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< of the model, once it is exported
   bool is_exporting_ = false;

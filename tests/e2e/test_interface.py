@@ -139,7 +139,7 @@ class Logs(SwarmTest):
             return any(f" event={event} " in line["text"] for line in nodes[0].json(f"/v1/logs?level={level}&limit=10000")["lines"])
         wait_until(lambda: shown("evaluation"), "evaluations are shown")
         wait_until(lambda: kept(3, "sent") and kept(3, "received") and kept(2, "member_joined"), "all of it is kept")
-        self.assertFalse(shown("sent") or shown("member_joined") or kept(2, "sent"))
+        self.assertFalse(shown("sent") or "event=member_joined" in nodes[1].log or kept(2, "sent"))
         self.assertEqual(nodes[0].request("/v1/log-level?level=3", method="PUT")[0], 200)
         wait_until(lambda: shown("sent") and shown("received"), "traffic is shown")
         self.assertEqual(nodes[0].json("/v1/config")["settings"]["log-level"], 3)

@@ -73,6 +73,17 @@ class Undisturbed(SwarmTest):
         forms = [(plain, packed), (packed, TEST), (TEST, plain)]
         self.assert_same_result(self.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in forms)))
 
+    def test_the_cluster_logs_each_join_and_death_once_at_the_default_level(self):
+        first, second, third = self.start_swarm(3, "--mode", "idle", data=())
+        first.await_log("event=member_joined name=node-3")
+        second.await_alive(3)
+        third.await_alive(3)
+        first.signal(SIGKILL)
+        third.await_members(dead=1)
+        second.await_log("event=member_failed name=node-1")
+        logged = [re.findall(r"event=(member_\w+) name=(\S+)", node.log) for node in (first, second, third)]
+        self.assertEqual(list(map(sorted, logged)), [[("member_joined", "node-2"), ("member_joined", "node-3")], [("member_failed", "node-1")], []])
+
     def test_logs_hold_what_the_level_let_through_and_all(self):
         nodes = self.start_swarm(2, "--epochs", 2, "--log-level", 0)
         self.assert_same_result(nodes)
