@@ -54,9 +54,12 @@ std::expected<TlsContext, std::string> server_tls(const std::filesystem::path& c
     return std::unexpected("cannot use the certificate " + certificate.string() + ": " +
                            error.message());
   }
-  // Also fails if the key is not that of the certificate.
   context->use_private_key_file(key.string(), ssl::context::pem, error);
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
+  // Loading compares the two only if they are of one type, such as RSA.
+  if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
+    return std::unexpected("the key " + key.string() + " is not that of " + certificate.string());
+  }
   return context;
 }
 

@@ -234,9 +234,11 @@ class Uploader::Transfer {
     const unsigned status = answer.result_int();
     const std::string_view body = trimmed(answer.body());
     // A gateway answers 200 with its sign-in page. WebDAV servers may send a page, but with 201.
-    const bool is_page = body.starts_with('<') ||
-                         (!parser.is_done() && answer["Content-Type"].starts_with("text/html"));
-    if (status == 200 && is_page) {
+    // Some servers call any text HTML, also a link or "OK".
+    const bool is_html = answer["Content-Type"].starts_with("text/html");
+    const bool is_page =
+        body.starts_with('<') || (is_html && (body.contains('<') || !parser.is_done()));
+    if (status / 100 == 2 && status != 201 && is_page) {
       return {Attempt::kRefused,
               server() + " answered with a page instead of a link, so the file may not be stored"};
     }

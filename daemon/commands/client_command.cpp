@@ -71,7 +71,7 @@ struct NodeClient {
       if (is_gone)
         text +=
             "; no node answers there (give the address of its --http, which it prints at its "
-            "start)";
+            "start, with https:// if it has a certificate)";
       return std::unexpected(Failure{std::move(text), kFailed, is_gone});
     }
     if (answer->status >= 300) return std::unexpected(refusal(options, *answer));

@@ -89,6 +89,14 @@ class Tokens(SwarmTest):
 class Https(SwarmTest):
     @needs_tool("curl")
     @needs_tool("openssl")
+    def test_a_key_of_another_type_than_the_certificate_is_refused(self):
+        certificate, key = self.certificate()
+        shell(f"openssl genpkey -quiet -algorithm ed25519 -out {key}")
+        self.launch("node-1", *IDLE, "--http-cert", certificate, "--http-key", key).assert_ends(2, "is not that of")
+
+    def test_https_to_a_node_without_a_certificate_gets_a_hint(self):
+        self.assertIn("leave out https://", run("status", f"https://{self.start('node-1', *IDLE).http}").stderr)
+
     def test_with_a_certificate_nothing_is_said_in_the_clear(self):
         certificate, key = self.certificate()
         node = self.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
