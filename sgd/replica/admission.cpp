@@ -153,9 +153,7 @@ std::string contradiction(const LocalMember& own, const RunInfo& info) {
     if (given == own.options.given.end() || given->second == value) continue;
     // Data is the same when its content is, whatever it is called.
     if (name == "train" || name == "test") continue;
-    const auto shown = [](const std::string& text) { return text.empty() ? "not set" : text; };
-    return "--" + name + " is " + shown(given->second) + " here and " + shown(value) +
-           " in the run";
+    return difference_text(name, given->second, value) + " in the run";
   }
   if (!own.data) return {};
   if (!own.data->part || own.data->text_id != 0) {

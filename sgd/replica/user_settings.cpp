@@ -1,5 +1,7 @@
 #include "sgd/replica/user_settings.hpp"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -14,6 +16,18 @@ constexpr std::size_t kMostMembers = 4096;
 std::string shortened(const std::string& text) {
   if (text.size() <= kLongestText) return text;
   return text.substr(0, kLongestText - 20) + "... " + text_id(text);
+}
+
+std::string difference_text(const std::string& name, const std::string& here,
+                            const std::string& there) {
+  // For these options, 0 stands for "not set", and cannot be typed.
+  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
+  const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
+  const auto shown = [&](const std::string& value) -> std::string {
+    if (value.empty() || (is_limit && value == "0")) return "not set";
+    return name == "max-time" ? value + "s" : value;
+  };
+  return "--" + name + " is " + shown(here) + " here and " + shown(there);
 }
 
 SettingTexts told_settings(const SettingTexts& given) {
@@ -36,8 +50,7 @@ std::string UserSettings::hear(Member member, SettingTexts given) {
   for (const auto& [name, value] : told_.at(self_)) {
     const auto other = texts.find(name);
     if (other == texts.end() || other->second == value) continue;
-    return "--" + name + " is " + value + " here and " + other->second +
-           " on a node that started before";
+    return difference_text(name, value, other->second) + " on a node that started before";
   }
   return {};
 }

@@ -12,6 +12,10 @@
 
 namespace hogwild::sgd {
 
+/// "--NAME is A here and B", with the values as you would type them.
+[[nodiscard]] std::string difference_text(const std::string& name, const std::string& here,
+                                          const std::string& there);
+
 /// The options that users gave on all members, before there is a run. They apply to all, whichever
 /// member creates the run.
 ///

@@ -47,6 +47,8 @@ BOOST_AUTO_TEST_CASE(a_member_that_started_later_is_told_how_it_contradicts) {
   BOOST_TEST(settings.hear(kLast, {{"epochs", "20"}}).empty());
   const std::string why = settings.hear(kFirst, {{"epochs", "20"}, {"train", "b.svm"}});
   BOOST_TEST(why == "--epochs is 5 here and 20 on a node that started before");
+  BOOST_TEST(difference_text("max-time", "1.5", "0") == "--max-time is 1.5s here and not set");
+  BOOST_TEST(difference_text("l1", "0.1", "0") == "--l1 is 0.1 here and 0");
 }
 
 BOOST_AUTO_TEST_CASE(what_this_members_data_were_not_loaded_for_is_left_to_a_member_that_has_them) {
