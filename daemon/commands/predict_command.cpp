@@ -116,6 +116,13 @@ int run_predict(const Options& options) {
     if (!recipe) return complain("predict", recipe.error().message(), kBadData);
     raw.recipe = std::move(*recipe);
   }
+  const std::string& label = options.learn.raw.label_column;
+  if (!label.empty()) {
+    if (!raw.recipe || raw.recipe->form != sgd::RawForm::kCsv) {
+      return complain("predict", "--label: the model was not trained on a table", kUsage);
+    }
+    raw.recipe->label_column = label;
+  }
   // A pipe has no name that shows its form. For a model of tables, assume a table.
   const bool is_piped_table =
       options.data == "-" && raw.recipe && raw.recipe->form == sgd::RawForm::kCsv;
@@ -179,6 +186,9 @@ int run_predict(const Options& options) {
     measure_numbers(tally->regression, facts);
   } else {
     measure_classes(std::move(*tally), predictor, classes, facts);
+  }
+  if (!label.empty() && facts["labelled_rows"].to_number<std::uint64_t>() == 0) {
+    say(stderr, "--label: no row has a value in a column \"{}\"\n", label);
   }
   if (*report == nullptr) return kDone;
   const auto reported = (*report)->commit(http::json_text(facts) + "\n");

@@ -19,6 +19,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/child_process.hpp"
+#include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/memory_allowance.hpp"
@@ -251,6 +252,7 @@ void print_start(const Job& job) {
   say(stdout, "starts from {}, {} weights that are not 0{}\n", job.initial->path,
       job.initial->model.nonzero_weights(),
       before ? fmt::format("; it counts as {} rows", *before) : "");
+  // Few rows cannot be summed up well in a model (docs/algorithm.md, "Training that continues").
   constexpr std::uint64_t kFewRows = 100'000;
   if (before && job.info.rows_learned() < kFewRows && !job.learn.forget) {
     say(stdout, "with so few rows, training on all files at once gives a better model\n");
@@ -410,7 +412,8 @@ void print_result(const Job& job, const Trained& trained, const Result& result) 
   } else {
     say(stdout, "objective {:.6f}, train accuracy {}", objective,
         http::percent_text(fit.accuracy(), "%"));
-    if (test) say(stdout, ", test accuracy {}", http::percent_text(test->accuracy(), "%"));
+    if (test)
+      say(stdout, ", test accuracy {}", highlighted(http::percent_text(test->accuracy(), "%")));
   }
   if (test && test->f1) {
     say(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
@@ -427,12 +430,6 @@ void print_result(const Job& job, const Trained& trained, const Result& result) 
       job.search.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
   if (const auto advice = sgd::advice_of(losses, result.measures, search); !advice.empty()) {
     say(stdout, "{}\n", advice);
-  }
-  // Few rows cannot be summed up well in a model (docs/algorithm.md, "Training that continues").
-  constexpr std::uint64_t kFewRows = 100'000;
-  if (job.info.settings.rows_before() && !job.learn.forget && job.info.rows_learned() < kFewRows) {
-    say(stdout, "--init: with only {} rows so far, training on all files at once may be better\n",
-        job.info.rows_learned());
   }
   const auto& labels = job.data.train->labels.labels;
   if (test) say(stdout, "{}", measures_text(result.measures, labels, result.notes.classes));

@@ -48,11 +48,12 @@ void show_quality(const http::NodeStatus& status, const http::ResultInfo& result
         http::kNoTestData, objective);
   } else if (result.rmse) {
     say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-        word(result.rmse), word(result.mae), decimals(result.r2, 4), word(result.mean_rmse),
-        objective);
+        highlighted(word(result.rmse)), word(result.mae), decimals(result.r2, 4),
+        word(result.mean_rmse), objective);
   } else {
     say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
-        percent_text(training.test_accuracy), decimals(training.test_loss, 5), objective);
+        highlighted(percent_text(training.test_accuracy)), decimals(training.test_loss, 5),
+        objective);
   }
   if (result.balanced_accuracy) {
     say(stdout, "measures   balanced accuracy {}{}\n", percent_text(result.balanced_accuracy),

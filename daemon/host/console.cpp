@@ -26,6 +26,10 @@ std::string_view variable(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+bool has_colours(int descriptor) {
+  return terminal_size(descriptor) && variable("NO_COLOR").empty();
+}
+
 constexpr int kPauseMs = 10;
 constexpr std::string_view kErase = "\r\x1b[K";
 
@@ -53,6 +57,10 @@ std::optional<TerminalSize> terminal_size(int descriptor) {
   return size;
 }
 
+std::string highlighted(const std::string& text) {
+  return has_colours(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
+}
+
 void redraw(std::string_view text, TerminalSize size) {
   // To the corner; each line and, at the end, erasing of what was there; so nothing flickers.
   std::string out = "\x1b[H";
@@ -69,7 +77,7 @@ Console::Console(std::filesystem::path file, bool is_shared)
     : file_(std::move(file)),
       descriptor_(file_.empty() ? own_standard_error() : -1),
       is_shared_(is_shared && terminal_size(descriptor_)),
-      has_colours_(terminal_size(descriptor_) && variable("NO_COLOR").empty()) {}
+      has_colours_(has_colours(descriptor_)) {}
 
 Console::~Console() {
   if (descriptor_ > STDERR_FILENO) ::close(descriptor_);

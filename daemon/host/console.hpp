@@ -18,6 +18,9 @@ struct TerminalSize {
 /// for files, pipes and terminals that cannot move the cursor (TERM is dumb or not set).
 [[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
 
+/// A main result for standard output: green on a terminal, unless NO_COLOR is set.
+[[nodiscard]] std::string highlighted(const std::string& text);
+
 /// Shows `text` on the terminal of standard output in place of what it showed: from its upper left
 /// corner, cut to its size.
 void redraw(std::string_view text, TerminalSize size);

@@ -4,6 +4,9 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
 #include <optional>
 
 #include "http/text.hpp"
@@ -21,7 +24,8 @@ const OptionSpec* nearest_option(const CommandSpec& command, std::string_view na
     if (!option.belongs_to(command.command)) continue;
     const auto distance = sgd::edit_distance(name.substr(0, 64), option.name);
     // A name as short as the distance has nothing in common with it.
-    if (distance < least && distance < option.name.size()) nearest = &option, least = distance;
+    if (distance < std::min({least, name.size(), option.name.size()}))
+      nearest = &option, least = distance;
   }
   return nearest;
 }
@@ -56,7 +60,14 @@ std::optional<std::string> scalar_text(const toml::node& node) {
   if (const auto* number = node.as_integer()) return fmt::format("{}", number->get());
   if (const auto* number = node.as_floating_point()) return fmt::format("{}", number->get());
   if (const auto* truth = node.as_boolean()) return truth->get() ? "true" : "false";
-  return std::nullopt;
+  const auto* list = node.as_array();
+  if (list == nullptr || list->empty()) return std::nullopt;
+  std::string numbers;  // such as the values of --lambda
+  for (const toml::node& element : *list) {
+    if (!element.is_number()) return std::nullopt;
+    numbers += (numbers.empty() ? "" : ",") + *scalar_text(element);
+  }
+  return numbers;
 }
 
 /// Gives `option` what a TOML key has; false if no option takes that kind of value.
@@ -130,7 +141,8 @@ namespace {
 
 /// Whether Kubernetes set the variable, to announce a service such as hogwild-http.
 bool is_service_link(std::string_view key, std::string_view value) {
-  return value.starts_with("tcp://") || key.find("_SERVICE_") != std::string_view::npos ||
+  return value.starts_with("tcp://") || value.starts_with("udp://") ||
+         key.find("_SERVICE_") != std::string_view::npos ||
          key.find("_PORT_") != std::string_view::npos;
 }
 
@@ -160,19 +172,23 @@ GivenByName read_environment(const CommandSpec& command, std::span<const std::st
 GivenByName read_config_file(const CommandSpec& command, const std::filesystem::path& path,
                              std::vector<std::string>& violations) {
   GivenByName given;
-  if (std::error_code error; std::filesystem::is_directory(path, error)) {
-    violations.push_back(fmt::format("--config {}: a directory, expected a file", path.string()));
+  constexpr std::size_t kLongest = 1 << 20;
+  std::string text(kLongest + 1, '\0');
+  std::ifstream file(path, std::ios::binary);  // It may be a pipe.
+  file.read(text.data(), std::ssize(text));
+  if (!file.eof()) {
+    violations.push_back(fmt::format("--config {}: {}", path.string(),
+                                     file ? "larger than 1 MiB" : std::strerror(errno)));
     return given;
   }
+  text.resize(static_cast<std::size_t>(file.gcount()));
   toml::table table;
   try {
-    table = toml::parse_file(path.string());
+    table = toml::parse(text);
   } catch (const toml::parse_error& error) {
     const auto place = error.source().begin;
-    violations.push_back(place.line == 0
-                             ? fmt::format("--config {}: {}", path.string(), error.description())
-                             : fmt::format("--config {}:{}:{}: {}", path.string(), place.line,
-                                           place.column, error.description()));
+    violations.push_back(fmt::format("--config {}:{}:{}: {}", path.string(), place.line,
+                                     place.column, error.description()));
     return given;
   }
   for (const auto& [key, node] : table) {
@@ -203,10 +219,11 @@ GivenByName given_options(const CommandSpec& command, GivenByName flags,
                           std::span<const std::string> environment,
                           std::vector<std::string>& violations) {
   auto variables = read_environment(command, environment, violations);
-  // --json and --format set one value, so a flag overrides both variables.
-  if (flags.contains("json") || flags.contains("format")) {
-    variables.erase("json");
-    variables.erase("format");
+  // Each pair is one choice, so a flag overrides both variables.
+  for (const auto& [one, other] : {std::pair("json", "format"), {"scores", "probabilities"}}) {
+    if (!flags.contains(one) && !flags.contains(other)) continue;
+    variables.erase(one);
+    variables.erase(other);
   }
   flags.merge(variables);  // which keeps what is there
   if (const auto config = flags.find("config"); config != flags.end() &&

@@ -41,7 +41,8 @@ constexpr OptionSpec kTable[] = {
      "Read raw data. csv: a table with a header. text: lines of LABEL<TAB>TEXT, or of TEXT alone. "
      "Caches need no --from.",
      into<&Options::learn, &LearnOptions::from>()},
-    {"label", "COLUMN", kLearning | kDataConvertCommand, {}, "the column named label",
+    {"label", "COLUMN", kLearning | kPredictCommand | kDataConvertCommand,
+     {}, "the column that the model was trained on, or else the one named label",
      "The column of a CSV table to predict: numbers, or names of classes.",
      hidden<read_value<std::string>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kLearning | kDataConvertCommand, {}, "found out from their values",
@@ -121,7 +122,7 @@ constexpr OptionSpec kTable[] = {
      into<&Options::folds>(), Range{2, 1000}},
     {"threads", "T", kThreaded, {}, "the CPUs that the process may use (affinity, cgroup)",
      "The highest number of worker threads. Small data use one. Do not use more threads than "
-     "CPUs: threads that wait for a CPU delay their updates, and the model gets worse.",
+     "CPUs: that is slower, and training gives a worse model.",
      into<&Options::learn, &LearnOptions::threads>(), Range{1, 1024}},
     {"instructions", "PATH", kLearning, "auto", {},
      "The instruction set of the training loops: auto, portable, avx2 or avx512. auto uses the "
@@ -315,7 +316,8 @@ constexpr OptionSpec kTable[] = {
      read_by<read_reason, &Options::reason>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
-     "0: warnings, the result and links. 1: also evaluations. 2: also members and elections. "
+     "0: warnings, the result and links. 1: also evaluations, and on the oldest node joins and "
+     "deaths. 2: also all changes of members, and elections. "
      "3: also rounds, and every send and receive.",
      into<&Options::log, &LogOptions::level>(), Range{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand, "text", {},

@@ -1,6 +1,8 @@
 #include "daemon/options/options.hpp"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -115,6 +117,7 @@ struct NamedFile {
   std::string flag;
   std::filesystem::path path;
   bool is_written = false;
+  std::string_view option{};  ///< empty for a word
 };
 
 std::vector<NamedFile> named_files(const CommandSpec& command, const GivenByName& given,
@@ -127,7 +130,7 @@ std::vector<NamedFile> named_files(const CommandSpec& command, const GivenByName
     if ((value != "FILE" && value != "DATA" && value != "MODEL") || from.texts.empty()) continue;
     const bool is_written = std::ranges::find(kWritten, name) != kWritten.end() ||
                             (name == "model" && command.command != kPredictCommand);
-    files.push_back({from.source, from.texts.back(), is_written});
+    files.push_back({from.source, from.texts.back(), is_written, name});
   }
   for (std::size_t i = 0; i < std::min(line.words.size(), command.positionals.size()); ++i) {
     const std::string_view word = command.positionals[i].value;
@@ -149,7 +152,26 @@ bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b
   return place_of(a) == place_of(b);
 }
 
-/// No output may destroy an input or another output, and standard input can be read once.
+/// Whether two inputs are one pipe, which can be read only once.
+bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b) {
+  const auto look_up = [](const std::filesystem::path& path, struct stat& facts) {
+    return (path == "-" ? ::fstat(STDIN_FILENO, &facts) : ::stat(path.c_str(), &facts)) == 0;
+  };
+  struct stat first {};
+  struct stat second {};
+  return look_up(a, first) && look_up(b, second) && S_ISFIFO(first.st_mode) &&
+         first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+}
+
+bool conflict(const NamedFile& a, const NamedFile& b) {
+  if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
+  if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
+  // A model may replace the one that it continues.
+  if (a.option == "init" && b.option == "model") return false;
+  return is_same_file(a.path, b.path);
+}
+
+/// No output may destroy an input or another output, and a pipe can be read once.
 void check_files(const std::vector<NamedFile>& files, Violations& violations) {
   for (auto file = files.begin(); file != files.end(); ++file) {
     constexpr std::array kForeign{".xlsx", ".xls", ".ods", ".parquet"};
@@ -159,12 +181,7 @@ void check_files(const std::vector<NamedFile>& files, Violations& violations) {
                                        file->flag, shown(file->path.string())));
     }
     for (auto other = files.begin(); other != file; ++other) {
-      const bool are_read = !file->is_written && !other->is_written;
-      const bool are_streams = file->path == "-" && other->path == "-";
-      if (are_streams ? file->is_written != other->is_written
-                      : are_read || !is_same_file(file->path, other->path)) {
-        continue;
-      }
+      if (!conflict(*other, *file)) continue;
       violations.push_back(fmt::format("{} and {} name the same file, '{}'; expected two files",
                                        other->flag, file->flag, shown(file->path.string())));
     }
@@ -345,7 +362,12 @@ std::expected<Options, UsageError> parse_command(const CommandSpec& command,
       }
     }
   }
+  const NodeMode flagged_mode = options.mode;
   apply_words(command, line, options, violations);
+  if (options.mode != flagged_mode && options.given.contains("mode") &&
+      options.given.at("mode") == "--mode") {
+    violations.push_back(fmt::format("'{}' and --mode differ; expected one mode", line.words[0]));
+  }
   check_required(command, given, violations);
   check_files(named_files(command, given, line), violations);
   complete(options);

@@ -24,7 +24,7 @@ constexpr std::string_view kSourceForms =
 using namespace std::string_view_literals;
 
 constexpr std::string_view kWorkbook =
-    "the file is a workbook; open it and save the sheet as \"CSV UTF-8\"";
+    "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
 constexpr std::string_view kUtf16 =
     "the text is UTF-16; convert it: iconv -f UTF-16 -t UTF-8 OLD >NEW";
 

@@ -10,6 +10,10 @@ $ node --epoch=3
 --epoch: unknown, did you mean --epochs?
 $ train --tran x
 --tran: unknown, did you mean --train?
+$ node -t
+-t: no option of hogwild node
+$ local async --mode sync
+'async' and --mode differ
 $ node --quux
 --quux: no option of hogwild node
 $ node -x
@@ -45,7 +49,7 @@ $ train --label y
 $ node --config /nonexistent/c.toml
 --config /nonexistent/c.toml:
 $ node --config /tmp
---config /tmp: a directory, expected a file
+--config /tmp: Is a directory
 
 # Values
 $ node --lambda abc
