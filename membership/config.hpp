@@ -8,7 +8,7 @@
 namespace hogwild::membership {
 
 // The times and counts of the protocol. They suit all networks, because timeouts follow measured
-// round trips. The comments say what each value affects.
+// round trips. The comments name what each value affects.
 
 // Probing. A shorter interval finds failures sooner and costs proportionally more while idle.
 inline constexpr Duration kProbeInterval = std::chrono::milliseconds(700);

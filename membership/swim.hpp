@@ -78,7 +78,7 @@ class Swim {
   void set_meta(std::vector<std::byte> meta, Instant now, Outbox& out);
   /// The same for what the others should dial.
   void set_gossip(Endpoint gossip, Instant now, Outbox& out);
-  /// Leaves the cluster, and tells up to 128 members directly. There are no probes afterwards. A
+  /// Leaves the cluster, and informs up to 128 members directly. There are no probes afterwards. A
   /// second call does nothing.
   void leave(Instant now, Outbox& out);
   /// Whether three other members, or all if there are fewer, have acknowledged the leave, or a

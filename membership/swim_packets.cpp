@@ -134,7 +134,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   }
 }
 
-/// Whether the sender took over the name of a dead member, as its introduction says.
+/// Whether the sender took over the name of a dead member, according to its introduction.
 bool Swim::is_heir(const std::vector<Claim>& claims, std::uint64_t sender,
                    std::uint64_t subject) const {
   const Member* holder = members().find(subject);

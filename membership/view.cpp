@@ -68,7 +68,7 @@ View::Outcome View::apply_to_self(const Claim& claim, const Context& context, Ou
   if (claim.state == MemberState::kLeft) {
     if (!std::exchange(expelled_, true)) {
       out.events.push_back({MemberEventType::kExpelled, table_.self(),
-                            "the other members consider this node gone for good"});
+                            "the other members consider this node gone forever"});
     }
     return Outcome::kAboutSelf;
   }

@@ -53,7 +53,7 @@ class View {
   /// A user declares that a suspect or dead member has left. Returns whether this changed anything.
   bool remove(std::uint64_t short_id, Instant now, Outbox& out);
   /// Whether an accusation of `subject` by `accuser` counts. The accuser must have been alive for
-  /// two seconds in this node's view: a node that hears nobody accuses all others, and is soon
+  /// two seconds in this node's view: a node that hears no member accuses all others, and is soon
   /// suspect itself. Accusations of this node always count, because it can refute them, and so do
   /// all while this node has just started.
   [[nodiscard]] bool may_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;

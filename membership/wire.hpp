@@ -28,7 +28,7 @@ namespace hogwild::membership {
 ///     Stream, one message each way
 ///       sync request  1 digest:8 count:4 summary*count claim*   the first claim is the sender's own `alive`
 ///       sync reply    2 sender:8 count:4 short_id*count claim*  ids of members whose full claim is wanted
-///       probe         3 target:8                         who is there? 0: the asker expects nobody in particular
+///       probe         3 target:8                         0: any process may answer
 ///       probe reply   4 sender:8
 ///     Summary         short_id:8 incarnation:4 state:1
 ///     Claim (to the end of the message, no count)
@@ -38,7 +38,7 @@ namespace hogwild::membership {
 ///       left          3 short_id:8 incarnation:4
 ///
 /// seq is chosen by the asker and echoed. digest is MemberTable::view_digest(). family is 4 or 6.
-/// The envelope says for which process a message is. Example, an idle ping of sequence 7:
+/// The envelope names the receiving process. Example, an idle ping of sequence 7:
 ///
 ///     01 | 07 00 00 00 | digest
 ///

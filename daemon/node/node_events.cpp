@@ -23,11 +23,9 @@ void lower_priority_of_this_thread() {
 
 /// Whether no member that is alive started before this one.
 bool is_oldest(const membership::MemberTable& members) {
-  const auto age = [](const membership::Member& member) {
-    return std::pair(member.profile.start_time_unix_ms, member.profile.id);
-  };
   return std::ranges::none_of(members.all(), [&](const membership::Member& other) {
-    return other.state == membership::MemberState::kAlive && age(other) < age(members.self());
+    return other.state == membership::MemberState::kAlive &&
+           started_before(other.profile, members.self().profile);
   });
 }
 

@@ -127,7 +127,7 @@ void NodeBackend::add_training(http::Exposition& out) const {
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(replica_info().pending_updates);
-  out.gauge("hogwild_lookahead_ratio", "Look-ahead of the workers, relative to its limit.")
+  out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
       .sample(base_.core->lookahead(Node::Clock::now()));
   out.gauge("hogwild_replica_divergence",
             "Datagrams that a live member has and this node has not applied.")

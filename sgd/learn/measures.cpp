@@ -16,7 +16,7 @@ double ratio(std::uint64_t part, std::uint64_t whole) {
   return whole == 0 ? 0.0 : static_cast<double>(part) / static_cast<double>(whole);
 }
 
-/// Classes that no row has or is said to be of do not count, but labels of sets do, as in
+/// Classes that are neither present nor predicted do not count, but labels of sets do, as in
 /// scikit-learn.
 template <typename Measure>
 double mean_over_labels(const Measures& measures, Measure measure) {

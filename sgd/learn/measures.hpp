@@ -24,8 +24,8 @@ inline constexpr std::size_t kMostConfusedClasses = 64;
 /// tp / (tp + fn); 0 where no row has the label.
 [[nodiscard]] double recall_of(const LabelCounts& counts);
 
-/// What a model says of labelled rows, beyond how often it is right: what an accuracy of 97 % hides
-/// where 97 % of the rows are of one class.
+/// Measures of a model besides its accuracy. An accuracy of 97 % means little if 97 % of the rows
+/// are of one class.
 ///
 /// Labels are in the order of a LabelEncoding: ascending, so that of two classes the second is the
 /// positive one. Labels that rows have and the model has not follow them: they are never predicted,
@@ -35,7 +35,7 @@ struct Measures {
   bool is_multilabel = false;
   std::vector<LabelCounts> labels{};  ///< one a label
   std::vector<float> unseen{};        ///< what the last of them are called: the model has them not
-  /// Of L classes, L at most kMostConfusedClasses: rows of class i that were said to be of class j
+  /// Of L classes, L at most kMostConfusedClasses: rows of class i that were predicted as class j
   /// at i·L + j. Else empty.
   std::vector<std::uint64_t> confusion{};
   /// Two classes: the probability that a positive row's score is above a negative one's, equal
@@ -82,7 +82,7 @@ class MeasureTally {
   MeasureTally() = default;
   MeasureTally(std::size_t labels, bool is_multilabel);
 
-  /// A row of classes: which it is, or kNoLabel, and which it was said to be.
+  /// Adds a row of the class `actual`, which may be kNoLabel.
   void add_decision(std::uint32_t actual, std::uint32_t predicted);
   /// The same of a row whose class the model has not.
   void add_unseen_class(float actual, std::uint32_t predicted);
@@ -108,7 +108,7 @@ class MeasureTally {
   std::uint64_t rows_ = 0;
   std::vector<LabelCounts> labels_;
   std::vector<std::uint64_t> confusion_;
-  /// Rows by a label that the model has not, and what they were said to be (sets of labels: 0).
+  /// Rows with a label that the model lacks, by label and prediction (0 for sets of labels).
   std::map<std::pair<float, std::uint32_t>, std::uint64_t> unseen_;
   std::vector<double> positive_scores_;
   std::vector<double> negative_scores_;

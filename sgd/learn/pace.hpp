@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// What the network thread and the workers tell each other about speed.
+/// The figures and signals about speed that the network thread and the workers share.
 ///
 /// Threads: the comment of each member names its writer. All are relaxed, because an old value only
 /// means slightly older settings.
@@ -27,7 +27,7 @@ struct Pace {
   /// Rows are wanted. Written by workers, taken back by the network thread.
   std::atomic<bool> wants_rows{false};
   /// Wakes the network thread, after wants_rows was set. Called by workers; must be callable from
-  /// any thread. Empty where nobody waits for it (one machine, no network).
+  /// any thread. Empty in `train`, which has no network thread.
   std::function<void()> wake;
 
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};

@@ -116,7 +116,7 @@ class PublishedSums {
     ref.store(sum, std::memory_order_relaxed);
     if (sum > kLargestSum || sum < -kLargestSum) overflowed_ = index;
   }
-  // Release: who reads the new number sees the sum that it counts.
+  // Release: a thread that reads the new number sees the sum that it counts.
   void count_change(std::uint32_t block) {
     const std::atomic_ref ref(version_[block]);
     ref.store(ref.load(std::memory_order_relaxed) + 1, std::memory_order_release);

@@ -26,7 +26,7 @@ bool RowQueue::push(RowRange range) {
   // Acquire: a slot is written again only after its consumer moved the head past it.
   if (tail - head_.load(std::memory_order_acquire) > mask_) return false;
   slots_[tail & mask_].store(range.first << kCountBits | range.count, std::memory_order_relaxed);
-  // Release: who sees the new tail sees the slot.
+  // Release: a consumer that sees the new tail sees the slot.
   tail_.store(tail + 1, std::memory_order_release);
   signal();
   return true;

@@ -241,7 +241,7 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
     wanted_part_ = 0;
     return std::nullopt;
   }
-  if (!has_parts_of(with_parts)) return std::nullopt;
+  if (!collect_parts(with_parts)) return std::nullopt;
   auto info = describe(std::move(*agreed));
   if (!info) return std::unexpected(info.error());
   info->id = RunId(own_.draw_id());
@@ -301,7 +301,7 @@ std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agr
 }
 
 // A run of private parts has constants of all of them; they are asked for one after the other.
-bool Admission::has_parts_of(const std::vector<PeerId>& members) {
+bool Admission::collect_parts(const std::vector<PeerId>& members) {
   if (!own_.data->part) return true;
   std::erase_if(parts_, [&](const auto& entry) {
     return std::ranges::find(members, entry.first) == members.end();

@@ -94,7 +94,7 @@ class Admission {
   [[nodiscard]] bool may_found(PeerId id, const Peer& peer, Instant now) const;
   [[nodiscard]] std::vector<PeerId> find_founders(std::uint32_t expected, Instant now) const;
   [[nodiscard]] bool follow_survey(const std::vector<PeerId>& surveyors);
-  [[nodiscard]] bool has_parts_of(const std::vector<PeerId>& members);
+  [[nodiscard]] bool collect_parts(const std::vector<PeerId>& members);
   [[nodiscard]] std::expected<RunInfo, std::string> describe(UserSettings::Agreed agreed) const;
 
   LocalMember& own_;

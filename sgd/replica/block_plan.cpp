@@ -29,7 +29,7 @@ std::uint64_t BlockPlan::block_count_of(std::uint64_t rows) {
 }
 
 BlockPlan::BlockPlan(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
-    : rows_(rows), seed_(seed), self_(self), block_count_(block_count_of(rows)) {
+    : rows_(rows), seed_(seed), own_key_(self), block_count_(block_count_of(rows)) {
   assert(rows > 0);
 }
 
@@ -44,7 +44,7 @@ void BlockPlan::start(std::uint64_t epoch, Sharers sharers) {
 
 void BlockPlan::set_sharers(Sharers sharers) {
   sharers_ = std::move(sharers);
-  sharers_[self_] = {first_epoch_, 0};
+  sharers_[own_key_] = {first_epoch_, 0};
 }
 
 void BlockPlan::begin_epoch(std::uint64_t epoch) {
@@ -53,7 +53,7 @@ void BlockPlan::begin_epoch(std::uint64_t epoch) {
   std::uint64_t members = 0;
   for (const auto& [member, sharer] : sharers_) {
     if (sharer.first_epoch > epoch) continue;
-    if (member == self_) rank = members;
+    if (member == own_key_) rank = members;
     ++members;
   }
   // Pieces go round: a member that is late may miss many short epochs, and those must not all lack
@@ -61,7 +61,7 @@ void BlockPlan::begin_epoch(std::uint64_t epoch) {
   const std::uint64_t turn = (rank + epoch) % members;
   piece_ = {block_count_ * turn / members, block_count_ * (turn + 1) / members};
   done_of_piece_ = 0;
-  order_ = members == 1 ? 1 : self_;
+  order_ = members == 1 ? 1 : own_key_;
 }
 
 // While members disagree about the roster, two pieces may overlap. Each member takes its blocks in
@@ -86,9 +86,9 @@ std::optional<BlockPlan::Block> BlockPlan::block_to_help_with(const BlockTally& 
   if (static_cast<double>(epoch_) < last_epochs_ || rows_ >= kManyRows) return std::nullopt;
   const auto end = static_cast<std::uint64_t>(last_epochs_);
   const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
-  while (looked_at_ < epochs * block_count_) {
-    const std::uint64_t epoch = end - epochs + looked_at_ / block_count_;
-    const std::uint64_t index = drawn_place(epoch, looked_at_++ % block_count_, block_count_);
+  while (help_position_ < epochs * block_count_) {
+    const std::uint64_t epoch = end - epochs + help_position_ / block_count_;
+    const std::uint64_t index = drawn_place(epoch, help_position_++ % block_count_, block_count_);
     const auto is_it = [&](const Block& own) { return own.epoch == epoch && own.index == index; };
     if (!tally.has(epoch, index) && std::ranges::none_of(taken_, is_it)) {
       return Block{epoch, index, true};
@@ -140,7 +140,7 @@ void BlockPlan::take_left_over(const BlockTally& tally,
                                std::optional<std::uint64_t> tallied) {
   std::uint64_t past = tallied.value_or(epoch());
   for (const auto& [member, sharer] : sharers_) {
-    if (member != self_) past = std::min(past, sharer.epoch);
+    if (member != own_key_) past = std::min(past, sharer.epoch);
   }
   for (; open_epoch_ < past; ++open_epoch_) {
     if (tally.keeps(open_epoch_)) take_left_over(open_epoch_, tally, share_of(open_epoch_));
@@ -161,14 +161,14 @@ void BlockPlan::take_left_over(std::uint64_t epoch, const BlockTally& tally, Sha
   }
 }
 
-std::vector<BlockPlan::Finished> BlockPlan::take_finished(std::uint64_t unfinished) {
-  std::vector<Finished> finished;
+std::vector<BlockPlan::FinishedBlock> BlockPlan::take_finished(std::uint64_t unfinished) {
+  std::vector<FinishedBlock> finished;
   for (; taken_.size() > unfinished; taken_.pop_front()) {
     const Block& block = taken_.front();
     finished.push_back({BlockTally::index_of(block.epoch, block.index, block_count_),
                         block.is_left_over ? BlockTally::kLeftOver : BlockTally::kOwn});
   }
-  std::ranges::sort(finished, {}, &Finished::index);
+  std::ranges::sort(finished, {}, &FinishedBlock::index);
   return finished;
 }
 

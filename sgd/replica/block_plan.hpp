@@ -64,13 +64,13 @@ class BlockPlan {
   void take_left_over(const BlockTally& tally,
                       const std::function<Share(std::uint64_t epoch)>& share_of,
                       std::optional<std::uint64_t> tallied = {});
-  struct Finished {
+  struct FinishedBlock {
     std::uint64_t index = 0;
     std::uint8_t times = 0;
   };
   /// Finished blocks since the last call, ascending, for BlockTally::add(). The last `unfinished`
   /// results of next() are not finished yet.
-  [[nodiscard]] std::vector<Finished> take_finished(std::uint64_t unfinished);
+  [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t unfinished);
 
   /// The first epoch with blocks of this member that are not trained or not reported yet.
   [[nodiscard]] std::uint64_t epoch() const;
@@ -103,7 +103,7 @@ class BlockPlan {
   // Fixed after construction.
   std::uint64_t rows_;
   std::uint64_t seed_;
-  std::uint64_t self_;
+  std::uint64_t own_key_;
   std::uint64_t block_count_;
   // Network thread only.
   Sharers sharers_;
@@ -114,7 +114,7 @@ class BlockPlan {
   std::uint64_t order_ = 0;          ///< the key of drawn_place() in epoch_
   std::uint64_t open_epoch_ = 0;     ///< the first one of which nothing was shared out
   double last_epochs_ = 0;           ///< see help_after(); 0: never
-  std::uint64_t looked_at_ = 0;      ///< blocks of the last two epochs, in order to help
+  std::uint64_t help_position_ = 0;  ///< among the blocks of the last two epochs
   std::deque<Block> next_;           ///< before what is left of piece_: put back, or left over
   std::deque<Block> taken_;          ///< by next(), and not reported yet
 };

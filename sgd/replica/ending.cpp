@@ -77,7 +77,7 @@ bool Ending::may_measure(Instant now) const {
   });
 }
 
-void Ending::measured(const EvaluationReport& report, const Evaluator::Outcome& outcome,
+void Ending::measured(const EvaluationReport& report, const Evaluator::Measured& outcome,
                       Instant now, RunOutbox& out) {
   if (run_.final_record) return;  // another member's arrived meanwhile
   Evaluator& evaluator = run_.evaluator;

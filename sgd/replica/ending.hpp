@@ -21,7 +21,7 @@ class Ending {
   /// Takes the next step of a member that has stopped. `is_fetching`: a state may be on its way.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
   /// This member has measured the last state, or the kept one that turned out to be better.
-  void measured(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
+  void measured(const EvaluationReport& report, const Evaluator::Measured& outcome, Instant now,
                 RunOutbox& out);
   /// Takes `record` if it counts. Of two records, which a partition can make, the one with more
   /// updates counts. No record replaces a state with clearly more. `kept` is the model that it

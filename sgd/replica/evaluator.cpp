@@ -35,7 +35,7 @@ EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsImage image, double 
   return {last_number_, kind != EvaluationKind::kRow, std::move(image), candidate()};
 }
 
-std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
+std::optional<Evaluator::Measured> Evaluator::complete(const EvaluationReport& report) {
   if (!current_ || report.number != current_->number ||
       report.candidate >= info_.candidate_count()) {
     return std::nullopt;
@@ -68,7 +68,7 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
     point.train_loss = history_.back().train_loss;
     point.train_accuracy = history_.back().train_accuracy;
   }
-  return Outcome{done.kind, point, std::move(done.image), history_.size() != done.rows};
+  return Measured{done.kind, point, std::move(done.image), history_.size() != done.rows};
 }
 
 bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {

@@ -46,14 +46,14 @@ class Evaluator {
   [[nodiscard]] EvaluationRequest begin(EvaluationKind kind, SumsImage image, double at_s);
 
   /// A finished evaluation.
-  struct Outcome {
+  struct Measured {
     EvaluationKind kind;
     HistoryPoint point;
     SumsImage image;
     bool is_overtaken;  ///< another member's row arrived meanwhile
   };
   /// Ends the evaluation that `report` answers. Returns nothing if that one is not under way.
-  [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
+  [[nodiscard]] std::optional<Measured> complete(const EvaluationReport& report);
 
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
   /// The candidate (Rule) that was best at the newest row.

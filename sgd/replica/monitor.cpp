@@ -25,7 +25,7 @@ void Monitor::on_tick(Instant now, RunOutbox& out) {
   run_.begin_evaluation(EvaluationKind::kRow, run_.replica.sums().image(), now, out);
 }
 
-void Monitor::row_measured(Evaluator::Outcome outcome, Instant now, RunOutbox& out) {
+void Monitor::row_measured(Evaluator::Measured outcome, Instant now, RunOutbox& out) {
   // After a stop, the final evaluation follows.
   if (run_.stop || outcome.is_overtaken) return;
   const RunSettings& settings = run_.info.settings;

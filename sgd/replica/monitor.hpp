@@ -19,7 +19,7 @@ class Monitor {
   /// Orders the stop at a limit, or begins an evaluation that is due if it is this member's turn.
   void on_tick(Instant now, RunOutbox& out);
   /// Adds the row that this member has measured, and stops the run if the row calls for it.
-  void row_measured(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
+  void row_measured(Evaluator::Measured outcome, Instant now, RunOutbox& out);
   /// Copies the newest rows from a status. Returns false if earlier ones are missing.
   /// REQUIRES: `from` is alive.
   [[nodiscard]] bool on_status(PeerId from, const Status& status, Instant now, RunOutbox& out);

@@ -23,8 +23,8 @@ bool Peer::has_any(OriginId origin, std::span<const SeqRange> ranges) const {
 
 bool Peer::is_fresh(Instant now) const { return now - heard_at < kFreshWord; }
 
-Peers::Change Peers::set(const std::vector<MemberView>& members, Instant now) {
-  Change change{.fresh = {}, .gone = std::exchange(live_, {})};
+Peers::Turnover Peers::set(const std::vector<MemberView>& members, Instant now) {
+  Turnover change{.fresh = {}, .gone = std::exchange(live_, {})};
   may_come_back_ = false;
   for (const MemberView& member : members) {
     auto known = change.gone.extract(member.id);

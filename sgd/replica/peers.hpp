@@ -56,12 +56,12 @@ struct Peer {
 /// Threads: network thread only.
 class Peers {
  public:
-  struct Change {
+  struct Turnover {
     std::vector<PeerId> fresh;
     std::map<PeerId, Peer> gone;
   };
   /// Sets the live and the lost members.
-  Change set(const std::vector<MemberView>& members, Instant now);
+  Turnover set(const std::vector<MemberView>& members, Instant now);
   /// This member is in `run` now, with these founders.
   void enter(RunId run, std::vector<PeerId> founders);
   /// Takes a status into account; returns false if a newer one was heard.

@@ -96,7 +96,7 @@ void Recovery::send_nacks(Instant now, RunOutbox& out) {
 }
 
 void Recovery::tidy(bool keeps_deltas, Instant now) {
-  if (!keeps_deltas) release_stable(now);
+  if (!keeps_deltas) forget_stable(now);
   run_.replica.forget_hearsay([this](OriginId origin) {
     return run_.own.peers.any_in_run([&](const Peer& peer) {
       return peer.status.origin == origin || peer.coverage.contains(origin);
@@ -107,7 +107,7 @@ void Recovery::tidy(bool keeps_deltas, Instant now) {
 
 // A datagram that every live member of the run has need not be kept, unless others are only cut
 // off.
-void Recovery::release_stable(Instant now) {
+void Recovery::forget_stable(Instant now) {
   const bool may_return = run_.resumed && now < run_.resumed->at + kLongestReturn;
   if (run_.own.peers.may_come_back() || may_return) return;
   const bool all_known = std::ranges::all_of(run_.own.peers, [&](const auto& entry) {
@@ -121,7 +121,7 @@ void Recovery::release_stable(Instant now) {
     for (const auto& [id, peer] : run_.own.peers.in_run()) {
       stable = std::min(stable, peer.contiguous(own.origin));
     }
-    run_.replica.release(own.origin, stable);
+    run_.replica.forget_through(own.origin, stable);
   }
 }
 

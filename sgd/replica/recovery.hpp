@@ -37,7 +37,7 @@ class Recovery {
 
  private:
   [[nodiscard]] PeerId source_of(const RepairRequest& request, Instant now);
-  void release_stable(Instant now);
+  void forget_stable(Instant now);
 
   JoinedRun& run_;
   bool has_mismatch_ = false;  ///< kDigestMismatch was reported

@@ -48,10 +48,10 @@ Retained::Kept::iterator Retained::drop(Kept::iterator at) {
   return kept_.erase(at);
 }
 
-void Retained::release(OriginId origin, std::uint64_t seq) {
+void Retained::forget_through(OriginId origin, std::uint64_t seq) {
   auto at = kept_.lower_bound({origin, 0});
   while (at != kept_.end() && at->first.first == origin && at->first.second <= seq) at = drop(at);
-  // One old datagram at the front would otherwise keep the entries of all released ones.
+  // One old datagram at the front would otherwise keep the entries of all forgotten ones.
   if (by_age_.size() > 2 * kept_.size() + kMostNamed) {
     std::erase_if(by_age_, [this](const Key& key) { return !kept_.contains(key); });
   }

@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// Datagrams that some member may still lack, kept to be sent again.
 ///
 /// Every node keeps the datagrams of all origins, up to a limit in bytes. If that is reached, the
-/// oldest ones go first. Datagrams that all live members have are released. Those of `is_held` go
+/// oldest ones go first. Datagrams that all live members have are forgotten. Those of `is_held` go
 /// last, and may take four times the limit. Memory comes from a pool.
 /// Invariant: bytes() <= the limit, or 4 times that with `is_held`.
 class Retained {
@@ -36,7 +36,7 @@ class Retained {
   /// The datagram, until the next call that is not const; empty when it is not kept (any more).
   [[nodiscard]] std::span<const std::byte> find(OriginId origin, std::uint64_t seq) const;
   /// Forgets an origin's datagrams up to and including `seq`.
-  void release(OriginId origin, std::uint64_t seq);
+  void forget_through(OriginId origin, std::uint64_t seq);
   /// Calls `visit(seq)` for each of an origin's datagrams, ascending.
   void for_each(OriginId origin, const auto& visit) const {
     for (auto it = kept_.lower_bound({origin, 0}); it != kept_.end() && it->first.first == origin;
@@ -62,7 +62,7 @@ class Retained {
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;
   Kept kept_{&pool_};
-  std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may name datagrams that were released
+  std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may name datagrams that were forgotten
 };
 
 }  // namespace hogwild::sgd

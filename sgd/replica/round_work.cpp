@@ -45,12 +45,12 @@ void RoundWork::begin(RoundBoard& board, Instant now) {
     most = {static_cast<std::uint64_t>(std::max(0.0, allowance)), false};
   }
   const std::vector<RowRange> rows = supply_.take(most.rows, now);
-  turn_ = {.round = next,
-           .is_bounded = most.is_bounded,
-           .begun = now,
-           .ends = run_.is_reproducible() ? Instant::max() : now + rounds.round_time()};
-  for (const RowRange& range : rows) turn_->rows += range.count;
-  run_.own.wake_at(turn_->ends);
+  shift_ = {.round = next,
+            .is_bounded = most.is_bounded,
+            .begun = now,
+            .ends = run_.is_reproducible() ? Instant::max() : now + rounds.round_time()};
+  for (const RowRange& range : rows) shift_->rows += range.count;
+  run_.own.wake_at(shift_->ends);
   board.open(rows);
 }
 
@@ -58,9 +58,9 @@ void RoundWork::begin(RoundBoard& board, Instant now) {
 void RoundWork::collect(RoundBoard& board, Instant now) {
   const std::vector<RowRange> left = board.left_over();
   supply_.put_back(left);
-  std::uint64_t done = turn_->rows;
+  std::uint64_t done = shift_->rows;
   for (const RowRange& range : left) done -= range.count;
-  if (const double seconds = seconds_between(turn_->begun, now); seconds > 0 && done > 0) {
+  if (const double seconds = seconds_between(shift_->begun, now); seconds > 0 && done > 0) {
     const double speed = static_cast<double>(done) / seconds;
     speed_ = speed_ > 0 ? 0.7 * speed_ + 0.3 * speed : speed;
   }
@@ -74,11 +74,11 @@ void RoundWork::work(OwnWork& own, RoundBoard& board, bool may_send, Instant now
     if (is_over) board.close();
     return;
   }
-  if (turn_) {
-    if (!std::exchange(turn_->is_collected, true)) collect(board, now);
+  if (shift_) {
+    if (!std::exchange(shift_->is_collected, true)) collect(board, now);
     // A part that is as large as it may be need not wait for the round's time.
-    if (!(is_over || turn_->is_bounded) || !may_send) return;
-    contribute(own, turn_->round, now, out);
+    if (!(is_over || shift_->is_bounded) || !may_send) return;
+    contribute(own, shift_->round, now, out);
     // This may have ended the round. The caller first gives the workers the new look-ahead.
     if (run_.is_reproducible()) return;
   }
@@ -86,7 +86,7 @@ void RoundWork::work(OwnWork& own, RoundBoard& board, bool may_send, Instant now
 }
 
 void RoundWork::contribute(OwnWork& own, std::uint64_t round, Instant now, RunOutbox& out) {
-  turn_.reset();
+  shift_.reset();
   supply_.publish(own, now, out);
   with_rounds(now, out,
               [&](Rounds& rounds, RunOutbox& wanted) { rounds.contributed(round, now, wanted); });

@@ -43,7 +43,7 @@ class RoundWork {
   void contribute(OwnWork& own, std::uint64_t round, Instant now, RunOutbox& out);
 
   /// When the time of the workers' round is over. Instant::max() if they are in none.
-  [[nodiscard]] Instant ends() const { return turn_ ? turn_->ends : Instant::max(); }
+  [[nodiscard]] Instant ends() const { return shift_ ? shift_->ends : Instant::max(); }
   /// The newest round that trained.
   [[nodiscard]] const RoundSummary& last() const { return last_; }
   /// Rounds that counted work of every member that trains, and of some only.
@@ -64,7 +64,7 @@ class RoundWork {
   void committed(Instant now, RunOutbox& out);
 
   /// The round that the workers are in.
-  struct Turn {
+  struct Shift {
     std::uint64_t round = 0;
     std::uint64_t rows = 0;
     bool is_bounded = false;  ///< see Limit
@@ -77,7 +77,7 @@ class RoundWork {
   RowSupply& supply_;
   Monitor& monitor_;
   Recovery& recovery_;
-  std::optional<Turn> turn_;
+  std::optional<Shift> shift_;
   double speed_ = 0;                           ///< rows per second
   std::map<OriginId, std::uint64_t> counted_;  ///< the last delta of each member in a round
   std::uint64_t examples_ = 0;                 ///< of the newest round's state

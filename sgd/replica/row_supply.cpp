@@ -50,7 +50,7 @@ void RowSupply::start(Instant now) {
   plan_.start(updates_before_ / run_.info.constants.rows, {});
 }
 
-// ── Who trains on what ──
+// ── Sharing the rows ──
 
 // Names make equal runs equal: they are known before a run, and the same in the next one.
 std::uint64_t RowSupply::key_of(PeerId peer) const {
@@ -189,7 +189,7 @@ void RowSupply::publish(OwnWork& own, Instant now, RunOutbox& out) {
   published_rows_ += rows;
   const std::uint32_t cells = run_.replica.sums().layout().cell_count();
   const auto finished = split_ ? split_->take_finished(rows) : plan_.take_finished(waiting_blocks_);
-  for (const BlockPlan::Finished& block : finished) {
+  for (const BlockPlan::FinishedBlock& block : finished) {
     if (run_.is_sharded()) continue;
     fresh.push_back({static_cast<std::uint32_t>(cells + block.index), block.times});
   }

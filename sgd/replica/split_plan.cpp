@@ -15,7 +15,7 @@ SplitPlan::SplitPlan(std::span<const std::uint64_t> segment_rows, bool is_shuffl
     : rows_(std::reduce(segment_rows.begin(), segment_rows.end())),
       is_shuffled_(is_shuffled),
       seed_(seed),
-      self_(self) {
+      own_key_(self) {
   assert(rows_ > 0);
   if (!is_shuffled)
     patience_ += kReadingPerRow * static_cast<std::int64_t>(std::ranges::max(segment_rows));
@@ -56,14 +56,14 @@ bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, 
   if (before != progress_ || !next_.empty() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
   const bool stands_still = now - progress_at_ > patience_;
-  others.insert(self_);
+  others.insert(own_key_);
   if (is_new_epoch || stands_still) {
     is_taken_.assign(block_count(), false);
   } else if (others == members_) {
     return false;
   }
   members_ = std::move(others);
-  deal(stands_still ? std::set{self_} : members_);
+  deal(stands_still ? std::set{own_key_} : members_);
   return true;
 }
 
@@ -71,11 +71,11 @@ bool SplitPlan::update(std::set<std::uint64_t> others, const BlockTally& tally, 
 // each epoch. Text may be sorted, so random groups of its segments are read side by side.
 void SplitPlan::deal(const std::set<std::uint64_t>& members) {
   const std::vector<std::uint64_t> owner = owners(members);
-  const std::uint64_t order = members.size() == 1 ? 0 : self_;  // as in BlockPlan::drawn_place()
+  const std::uint64_t order = members.size() == 1 ? 0 : own_key_;  // as in BlockPlan::drawn_place()
   const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
   std::map<std::uint64_t, const Segment*> own;  // by their places in this epoch
   for (std::size_t i = 0; i < segments_.size(); ++i) {
-    segments_[i].is_own = owner[i] == self_;
+    segments_[i].is_own = owner[i] == own_key_;
     const std::uint64_t place =
         is_shuffled_ ? (i + random % owner.size()) % owner.size() : mix64(random + i);
     if (segments_[i].is_own) own[place] = &segments_[i];
@@ -129,14 +129,14 @@ void SplitPlan::put_back(std::span<const RowRange> rows) {
   }
 }
 
-std::vector<BlockPlan::Finished> SplitPlan::take_finished(std::uint64_t rows) {
+std::vector<BlockPlan::FinishedBlock> SplitPlan::take_finished(std::uint64_t rows) {
   trained_rows_ += rows;
   std::set<std::uint64_t> indices;
   for (; !taken_.empty() && taken_.front().rows.count <= trained_rows_; taken_.pop_front()) {
     trained_rows_ -= taken_.front().rows.count;
     indices.insert(BlockTally::index_of(taken_.front().epoch, taken_.front().block, block_count()));
   }
-  std::vector<BlockPlan::Finished> finished;
+  std::vector<BlockPlan::FinishedBlock> finished;
   for (const std::uint64_t index : indices) finished.push_back({index, BlockTally::kOwn});
   return finished;
 }

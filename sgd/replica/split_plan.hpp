@@ -49,7 +49,7 @@ class SplitPlan {
   /// These results of next() were not trained on.
   void put_back(std::span<const RowRange> rows);
   /// Counts `rows` more as trained. Returns the blocks that this completes, ascending.
-  [[nodiscard]] std::vector<BlockPlan::Finished> take_finished(std::uint64_t rows);
+  [[nodiscard]] std::vector<BlockPlan::FinishedBlock> take_finished(std::uint64_t rows);
 
   [[nodiscard]] std::uint64_t block_count() const { return segments_.back().end_block; }
 
@@ -61,7 +61,7 @@ class SplitPlan {
     std::uint64_t end_block = 0;
     bool is_own = false;
   };
-  struct Taken {
+  struct TakenBlock {
     std::uint64_t epoch = 0;
     std::uint64_t block = 0;
     RowRange rows;
@@ -73,7 +73,7 @@ class SplitPlan {
   std::uint64_t rows_;
   bool is_shuffled_;
   std::uint64_t seed_;
-  std::uint64_t self_;
+  std::uint64_t own_key_;
   std::chrono::microseconds patience_ = kLongestStandstill;
 
   std::vector<Segment> segments_;
@@ -82,7 +82,7 @@ class SplitPlan {
   Instant progress_at_{};
   std::vector<std::uint64_t> next_;  ///< blocks to look at, the last one first
   std::vector<bool> is_taken_;       ///< by block, in this epoch
-  std::deque<Taken> taken_;          ///< and not finished yet
+  std::deque<TakenBlock> taken_;     ///< and not finished yet
   std::uint64_t trained_rows_ = 0;   ///< of taken_
 };
 

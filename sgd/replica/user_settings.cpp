@@ -39,10 +39,10 @@ SettingTexts told_settings(const SettingTexts& given) {
   return told;
 }
 
-UserSettings::UserSettings(Member self, RunSettings own, const SettingTexts& given)
+UserSettings::UserSettings(Seniority self, RunSettings own, const SettingTexts& given)
     : self_(self), own_(std::move(own)), own_given_(given), told_{{self, told_settings(given)}} {}
 
-std::string UserSettings::hear(Member member, SettingTexts given) {
+std::string UserSettings::hear(Seniority member, SettingTexts given) {
   // Members of a run only send it while others join.
   if (given.empty() || told_.contains(member) || told_.size() >= kMostMembers) return {};
   const SettingTexts& texts = told_.emplace(member, std::move(given)).first->second;

@@ -24,7 +24,7 @@ namespace hogwild::sgd {
 class UserSettings {
  public:
   /// Start time and id. The smaller pair belongs to the member that started first.
-  using Member = std::pair<std::uint64_t, PeerId>;
+  using Seniority = std::pair<std::uint64_t, PeerId>;
   enum class Standing : std::uint8_t {
     kCreates,  ///< lives, and has training data or still loads: may create a run itself
     kFollows,  ///< lives, and has none
@@ -35,11 +35,11 @@ class UserSettings {
     SettingTexts given;  ///< those of them that a user gave
   };
 
-  UserSettings(Member self, RunSettings own, const SettingTexts& given);
+  UserSettings(Seniority self, RunSettings own, const SettingTexts& given);
 
   /// Stores the options of another member. Returns a message if that member started earlier and
   /// this member's options contradict it.
-  [[nodiscard]] std::string hear(Member member, SettingTexts given);
+  [[nodiscard]] std::string hear(Seniority member, SettingTexts given);
   /// The settings for a run that this member creates. `is_possible` returns whether its data were
   /// loaded with these settings. Returns nothing if a member that started earlier must create the
   /// run.
@@ -48,10 +48,10 @@ class UserSettings {
       const std::function<bool(const RunSettings&)>& is_possible) const;
 
  private:
-  Member self_;
+  Seniority self_;
   RunSettings own_;
   SettingTexts own_given_;
-  std::map<Member, SettingTexts> told_;  ///< by all members, this one included
+  std::map<Seniority, SettingTexts> told_;  ///< by all members, this one included
 };
 
 /// The text of a setting in statuses. Long ones are shortened to their beginning and a hash, which

@@ -206,7 +206,7 @@ BOOST_FIXTURE_TEST_CASE(a_state_is_taken_if_nothing_is_lost_by_it, Cluster) {
   state.image.coverage.push_back({40, 1, {}});
   BOOST_TEST(recovery.take(state, 3, now, out));
   BOOST_TEST(run.examples() == 10U);  // the delta that it lacks is still kept here
-  run.replica.release(30, 2);
+  run.replica.forget_through(30, 2);
   state.image.coverage.push_back({50, 1, {}});
   BOOST_TEST(!recovery.take(state, 3, now, out));
   // No member that could merge was found in time, so the one with less gives in.

@@ -17,7 +17,7 @@ BOOST_AUTO_TEST_CASE(what_is_kept_is_found_until_it_is_released) {
   for (std::uint64_t seq = 1; seq <= 5; ++seq) ring.keep(1, seq, datagram);
   ring.keep(2, 1, datagram);
   BOOST_TEST(ring.bytes() == 6 * (100 + kMore));
-  ring.release(1, 3);
+  ring.forget_through(1, 3);
   BOOST_TEST(ring.find(1, 3).empty());
   BOOST_TEST(std::ranges::equal(ring.find(1, 4), datagram));
   BOOST_TEST(!ring.find(2, 1).empty());

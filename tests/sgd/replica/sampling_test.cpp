@@ -74,7 +74,7 @@ class Plans {
     std::map<std::uint64_t, std::uint64_t> blocks{};  ///< of its own that it did, by epoch
   };
   std::vector<Node> nodes_;
-  std::vector<std::pair<std::size_t, BlockPlan::Finished>> fresh_;
+  std::vector<std::pair<std::size_t, BlockPlan::FinishedBlock>> fresh_;
   BlockPlan::Sharers sharers_;
 };
 

@@ -12,9 +12,9 @@ namespace {
 
 using Standing = UserSettings::Standing;
 
-constexpr UserSettings::Member kFirst{10, 71};
-constexpr UserSettings::Member kSelf{20, 5};
-constexpr UserSettings::Member kLast{30, 1};
+constexpr UserSettings::Seniority kFirst{10, 71};
+constexpr UserSettings::Seniority kSelf{20, 5};
+constexpr UserSettings::Seniority kLast{30, 1};
 
 /// What is agreed where the first member has this standing, and data serve for 100 features at
 /// most.
