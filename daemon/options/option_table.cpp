@@ -82,21 +82,21 @@ constexpr OptionSpec kTable[] = {
      "overfits. Smaller values fit the training rows more closely, and need more epochs. It "
      "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. Of several values, the one "
      "with the smallest loss on the test rows is used, or with --cv on the rows left out.",
-     read_by<read_lambdas, &Options::learn, &LearnOptions::lambda>(), Range{0, 1000}},
+     read_by<read_lambdas, &Options::learn, &LearnOptions::lambda>(), Range{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Learn an intercept, which is not regularized. --bias=false leaves it out.",
      into<&Options::learn, &LearnOptions::bias>()},
     {"l1", "X", kLearning, "0", {},
      "L1 regularization: adds X*|w|_1 to the objective. Increase it to get fewer weights that are "
      "not 0. --lambda 0 leaves L1 alone.",
-     into<&Options::learn, &LearnOptions::l1>(), Range{0, 1000}},
+     into<&Options::learn, &LearnOptions::l1>(), Range{0, 1e6}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Count the loss of rows with label L W times (1=5, or no=1,yes=5). Increase it if the model "
      "misses too many rows of a class. balanced gives all classes the same total weight.",
      OptionTarget{add_class_weight, {}, true}},
     {"init", "MODEL", kLearning, {}, "zeros",
      "Continue to train this model, with new rows. It counts as much as the rows that it was "
-     "trained on. A model of LIBLINEAR does not know them, and counts as two epochs. Nodes that "
+     "trained on. Without --loss, a model of classes keeps its loss. A model of LIBLINEAR does not know them, and counts as two epochs. Nodes that "
      "load data themselves all need the same --init.",
      into<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",

@@ -100,8 +100,8 @@ Rule RunInfo::rule() const {
   for (double& value : lambda) {
     value = std::ldexp(value, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
   }
-  std::vector<float> square_unit = constants.column_factor;
-  for (float& factor : square_unit) factor *= factor;
+  std::vector<double> square_unit(constants.column_factor.begin(), constants.column_factor.end());
+  for (double& factor : square_unit) factor *= factor;
   double curvature = before;
   std::vector<float> metric =
       old_metric.empty()

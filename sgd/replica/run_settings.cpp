@@ -17,7 +17,7 @@ using Items = std::vector<std::pair<std::string, std::string>>;
 constexpr std::size_t kMostText = 4096;
 constexpr std::size_t kMostItems = 64;
 constexpr Interval kRoundLength{false, 20};  // of a synchronous run, by default
-constexpr double kLargestPenalty = 1000;     // of lambda and l1, as the command line has it
+constexpr double kLargestPenalty = 1e6;      // of lambda and l1, as the command line has it
 
 template <typename Number>
 std::string print(Number value) {

@@ -55,9 +55,9 @@ $ node --config /tmp
 $ node --lambda abc
 --lambda 'abc': expected a number such as 0.5 or 1e-4
 $ node --lambda -1
---lambda '-1': out of range, expected 0 to 1000
-$ node --l1 1001
---l1 '1001': out of range, expected 0 to 1000
+--lambda '-1': out of range, expected 0 to 1000000
+$ node --l1 2e6
+--l1 '2e6': out of range, expected 0 to 1000000
 $ train x --cv 3 --lambda 1,
 --lambda '1,': expected a number
 $ train x --cv 3 --lambda 1,1
