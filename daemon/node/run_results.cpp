@@ -251,9 +251,10 @@ void RunResults::print_result() {
   const auto rows = static_cast<double>(run.info()->trained_rows());
   const sgd::Measures& measures = record.result.measures;
   const bool is_numeric = sgd::is_numeric(run.info()->settings.loss);
+  const double rmse = measures.rows > 0 ? measures.regression.rmse : sgd::kUnknown;
   const std::string_view judged_by = is_numeric ? "test_rmse" : "test_accuracy";
   node_.log.event(LogLevel::kMinimal, "result",
-                  {{judged_by, is_numeric ? measures.regression.rmse : record.result.test_accuracy},
+                  {{judged_by, is_numeric ? rmse : record.result.test_accuracy},
                    {"test_loss", record.result.test_loss},
                    {"objective", record.result.objective},
                    {"updates", record.examples},

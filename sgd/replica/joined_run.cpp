@@ -162,8 +162,8 @@ std::string_view JoinedRun::met_stop_rule(Instant now) const {
     return "epochs";
   }
   if (settings.updates > 0 && examples() >= settings.updates) return "updates";
-  if (settings.max_time_s > 0 && elapsed_s(now) >= settings.max_time_s) return "max_time";
-  return {};
+  const bool is_late = settings.max_time_s > 0 && elapsed_s(now) >= settings.max_time_s;
+  return is_late && examples() > 0 ? "max_time" : "";  // a slow start must not leave an empty model
 }
 
 // Datagrams that no live member has are void.

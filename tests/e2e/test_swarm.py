@@ -46,6 +46,11 @@ class Undisturbed(SwarmTest):
             first, second, other = ((node.out / "model.bin").read_bytes() for node in nodes)
             self.assertTrue(first == second != other, more)
 
+    def test_a_time_limit_leaves_no_empty_model_and_an_unknown_error_is_not_zero(self):
+        node = self.start("node-1", "--train", TRAIN, "--loss", "squared", "--max-time", "1ms", "--rate", 1000)
+        node.assert_ends(0, "test_rmse=- ")
+        self.assertGreater(node.report()["result"]["updates"], 0)
+
     def test_a_repeatable_run_takes_in_a_peer(self):
         first = self.start("node-1", *DATA, "--threads", 1, "--seed", 3, "--max-time", "60s")
         first.await_own_updates()
