@@ -12,7 +12,7 @@ from sklearn.utils.metaestimators import available_if
 from sklearn.utils.multiclass import check_classification_targets
 from sklearn.utils.validation import _check_sample_weight, check_is_fitted
 
-from ._program import read_model, train
+from ._program import check_model, read_model, train
 
 try:
     from sklearn.utils.validation import validate_data
@@ -33,12 +33,13 @@ def _mix(bits):
     return bits
 
 
-def _merge_equal(X, labels, weights):
-    """Equal rows as one that has their weights together, sorted by a hash: neither repetition nor order changes what is learned."""
+def _repeated(X, labels, weights):
+    """Each row as often as its weight, sorted by a hash: neither whole weights nor the order then change the model."""
     entries = _mix((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
     hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _mix(labels.view(np.uint32).astype(np.uint64))
-    _, rows, place_of_row = np.unique(hashes, return_index=True, return_inverse=True)
-    return X[rows], labels[rows], np.bincount(place_of_row, weights)
+    order = hashes.argsort()
+    rows = order.repeat(weights[order].astype(int))
+    return X[rows], labels[rows], np.ones(len(rows))
 
 
 def _labels_of(classes):
@@ -100,8 +101,8 @@ class _LinearModel(BaseEstimator):
         ]
         if epochs is not None:
             options.append(f"--epochs={epochs}")
-        if X.shape[0] <= _FEW_ROWS:
-            X, labels, weights = _merge_equal(X, labels, weights)
+        if folds is None and weights.sum() <= _FEW_ROWS and np.all((weights > 0) & (weights % 1 == 0)):
+            X, labels, weights = _repeated(X, labels, weights)
         if X.nnz == 0:  # the intercept still learns, but the program wants one entry
             X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
         if folds is not None:
@@ -114,12 +115,12 @@ class _LinearModel(BaseEstimator):
 
     def save(self, path):
         """Writes the model as a file for `hogwild predict` and `--init`. Classes that are not numbers become 0, 1, 2 …"""
-        check_is_fitted(self)
+        check_is_fitted(self, "coef_")
         with open(path, "wb") as file:
             file.write(self._model)
 
     def _scores(self, X):
-        check_is_fitted(self)
+        check_is_fitted(self, "coef_")
         X = validate_data(self, X, accept_sparse="csr", dtype=np.float32, reset=False)
         coef = np.atleast_2d(self.coef_)
         if X.shape[1] > coef.shape[1]:  # a loaded model ends with the last feature that training saw
@@ -198,6 +199,7 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
         """A classifier with the model of a file: `model.bin` of a node, or of `hogwild train --model model.bin`."""
         with open(path, "rb") as file:
             model = file.read()
+        check_model(path)
         loss, labels, coef, intercept = read_model(model)
         classes = labels[::-1] if len(coef) == 1 else labels  # a single column scores for the first label
         if len(classes) == 0 or np.any(np.diff(classes) < 0):

@@ -57,10 +57,14 @@ def read_model(model, n_features=None):
     return loss, labels, coef, intercept
 
 
-def _run(command, verbose, **options):
-    """Raises the output of a command that fails: as a ValueError if its options or data are wrong."""
+def _run(arguments, verbose=False, **options):
+    """Runs the program. If it fails, raises its output: as a ValueError if its options or data are wrong."""
+    program = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
+    if not program:
+        raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
+    environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
     output = ""
-    with Popen(command, stdout=PIPE, stderr=STDOUT, text=True, errors="replace", **options) as process:
+    with Popen([program, *arguments], env=environment, stdout=PIPE, stderr=STDOUT, text=True, errors="replace", **options) as process:
         try:
             for line in process.stdout:
                 output += line
@@ -73,11 +77,15 @@ def _run(command, verbose, **options):
         raise (ValueError if process.returncode in (2, 3) else RuntimeError)(output.strip() or f"exit code {process.returncode}")
 
 
+def check_model(path):
+    """Raises a ValueError if the file is damaged."""
+    with tempfile.NamedTemporaryFile(buffering=0) as row:
+        row.write(b"1:1\n")
+        _run(["predict", f"--model={path}", f"--data={row.name}"])
+
+
 def train(rows, labels, weights, options, start=None, join=None, key_file=None, verbose=False):
     """Trains on this machine, or with the nodes that `join` leads to. Returns the model's bytes and the report."""
-    program = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
-    if not program:
-        raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, open(os.memfd_create("rows"), "wb") as file:
         write_rows(file, rows, labels, weights)
         options = [*options, f"--train=/dev/fd/{file.fileno()}", f"--log-level={int(verbose)}", "--exit-with-parent"]
@@ -89,6 +97,5 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
         else:
             command = ["node", f"--join={join}", "--join-timeout=30s", f"--out={directory}", "--http=127.0.0.1:0"]
             command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
-        environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
-        _run([program, *command, *options], verbose, env=environment, pass_fds=[file.fileno()])
+        _run([*command, *options], verbose, pass_fds=[file.fileno()])
         return Path(directory, "model.bin").read_bytes(), json.loads(Path(directory, "report.json").read_text())

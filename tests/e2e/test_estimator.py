@@ -111,6 +111,26 @@ class Estimator(SwarmTest):
         with self.assertRaisesRegex(ValueError, "classes that the first call did not name"):
             model.partial_fit(self.X[:2], ["a", "d"])
 
+    def test_a_small_table_of_few_different_rows_is_learned_in_one_pass_and_scored_by_its_rows(self):
+        draw = np.random.default_rng(0)
+        X = draw.integers(0, 2, (9000, 4))
+        y = X @ [2, -2, 1, 0] + draw.logistic(size=9000) > 0.5  # the best accuracy is 75 %
+        self.assertGreater(HogwildClassifier(random_state=0).partial_fit(X, y).score(X, y), 0.72)
+        self.assertGreater(HogwildClassifierCV(random_state=0).fit(X, y).scores_.min(), 0.7)
+
+    def test_a_column_of_tiny_values_and_a_large_alpha_do_no_harm(self):
+        X = np.c_[self.X, self.X[:, 0] * 1e-25]
+        self.assertGreater(HogwildClassifierCV(alphas=[1e-3, 1e4], random_state=0).fit(X, self.y).score(X, self.y), 0.6)
+
+    def test_a_damaged_model_file_is_refused(self):
+        file = self.directory / "model.bin"
+        HogwildClassifier(max_iter=1).fit(self.X, self.y).save(file)
+        content = bytearray(file.read_bytes())
+        content[-20] ^= 1
+        file.write_bytes(content)
+        with self.assertRaisesRegex(ValueError, "checksum"):
+            HogwildClassifier.load(file)
+
     def test_equal_weights_of_a_part_count_beside_other_parts(self):
         model = HogwildRegressor(random_state=0)
         for weight in [5, 1]:
