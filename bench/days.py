@@ -66,16 +66,20 @@ def main():
     parser.add_argument("--days", type=int, default=10)
     parser.add_argument("--lambda", dest="strength", type=float, default=1e-4)
     parser.add_argument("--solver", action="store_true")
+    parser.add_argument("--one-class", action="store_true", help="the last day has only its positive rows")
     options, flags = parser.parse_known_args()
     ways = {"hogwild": (by_program, options.hogwild, ["--loss", options.loss, *flags])}
     if options.solver:
         ways |= {"solver with sums": (by_solver, False), "solver with matrix": (by_solver, True)}
     for path in options.files:
         X, y = load_svmlight_file(path)
-        order = np.random.default_rng(0).permutation(len(y))
+        days = np.array_split(np.random.default_rng(0).permutation(len(y)), options.days)
+        if options.one_class:
+            days[-1] = days[-1][y[days[-1]] > 0]
+        every = np.concatenate(days)
         for name, (train, *more) in ways.items():
-            models = (train(X, y, np.array_split(order, days), options.strength, *more) for days in (1, options.days))
-            once, daily = (options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y).mean() for w in models)
+            models = (train(X, y, parts, options.strength, *more) for parts in ([every], days))
+            once, daily = (options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y)[every].mean() for w in models)
             print(f"{path}, {name}: {100 * (daily / once - 1):+.2f} %", flush=True)
 
 

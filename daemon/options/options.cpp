@@ -322,6 +322,7 @@ class Conflicts {
 
 /// Sets the defaults that depend on the command or on other options.
 void complete(Options& options) {
+  options.learn.is_loss_given = options.given.contains("loss");
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())

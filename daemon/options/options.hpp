@@ -88,6 +88,7 @@ struct LearnOptions {
   std::optional<sgd::RawForm> from{};  ///< of files, whatever their names end in
   sgd::RecipeOptions raw{};            ///< how a recipe is learned from raw data
   sgd::Loss loss = sgd::Loss::kHinge;
+  bool is_loss_given = false;
   std::vector<double> lambda{};  ///< one at least once parsed; several are to choose from
   double l1 = 0;
   sgd::ClassWeightSetting class_weight;

@@ -2,11 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <Eigen/Core>
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <iterator>
+#include <limits>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -69,50 +72,131 @@ void for_each_known(const sgd::RunConstants& constants, const std::vector<std::u
   }
 }
 
-/// The mean of (weight·ℓ′)², scaled, at `weights`, one per column.
-std::vector<double> mean_squared_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
-                                        const sgd::TrainingRows& rows) {
-  // The curvature of a square does not depend on the residuals.
-  if (sgd::is_numeric(rule.loss)) return {1.0};
-  const std::size_t columns = weights.column_count();
+/// What the first new rows show at the initial weights.
+struct Probe {
+  explicit Probe(const sgd::Weights& weights)
+      : mean_square(Eigen::ArrayXd::Zero(weights.column_count())),
+        sum(mean_square),
+        absolute_sum(mean_square),
+        square_sum(mean_square),
+        predicted(mean_square),
+        mean_row(weights.w.size() / weights.column_count()) {}
+
+  /// Of weight·ℓ′, with each column against the rest, scaled as in training.
+  Eigen::ArrayXd mean_square;
+  /// Of the slopes of the loss by the score of each column.
+  Eigen::ArrayXd sum, absolute_sum, square_sum;
+  Eigen::ArrayXd predicted;  ///< the share of the rows that each column is predicted for
+  std::vector<double> mean_row;
+};
+
+/// −∂L/∂s of a row of one of several classes. `alone` has the slopes against the rest.
+Eigen::ArrayXd slopes_of_classes(sgd::Loss loss, Eigen::ArrayXd score, Eigen::Index own,
+                                 const Eigen::ArrayXd& alone) {
+  if (loss == sgd::Loss::kLogistic) {
+    const Eigen::ArrayXd odds = (score - score.maxCoeff()).exp();
+    Eigen::ArrayXd slopes = -odds / odds.sum();
+    slopes[own] += 1;
+    return slopes;
+  }
+  const double own_score = std::exchange(score[own], -std::numeric_limits<double>::infinity());
+  Eigen::Index rival = 0;
+  const auto margin = static_cast<float>(own_score - score.maxCoeff(&rival));
+  Eigen::ArrayXd slopes = static_cast<double>(sgd::kAgainstTheRest) * alone;
+  slopes[own] += static_cast<double>(sgd::negative_derivative(loss, margin));
+  slopes[rival] -= static_cast<double>(sgd::negative_derivative(loss, margin));
+  return slopes;
+}
+
+/// REQUIRES: the loss is one for classes.
+Probe probe_of(const sgd::Weights& weights, const sgd::Rule& rule, const sgd::TrainingRows& rows,
+               bool has_one_class_per_row) {
+  const std::uint32_t columns = weights.column_count();
   const std::uint64_t count = std::min(rows.row_count(), kMostProbed);
-  std::vector<double> sums(columns);
-  std::vector<double> score(columns);
-  std::vector<float> sign(columns);
+  Probe probe(weights);
+  Eigen::ArrayXd score, sign(columns), slopes(columns), class_weight(columns);
   for (std::uint64_t row = 0; row < count; ++row) {
-    score = weights.bias;
+    score = Eigen::ArrayXd::Map(weights.bias.data(), columns);
     const auto features = rows.features(row);
     const auto values = rows.values(row);
     for (std::size_t i = 0; i < features.size(); ++i) {
-      for (std::size_t c = 0; c < columns; ++c) {
-        score[c] += static_cast<double>(values[i]) * weights.w[features[i] * columns + c];
-      }
+      const auto value = static_cast<double>(values[i]);
+      score += value * Eigen::ArrayXd::Map(&weights.w[std::size_t{features[i]} * columns], columns);
+      probe.mean_row[features[i]] += value / static_cast<double>(count);
     }
-    const double counts = rows.weights().empty() ? 1.0
-                                                 : static_cast<double>(rows.weights()[row]) /
-                                                       rows.labels().mean_weight();
-    if (columns == 1) {
-      sign[0] = rows.sign(row);
-    } else {
-      std::fill(sign.begin(), sign.end(), -1.0F);
-      for (const std::uint32_t c : rows.positives(row)) sign[c] = 1.0F;
+    sign = columns == 1 ? static_cast<double>(rows.sign(row)) : -1.0;
+    if (columns > 1) {
+      for (const std::uint32_t c : rows.positives(row)) sign[c] = 1.0;
     }
-    for (std::size_t c = 0; c < columns; ++c) {
-      const sgd::ClassWeight weight =
-          rule.class_weight.empty() ? sgd::ClassWeight{} : rule.class_weight[c];
-      const auto slope =
-          counts * static_cast<double>(
-                       (sign[c] > 0 ? weight.positive : weight.negative) *
-                       sgd::negative_derivative(rule.loss, sign[c] * static_cast<float>(score[c])));
-      sums[c] += slope * slope;
+    for (std::uint32_t c = 0; c < columns; ++c) {
+      const auto weight = rule.class_weight.empty() ? sgd::ClassWeight{} : rule.class_weight[c];
+      class_weight[c] = static_cast<double>(sign[c] > 0 ? weight.positive : weight.negative);
+      const auto margin = static_cast<float>(sign[c] * score[c]);
+      slopes[c] = sign[c] * static_cast<double>(sgd::negative_derivative(rule.loss, margin));
     }
+    const double row_weight = rows.weights().empty() ? 1.0
+                                                     : static_cast<double>(rows.weights()[row]) /
+                                                           rows.labels().mean_weight();
+    probe.mean_square += (row_weight * class_weight * slopes).square();
+    if (Eigen::Index own = 0; has_one_class_per_row && sign.maxCoeff(&own) > 0) {
+      slopes = slopes_of_classes(rule.loss, score, own, slopes);
+      class_weight.setConstant(class_weight[own]);
+    }
+    const double least = has_one_class_per_row ? score.maxCoeff() : 0.0;
+    probe.predicted += (score >= least).cast<double>() / static_cast<double>(count);
+    slopes *= row_weight * class_weight;
+    probe.sum += slopes;
+    probe.absolute_sum += slopes.abs();
+    probe.square_sum += slopes.square();
   }
-  const double scale = rule.loss_scale;
-  const double unevenness = sgd::unevenness_of(rows.labels());
-  for (double& sum : sums) {
-    sum /= static_cast<double>(std::max<std::uint64_t>(1, count)) * scale * scale * unevenness;
+  probe.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
+                       sgd::unevenness_of(rows.labels());
+  return probe;
+}
+
+/// The √A with which old rows resist new rows that all pull the score of `column` in one direction,
+/// as rows of one class do. 0 if the new rows are balanced. See docs/algorithm.md, "Training that
+/// continues".
+double hold_against_shift(const Probe& probe, const sgd::Weights& weights, const sgd::Rule& rule,
+                          std::uint32_t column) {
+  // Found by trial on text and tables (bench/days.py --one-class).
+  constexpr double kCurvature = 0.7;
+  constexpr double kChance = 4;  // standard deviations
+  constexpr double kBalanced = 0.05;
+  constexpr double kFewAcross = 0.02;
+  const double pull = std::abs(probe.sum[column]) - kChance * std::sqrt(probe.square_sum[column]);
+  if (!(pull > kBalanced * probe.absolute_sum[column])) return 0;
+  const double one_sidedness = (pull / probe.absolute_sum[column] - kBalanced) / (1 - kBalanced);
+  // Old rows resist only near the border between classes. They do not resist a class that they
+  // lack.
+  const double share = probe.predicted[column];
+  const double curvature = kCurvature * std::min(1.0, std::min(share, 1 - share) / kFewAcross);
+  double softness = rule.has_bias ? 1 / sgd::kBiasHold : 0;
+  double most = 0x1p26;  // A and the sums need room to grow
+  for (std::size_t j = 0; j < probe.mean_row.size(); ++j) {
+    const double w = std::abs(weights.w[j * weights.column_count() + column]);
+    if (w == 0) continue;  // the old rows do not have this feature
+    const auto metric = static_cast<double>(rule.metric[j]);
+    softness += probe.mean_row[j] * probe.mean_row[j] / metric;
+    most = std::min(most, sgd::PublishedSums::kLargestSum / 8 * sgd::kSumUnit / (w * metric));
   }
-  return sums;
+  return std::min(most, one_sidedness * curvature * rule.initial_examples * softness);
+}
+
+/// See StartingPoint::squared_slope.
+std::vector<double> squared_slopes(const sgd::Weights& weights, const sgd::RunInfo& info,
+                                   const sgd::TrainingRows& rows) {
+  // The curvature of a square does not depend on the residuals.
+  if (sgd::is_numeric(info.settings.loss)) return {1.0};
+  const sgd::Rule rule = info.rule();
+  const bool has_classes = weights.column_count() > 1 && !info.constants.labels.is_multilabel;
+  const Probe probe = probe_of(weights, rule, rows, has_classes);
+  std::vector<double> slopes(probe.mean_square.begin(), probe.mean_square.end());
+  for (std::uint32_t c = 0; c < slopes.size() && info.settings.rows_before() > 0U; ++c) {
+    const double hold = hold_against_shift(probe, weights, rule, c);
+    slopes[c] = std::max(slopes[c], hold * hold / rule.initial_curvature);
+  }
+  return slopes;
 }
 
 /// Whether `weights` have more than twice the loss of a model that knows nothing.
@@ -181,6 +265,7 @@ DataResult<std::shared_ptr<const InitialModel>> load_initial_model(LearnOptions&
                    model->is_numeric() ? "it predicts numbers; expected --loss squared or huber"
                                        : "it predicts classes; expected a --loss for classes");
   }
+  if (!learn.is_loss_given && model->loss && !model->is_numeric()) learn.loss = *model->loss;
   // The weights only fit rows that are scaled and numbered like the old ones.
   if (!model->recipe.empty()) {
     if (const auto option = option_against(model->recipe, learn); !option.empty()) {
@@ -244,10 +329,10 @@ DataResult<void> add_initial(const InitialModel& initial, const sgd::RunSettings
         "the model of --init is worse on these rows than no model; if columns or labels have "
         "changed, train on all files again, or use --forget");
   }
-  auto slopes = mean_squared_slopes(weights, rule, data.train->rows);
-  sgd::StartingPoint start{std::move(weights), std::move(slopes)};
+  sgd::StartingPoint start{std::move(weights), {}};
   add_state(model.state, map, constants, start);
   info.old_metric = start.metric;
+  start.squared_slope = squared_slopes(start.weights, info, data.train->rows);
   if (!sgd::image_of(start, info.rule())) {
     return refused(
         kBadData, initial.path,

@@ -21,6 +21,7 @@ struct InitialModel {
 
 /// Reads the model of --init, or returns null without --init. Its labels become those of the run,
 /// unless --labels is given. The new rows may lack some of its labels and features.
+/// The loss of a model of classes replaces the default one.
 /// Sets learn.recipe_text to the recipe of --recipe or of the model.
 /// Errors: an unusable file (exit code 3); options that contradict the model's recipe (2).
 [[nodiscard]] DataResult<std::shared_ptr<const InitialModel>> load_initial_model(

@@ -93,7 +93,8 @@ class Days(Rows):
             self.train(self.write(f"day-{number}.svm", day), *start, *arguments)
             start = ["--init", self.model]
 
-    def test_ten_days_are_as_good_as_all_at_once(self):
+    @staticmethod
+    def table_lines():
         draw = random.Random(1)
         strengths = [draw.gauss(0, 1) for _ in range(40)]
         lines = []
@@ -101,6 +102,38 @@ class Days(Rows):
             features = sorted(draw.sample(range(40), 8))
             label = 1 if sum(strengths[j] for j in features) + draw.gauss(0, 2) > 0 else -1
             lines.append(f"{label} " + " ".join(f"{j + 1}:0.35" for j in features) + "\n")
+        return lines
+
+    def test_a_day_of_one_class_counts_only_as_much_as_its_rows(self):
+        lines = self.table_lines()
+        for label, more in ("1", []), ("-1", ["--epochs", 1]):
+            days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
+            everything = self.write("all.svm", days[0] + days[1])
+            self.train(everything, *more)
+            expected = self.objective(everything)
+            self.train_days(days, *more)
+            self.assertLess(self.objective(everything), 1.02 * expected, label)
+
+    def test_a_day_of_one_of_three_classes_does_not_displace_the_others(self):
+        draw = random.Random(1)
+
+        def day(classes, rows):  # each class prefers a third of 60 features
+            return [f"{k} " + " ".join(f"{j}:1" for j in sorted({*draw.sample(range(1, 61), 10), *draw.sample(range(k, 61, 3), 4)})) + "\n"
+                    for k in draw.choices(classes, k=rows)]
+        mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
+        for loss in "hinge", "logistic":
+            self.train_days([mixed, single], "--loss", loss, "--epochs", 5)
+            self.assertLess(self.predicted(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
+
+    def test_a_model_keeps_its_loss_unless_another_is_given(self):
+        rows = self.write("rows.svm", ["1 1:1\n", "-1 2:1\n"] * 10)
+        self.train(rows, "--loss", "logistic")
+        for more, code in ([], 0), (["--loss", "hinge"], 3):
+            self.train(rows, "--init", self.model, *more)
+            self.assertEqual(run("predict", rows, "--model", self.model, "--probabilities").returncode, code)
+
+    def test_ten_days_are_as_good_as_all_at_once(self):
+        lines = self.table_lines()
         everything = self.write("all.svm", lines)
         self.train(everything)
         expected = self.objective(everything)
