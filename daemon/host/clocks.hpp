@@ -11,6 +11,13 @@ namespace hogwild::daemon {
   return floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
 }
 
+/// The date of a moment of the steady clock.
+[[nodiscard]] inline http::WallTime wall_time(std::chrono::steady_clock::time_point then) {
+  // Rounded once, so that each answer has the same time.
+  const auto ago = std::chrono::steady_clock::now() - then;
+  return floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - ago);
+}
+
 inline constexpr http::Clocks kClocks{[] { return std::chrono::steady_clock::now(); }, wall_now};
 
 }  // namespace hogwild::daemon

@@ -71,12 +71,6 @@ void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
   result.roc_auc = known(measures.roc_auc);
 }
 
-http::WallTime wall_time(membership::Instant then) {
-  // Rounded once, so that each answer has the same time.
-  const auto ago = std::chrono::steady_clock::now() - then;
-  return floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - ago);
-}
-
 }  // namespace
 
 http::HistoryRow NodeBackend::row_of(const sgd::HistoryPoint& point) const {
