@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdlib>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,12 @@ namespace hogwild::http {
   const auto head = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(head.size() + 1, text.size()));
   return head;
+}
+
+/// The value of an environment variable. Empty if it is not set.
+[[nodiscard]] inline std::string_view variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
 }
 
 /// Replaces each byte that is not part of valid UTF-8 (RFC 3629) with U+FFFD.

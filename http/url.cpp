@@ -8,7 +8,6 @@
 #include <boost/asio/ip/network_v4.hpp>
 #include <boost/asio/ip/network_v6.hpp>
 #include <charconv>
-#include <cstdlib>
 #include <initializer_list>
 
 #include "http/numbers.hpp"
@@ -234,8 +233,7 @@ bool is_listed(const std::string& host, std::string_view list) {
 /// Name and value of the first variable that is set and not empty. Both are empty if none is.
 std::pair<std::string_view, std::string_view> first_set(std::initializer_list<const char*> names) {
   for (const char* const name : names) {
-    const char* const value = std::getenv(name);
-    if (value != nullptr && *value != '\0') return {name, value};
+    if (!variable(name).empty()) return {name, variable(name)};
   }
   return {};
 }

@@ -17,12 +17,12 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/child_process.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
+#include "daemon/host/process.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"

@@ -6,7 +6,6 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <exception>
 #include <fstream>
 #include <new>
@@ -20,6 +19,7 @@
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/options/options.hpp"
+#include "http/text.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -105,11 +105,10 @@ int run(const Options& options) {
 
 /// Looks for `--log-format json` before all options are understood: errors of these are JSON, too.
 bool wants_json(const std::vector<std::string>& given) {
-  const char* const variable = std::getenv("HOGWILD_LOG_FORMAT");
   const auto named = std::ranges::find(given, "--log-format");
   return std::ranges::find(given, "--log-format=json") != given.end() ||
          (named != given.end() && named + 1 != given.end() && named[1] == "json") ||
-         (variable != nullptr && std::string_view(variable) == "json");
+         http::variable("HOGWILD_LOG_FORMAT") == "json";
 }
 
 int run_command_line(int count, char** arguments) {

@@ -16,13 +16,13 @@
 #include <thread>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/child_process.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
+#include "daemon/host/process.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/training/checkpoint_file.hpp"
 #include "daemon/training/initial_model.hpp"
@@ -186,7 +186,6 @@ int run_node(Options options) {
   const auto watch = watch_memory();
   if (options.learn.exits_with_parent) end_with_parent();
   RunView view(options);
-  auto service = ServiceManager::from_environment();
   auto log = Logging::open(options.log);
   if (!log) return complain("node", log.error(), kUsage);
   KeyRing keys;
@@ -218,8 +217,8 @@ int run_node(Options options) {
   }
   std::unique_ptr<Node> node;
   try {
-    node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint),
-                                  std::move(service), **log, std::move(*initial));
+    node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), **log,
+                                  std::move(*initial));
   } catch (const std::exception& error) {
     (*log)->drain();
     return complain("node", error.what(), kFailed);

@@ -18,13 +18,13 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/child_process.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
+#include "daemon/host/process.hpp"
 #include "daemon/host/version.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "daemon/report/run_files.hpp"

@@ -11,7 +11,6 @@
 #include <cerrno>
 #include <climits>
 #include <cstdio>
-#include <cstdlib>
 #include <string>
 #include <utility>
 
@@ -21,10 +20,7 @@
 namespace hogwild::daemon {
 namespace {
 
-std::string_view variable(const char* name) {
-  const char* const value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
+using http::variable;
 
 bool has_colours(int descriptor) {
   return terminal_size(descriptor) && variable("NO_COLOR").empty();

@@ -46,9 +46,9 @@ std::optional<std::filesystem::path> runtime_directory() {
     if (!is_private(directory)) return std::nullopt;
     return directory;
   };
-  const char* const given = std::getenv("XDG_RUNTIME_DIR");
+  const std::string given(http::variable("XDG_RUNTIME_DIR"));
   const std::filesystem::path usual =
-      given != nullptr && *given == '/' ? given : fmt::format("/run/user/{}", ::geteuid());
+      given.starts_with('/') ? given : fmt::format("/run/user/{}", ::geteuid());
   if (is_private(usual)) {
     if (auto directory = make_private(usual / "hogwild")) return directory;
   }

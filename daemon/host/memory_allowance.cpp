@@ -9,7 +9,6 @@
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
-#include <cstdlib>
 #include <fstream>
 #include <limits>
 #include <mutex>
@@ -21,6 +20,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
+#include "http/text.hpp"
 #include "sgd/data/source.hpp"
 
 namespace hogwild::daemon {
@@ -66,8 +66,7 @@ std::uint64_t left_in_group(const std::filesystem::path& group) {
 
 std::filesystem::path or_temporary(std::filesystem::path directory) {
   if (!directory.empty()) return directory;
-  const char* const temporary = std::getenv("TMPDIR");
-  return temporary == nullptr || *temporary == '\0' ? "/var/tmp" : temporary;
+  return http::variable("TMPDIR").empty() ? "/var/tmp" : http::variable("TMPDIR");
 }
 
 /// The memory of this process, without the files that it has mapped.

@@ -1,28 +1,43 @@
 #pragma once
 
+#include <sys/eventfd.h>
+
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
+#include <cerrno>
 #include <functional>
+#include <system_error>
+#include <utility>
 
 namespace hogwild::daemon {
 
 /// Lets any thread wake the network thread without a lock: an eventfd.
 class WakeSignal {
  public:
-  explicit WakeSignal(boost::asio::io_context& context);
+  explicit WakeSignal(boost::asio::io_context& context)
+      : descriptor_(context), handle_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+    if (handle_ < 0) throw std::system_error(errno, std::generic_category(), "eventfd");
+    descriptor_.assign(handle_);
+  }
 
   /// Calls `on_wake` on the network thread after one or several raise().
-  void start(std::function<void()> on_wake);
-  /// From any thread; one system call.
-  void raise();
-  void close();
+  void start(std::function<void()> on_wake) {
+    auto on_ready = [this, on_wake = std::move(on_wake)](boost::system::error_code error) mutable {
+      if (error) return;
+      eventfd_t count = 0;
+      ::eventfd_read(handle_, &count);
+      on_wake();
+      start(std::move(on_wake));
+    };
+    descriptor_.async_wait(boost::asio::posix::stream_descriptor::wait_read, std::move(on_ready));
+  }
+  /// From any thread; one system call. It fails only if the signal is raised already.
+  void raise() { ::eventfd_write(handle_, 1); }
+  void close() { descriptor_.close(); }
 
  private:
-  void wait();
-
   boost::asio::posix::stream_descriptor descriptor_;
-  int handle_;
-  std::function<void()> on_wake_;
+  const int handle_;
 };
 
 }  // namespace hogwild::daemon

@@ -54,10 +54,9 @@ std::chrono::nanoseconds time_asleep() {
 
 // ── Start ──
 
-Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
-           ServiceManager service, Logging& log, std::shared_ptr<const InitialModel> initial)
-    : base_(std::move(options), log, std::move(service),
-            membership::NodeId::from_words(random_word(), random_word())),
+Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
+           std::shared_ptr<const InitialModel> initial)
+    : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
       backend_(std::make_unique<NodeBackend>(*this)),
       keys_(base_,
             [this](KeyRing loaded) {
@@ -158,7 +157,7 @@ int Node::run() {
   waiting_.begin(ports_.seeds());
   signals_.wait();
   data_.load(base_.run().options().settings);
-  base_.service.tell("READY=1\nSTATUS=" + base_.options.http_url());
+  notify_systemd("READY=1\nSTATUS=" + base_.options.http_url());
   feed_watchdog();
   keys_.begin();
   checkpoints_.begin();
@@ -311,9 +310,9 @@ void Node::close_all() {
 
 // Only while this thread takes its turns: a node that hangs is started again by its manager.
 void Node::feed_watchdog() {
-  const auto interval = base_.service.watchdog_interval();
+  const auto interval = watchdog_interval();
   if (!interval) return;
-  base_.service.tell("WATCHDOG=1");
+  notify_systemd("WATCHDOG=1");
   base_.after(*interval, [this] { feed_watchdog(); });
 }
 

@@ -32,8 +32,8 @@ class Node {
  public:
   /// Opens the sockets; throws std::exception with a sentence for the user if that fails.
   /// `checkpoint`: what --state has of a run. `initial`: what --init names, or null.
-  Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
-       ServiceManager service, Logging& log, std::shared_ptr<const InitialModel> initial);
+  Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
+       std::shared_ptr<const InitialModel> initial);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;

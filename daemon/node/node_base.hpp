@@ -14,7 +14,7 @@
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/logging.hpp"
-#include "daemon/host/service_manager.hpp"
+#include "daemon/host/process.hpp"
 #include "daemon/node/node_core.hpp"
 #include "daemon/options/options.hpp"
 
@@ -27,9 +27,8 @@ namespace hogwild::daemon {
 struct NodeBase {
   using Clock = std::chrono::steady_clock;
 
-  NodeBase(NodeOptions node_options, Logging& node_log, ServiceManager manager,
-           membership::NodeId node_id)
-      : options(std::move(node_options)), log(node_log), service(std::move(manager)), id(node_id) {}
+  NodeBase(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
+      : options(std::move(node_options)), log(node_log), id(node_id) {}
   ~NodeBase() {
     background.stop();
     background.join();
@@ -39,7 +38,6 @@ struct NodeBase {
 
   NodeOptions options;
   Logging& log;
-  ServiceManager service;
   const membership::NodeId id;
   const Instant started_at = Clock::now();
   boost::asio::io_context context{1};
@@ -61,7 +59,7 @@ struct NodeBase {
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (std::exchange(is_leaving, true)) return;
     log.event(LogLevel::kMembership, "leave_begins", {{"why", why}});
-    service.tell("STOPPING=1");
+    notify_systemd("STOPPING=1");
     core->leave(Clock::now(), outbox);
   }
   /// Leaves, because this node cannot continue.

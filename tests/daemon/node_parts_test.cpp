@@ -56,7 +56,7 @@ struct Alone : TemporaryDirectory {
   static Instant now() { return NodeBase::Clock::now(); }
 
   std::unique_ptr<Logging> log = Logging::open({.file = path() / "log"}).value();
-  NodeBase base{{}, *log, ServiceManager("", {}), membership::NodeId::from_words(1, 2)};
+  NodeBase base{{}, *log, membership::NodeId::from_words(1, 2)};
   RunData data{base, nullptr};
 };
 

@@ -2,8 +2,12 @@
 
 #include <sys/types.h>
 
+#include <chrono>
 #include <functional>
+#include <optional>
+#include <string_view>
 
+/// This process among others: its children, its parent, and systemd.
 namespace hogwild::daemon {
 
 /// Starts a process that does `work` and exits with what that returns. The kernel ends it when this
@@ -13,5 +17,12 @@ namespace hogwild::daemon {
 
 /// Has the kernel send SIGTERM to this process when its parent ends, even if it is killed.
 void end_with_parent();
+
+/// Sends lines such as `READY=1` to the socket in NOTIFY_SOCKET, if there is one (sd_notify(3)). If
+/// a message is lost, the time limits of systemd apply.
+void notify_systemd(std::string_view lines);
+
+/// The interval for `WATCHDOG=1`: half of systemd's limit. Nothing if this process has no limit.
+[[nodiscard]] std::optional<std::chrono::microseconds> watchdog_interval();
 
 }  // namespace hogwild::daemon
