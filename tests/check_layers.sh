@@ -39,7 +39,7 @@ forbid 'only daemon/ may read a clock, ask for randomness, or log' \
   '([Cc]lock|clock_type)::now|random_device|spdlog' membership sgd http
 # What waits, expires or is measured must not follow an operator who sets the clock: only dates for people do.
 if found=$(lines_of daemon http membership sgd | grep -E 'system_clock::now|CLOCK_REALTIME|gettimeofday' |
-  grep -vE '^daemon/(host/clocks\.hpp|node/node\.cpp):'); then
+  grep -v '^daemon/host/clocks\.hpp:'); then
   printf 'the wall clock is read where no date is shown:\n%s\n' "$found"
   broken=1
 fi

@@ -37,6 +37,11 @@ pid_t start_child(const std::function<int()>& work) {
   ::_exit(exit_code);
 }
 
+std::string host_name() {
+  char name[256] = {};
+  return ::gethostname(name, sizeof name - 1) == 0 ? name : "";
+}
+
 void notify_systemd(std::string_view lines) {
   const std::string_view name = http::variable("NOTIFY_SOCKET");
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};

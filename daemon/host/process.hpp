@@ -5,9 +5,10 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
 
-/// This process among others: its children, its parent, and systemd.
+/// This process among others: its children, its parent, its machine and systemd.
 namespace hogwild::daemon {
 
 /// Starts a process that does `work` and exits with what that returns. The kernel ends it when this
@@ -17,6 +18,9 @@ namespace hogwild::daemon {
 
 /// Has the kernel send SIGTERM to this process when its parent ends, even if it is killed.
 void end_with_parent();
+
+/// The name of this machine. Empty if it has none.
+[[nodiscard]] std::string host_name();
 
 /// Sends lines such as `READY=1` to the socket in NOTIFY_SOCKET, if there is one (sd_notify(3)). If
 /// a message is lost, the time limits of systemd apply.

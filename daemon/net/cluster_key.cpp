@@ -107,6 +107,12 @@ void wipe(std::span<std::byte> bytes) { ::OPENSSL_cleanse(bytes.data(), bytes.si
 
 std::string key_id_text(std::uint16_t id) { return fmt::format("{:04x}", id); }
 
+std::string ids_text(const KeyRing& keys, std::string_view separator) {
+  std::vector<std::string> ids;
+  for (const ClusterKey& key : keys) ids.push_back(key_id_text(key.id));
+  return fmt::to_string(fmt::join(ids, separator));
+}
+
 std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
   KeyRing ring;
   for (std::size_t number = 1; !text.empty(); ++number) {
@@ -190,10 +196,8 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   if (const auto written = write_file(path, text, 0600); !written) {
     return std::unexpected(written.error());
   }
-  std::vector<std::string> ids;
-  for (const ClusterKey& key : *keys) ids.push_back(key_id_text(key.id));
-  return fmt::format("{} encrypts with {} and decrypts with {}", path.string(), ids.front(),
-                     fmt::join(ids, ", "));
+  return fmt::format("{} encrypts with {} and decrypts with {}", path.string(),
+                     key_id_text(keys->front().id), ids_text(*keys, ", "));
 }
 
 }  // namespace hogwild::daemon

@@ -55,6 +55,7 @@ inline constexpr std::size_t kMostKeys = 6;
 
 /// Four hex digits.
 [[nodiscard]] std::string key_id_text(std::uint16_t id);
+[[nodiscard]] std::string ids_text(const KeyRing& keys, std::string_view separator);
 
 /// Reads one key per line (base64 of 32 bytes). Skips empty lines and comment lines (#).
 /// Error: a sentence with the line, never with the key.

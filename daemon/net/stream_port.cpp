@@ -14,7 +14,7 @@
 #include <boost/beast/core/tcp_stream.hpp>
 #include <list>
 
-#include "daemon/net/socket_address.hpp"
+#include "daemon/net/addresses.hpp"
 #include "http/lookup.hpp"
 
 namespace hogwild::daemon {

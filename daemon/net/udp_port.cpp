@@ -13,7 +13,7 @@
 #include <random>
 #include <utility>
 
-#include "daemon/net/socket_address.hpp"
+#include "daemon/net/addresses.hpp"
 
 namespace hogwild::daemon {
 namespace {

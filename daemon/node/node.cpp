@@ -1,14 +1,18 @@
 #include "daemon/node/node.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <random>
 
+#include "daemon/host/clocks.hpp"
 #include "daemon/host/exit_code.hpp"
+#include "daemon/host/process.hpp"
 #include "daemon/host/version.hpp"
 #include "daemon/node/node_backend.hpp"
 #include "daemon/node/run_options.hpp"
@@ -27,17 +31,6 @@ std::uint64_t random_word() {
   return std::uint64_t{device()} << 32U | device();
 }
 
-std::uint64_t unix_ms() {
-  return static_cast<std::uint64_t>(
-      std::chrono::duration_cast<milliseconds>(std::chrono::system_clock::now().time_since_epoch())
-          .count());
-}
-
-std::string host_name() {
-  char name[256] = {};
-  return ::gethostname(name, sizeof name - 1) == 0 ? name : "";
-}
-
 /// How long this host was suspended since it started: what the boot clock counts and the monotonic
 /// clock does not.
 std::chrono::nanoseconds time_asleep() {
@@ -50,6 +43,15 @@ std::chrono::nanoseconds time_asleep() {
   return boot - read(CLOCK_MONOTONIC);
 }
 
+/// The terminal that this node was started from. -1 if the node should survive it (nohup).
+int find_terminal() {
+  struct sigaction hang_up {};
+  ::sigaction(SIGHUP, nullptr, &hang_up);
+  if (hang_up.sa_handler == SIG_IGN) return -1;
+  const int terminal = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
+  return terminal >= 0 ? terminal : STDERR_FILENO;
+}
+
 }  // namespace
 
 // ── Start ──
@@ -58,22 +60,13 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
            std::shared_ptr<const InitialModel> initial)
     : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
       backend_(std::make_unique<NodeBackend>(*this)),
-      keys_(base_,
-            [this](KeyRing loaded) {
-              const auto told = meta(loaded);
-              base_.core->set_keys(std::move(loaded), told, Clock::now(), base_.outbox);
-            }),
       data_(base_, initial),
       results_(base_, checkpoints_, [this] { backend_->tell_finished(); }),
+      terminal_(find_terminal()),
       asleep_(time_asleep()) {
   open_ports();
   claim_places();
-  const std::string init = initial ? initial->start : "";
-  NodeCoreOptions core = core_options(std::move(keys));
-  core.run = run_options(base_.options, init, random_word());
-  // Giving data and states leaves the other half of the link to training.
-  core.run.donor_bytes_per_second = core.most_bytes_per_second / 2;
-  base_.core = std::make_unique<NodeCore>(std::move(core), base_.started_at);
+  create_core(std::move(keys), initial ? initial->start : "");
   if (checkpoint) base_.run().offer_checkpoint(std::move(*checkpoint));
 }
 
@@ -124,42 +117,32 @@ void Node::claim_places() {
 
 Node::~Node() = default;
 
-NodeCoreOptions Node::core_options(KeyRing keys) {
+void Node::create_core(KeyRing keys, const std::string& initial) {
   NodeCoreOptions core;
   core.self.id = base_.id;
   core.self.name = base_.options.name;
   core.self.gossip = ports_.address();
-  core.self.start_time_unix_ms = unix_ms();
-  core.self.meta = meta(keys);
+  core.self.start_time_unix_ms = static_cast<std::uint64_t>(wall_now().time_since_epoch().count());
+  core.self.meta = ports_.meta(keys);
   core.cluster = base_.options.cluster;
   core.keys = std::move(keys);
   core.most_bytes_per_second = static_cast<double>(base_.options.bandwidth_bits_per_second) / 8;
   core.random_seed = random_word();
-  return core;
-}
-
-std::vector<std::byte> Node::meta(const KeyRing& keys) const {
-  // Behind a router that maps the gossip port to another one, no other port can be reached: deltas
-  // come to the gossip socket then, and membership has to share it.
-  const bool is_mapped = base_.options.advertise && base_.options.advertise->port != 0 &&
-                         base_.options.advertise->port != base_.options.gossip.port;
-  const std::uint16_t data_port = is_mapped ? base_.options.advertise->port : ports_.data().port();
-  MemberMeta meta{data_port, base_.options.http.text(), std::string(version()), {}};
-  for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
-  return encode_meta(meta);
+  core.run = run_options(base_.options, initial, random_word());
+  // Giving data and states leaves the other half of the link to training.
+  core.run.donor_bytes_per_second = core.most_bytes_per_second / 2;
+  base_.core = std::make_unique<NodeCore>(std::move(core), base_.started_at);
 }
 
 int Node::run() {
-  tell_start();
+  log_start();
   ports_.start();
-  ports_.find_seeds(host_name());
-  peers_.recall(ports_.seeds());
-  waiting_.begin(ports_.seeds());
-  signals_.wait();
+  seeds_.begin();
+  waiting_.begin();
+  wait_for_signal();
   data_.load(base_.run().options().settings);
   notify_systemd("READY=1\nSTATUS=" + base_.options.http_url());
   feed_watchdog();
-  keys_.begin();
   checkpoints_.begin();
   // A turn follows each handler, so that no change of the core can be forgotten.
   do {
@@ -173,7 +156,7 @@ int Node::run() {
   return base_.exit_code;
 }
 
-void Node::tell_start() {
+void Node::log_start() {
   if (base_.options.on_start) base_.options.on_start(base_.options);
   const auto& self = base_.members().self().profile;
   base_.log.event(LogLevel::kMinimal, "started",
@@ -254,20 +237,29 @@ void Node::reload() {
   if (const auto loaded = backend_->server().load_certificate(); !loaded) {
     base_.log.warning("certificate_kept", {{"reason", loaded.error()}});
   }
-  keys_.reload();
+  ports_.reload_keys();
 }
 
-void Node::on_signal(int signal) {
-  if (signal == SIGINT) {
-    // The others go on without this node, or it goes on itself with --state. Else the model so far
-    // is the result.
-    const sgd::Replica* const replica = base_.run().replica();
-    if (base_.options.state.empty() && replica != nullptr && replica->sums().examples() > 0 &&
-        base_.members().counts().live() == 1 && backend_->request_stop("interrupted")) {
-      base_.exit_code = kInterrupted;
-      base_.options.on_finish = OnFinish::kExit;
-      return;
-    }
+// SIGHUP reloads, unless the terminal is gone. A second SIGINT ends the process at once.
+void Node::wait_for_signal(bool is_interrupted) {
+  signals_.async_wait([this, is_interrupted](const boost::system::error_code& error, int signal) {
+    if (error) return;
+    if (signal == SIGINT && is_interrupted) ::_exit(kInterrupted);
+    const bool has_hung_up = ::isatty(terminal_) == 0 && errno == EIO;
+    signal == SIGHUP && !has_hung_up ? reload() : end_on(signal);
+    wait_for_signal(is_interrupted || signal == SIGINT);
+  });
+}
+
+void Node::end_on(int signal) {
+  // The others continue without this node, or it continues later with --state. Otherwise the model
+  // so far is the result.
+  const sgd::Replica* const replica = base_.run().replica();
+  if (signal == SIGINT && base_.options.state.empty() && base_.is_alone() && replica != nullptr &&
+      replica->sums().examples() > 0 && backend_->request_stop("interrupted")) {
+    base_.exit_code = kInterrupted;
+    base_.options.on_finish = OnFinish::kExit;
+    return;
   }
   const std::string_view name = signal == SIGINT   ? "SIGINT"
                                 : signal == SIGHUP ? "SIGHUP"

@@ -1,21 +1,21 @@
 #pragma once
 
+#include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "daemon/node/checkpoints.hpp"
-#include "daemon/node/key_watch.hpp"
 #include "daemon/node/node_base.hpp"
 #include "daemon/node/node_ports.hpp"
 #include "daemon/node/node_training.hpp"
-#include "daemon/node/remembered_peers.hpp"
 #include "daemon/node/run_data.hpp"
 #include "daemon/node/run_results.hpp"
-#include "daemon/node/signals.hpp"
+#include "daemon/node/seeds.hpp"
 #include "daemon/node/waiting.hpp"
 
 namespace hogwild::daemon {
@@ -48,14 +48,14 @@ class Node {
   // node.cpp: start, turns, end
   void open_ports();
   void claim_places();
-  [[nodiscard]] NodeCoreOptions core_options(KeyRing keys);
-  [[nodiscard]] std::vector<std::byte> meta(const KeyRing& keys) const;
-  void tell_start();
+  void create_core(KeyRing keys, const std::string& initial);
+  void log_start();
   void take_turn();
   void arm_timer();
   void carry_out();
   void reload();
-  void on_signal(int signal);
+  void wait_for_signal(bool is_interrupted = false);
+  void end_on(int signal);
   void check_end(Instant now);
   void close_all();
   void feed_watchdog();
@@ -72,14 +72,15 @@ class Node {
   // Parts
   NodePorts ports_{base_};
   std::unique_ptr<NodeBackend> backend_;
-  Signals signals_{base_.context, [this] { reload(); }, [this](int signal) { on_signal(signal); }};
-  KeyWatch keys_;
-  RememberedPeers peers_{base_};
+  Seeds seeds_{base_, ports_};
   RunData data_;
-  Waiting waiting_{base_, data_};
+  Waiting waiting_{base_, seeds_, data_};
   NodeTraining training_{base_, ports_};
   Checkpoints checkpoints_{base_};
   RunResults results_;
+  // Signals
+  int terminal_;  ///< found before signals_ replaces the handler of SIGHUP
+  boost::asio::signal_set signals_{base_.context, SIGTERM, SIGINT, SIGHUP};
   // Turns
   boost::asio::steady_timer timer_{base_.context};
   std::optional<Instant> armed_for_;  ///< when timer_ ends, while it runs

@@ -359,7 +359,7 @@ http::Done NodeBackend::request_leave() {
 }
 
 http::Done NodeBackend::request_join(const HostPort& peer) {
-  if (node_.ports_.seeds().add(peer)) return {};
+  if (node_.seeds_.add(peer)) return {};
   return refused(Problem::kConflict, "too many addresses to join are waiting already");
 }
 

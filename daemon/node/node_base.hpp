@@ -52,6 +52,7 @@ struct NodeBase {
 
   [[nodiscard]] sgd::Run& run() const { return core->run(); }
   [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
+  [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
   /// Begins to leave the cluster. The process then exits with `code`.
   void leave(int code, std::string_view why) {

@@ -47,7 +47,7 @@ void Node::on_member_event(const membership::MemberEvent& event) {
                    {"evidence", event.evidence}});
   results_.note_change({http::iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->tell_member(event, name);
-  peers_.save();
+  seeds_.save_members();
   if (event.type == Type::kNameConflict) {
     base_.log.warning(
         "name_in_use",

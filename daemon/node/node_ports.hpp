@@ -1,15 +1,13 @@
 #pragma once
 
-#include <memory>
+#include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <stdexcept>
 
-#include "daemon/net/own_address.hpp"
-#include "daemon/net/seed_finder.hpp"
 #include "daemon/net/stream_port.hpp"
 #include "daemon/net/udp_port.hpp"
 #include "daemon/node/node_base.hpp"
-#include "daemon/node/traffic_log.hpp"
 
 namespace hogwild::daemon {
 
@@ -22,34 +20,59 @@ struct PortInUse : std::runtime_error {
   std::string_view option;
 };
 
-/// The sockets between this node's core and other nodes. Threads: network thread only.
+/// How other nodes reach this one: its sockets, its address and its keys.
+/// Threads: network thread only.
 class NodePorts {
  public:
-  explicit NodePorts(NodeBase& node) : node_(node), traffic_log_(node.log) {}
+  explicit NodePorts(NodeBase& node) : node_(node) {}
 
   /// Binds to --gossip. Throws PortInUse, or another exception with a sentence for the user.
   void open();
-  /// Passes all that arrives to the core from now on.
+  /// Passes all that arrives to the core from now on, and watches --key-file.
   void start();
-  /// Begins to join the addresses of --join. `host` is the name of this machine.
-  void find_seeds(const std::string& host);
+  /// Asks the node at `seed` for its members.
+  void join(const Endpoint& seed);
   void send(NodeOutbox& wanted);
-  void log_traffic(Instant now) { traffic_log_.tell(now); }
+  /// Logs what was sent and received, unless that has just been done.
+  void log_traffic(Instant now);
+  /// Reads --key-file again. If it is unusable, the keys stay: a typo must not cut a node off.
+  void reload_keys();
   void close();
 
-  [[nodiscard]] const Endpoint& address() const { return address_->get(); }
+  /// The address for other nodes, as far as open() could find it.
+  [[nodiscard]] const Endpoint& address() const { return address_; }
+  /// The MemberMeta of this node with these keys.
+  [[nodiscard]] Bytes meta(const KeyRing& keys) const;
   [[nodiscard]] const UdpPort& gossip() const { return *gossip_port_; }
   [[nodiscard]] const UdpPort& data() const { return *data_port_; }
-  [[nodiscard]] SeedFinder& seeds() { return *seeds_; }
 
  private:
+  /// The datagrams of one direction since the last line of the log. A line for each one would cost
+  /// more than the datagram.
+  struct Burst {
+    std::uint64_t datagrams = 0;
+    std::uint64_t bytes = 0;
+    std::optional<Endpoint> peer;  ///< Empty if there were several.
+
+    void add(const Endpoint& with, std::size_t count, std::size_t size) {
+      peer = datagrams == 0 || peer == with ? std::optional(with) : std::nullopt;
+      datagrams += count;
+      bytes += size;
+    }
+  };
+  void find_address();
+  void watch_keys();
+
   NodeBase& node_;
-  std::unique_ptr<StreamPort> streams_;
-  std::unique_ptr<UdpPort> gossip_port_;
-  std::unique_ptr<UdpPort> data_port_;
-  std::optional<OwnAddress> address_;
-  std::unique_ptr<SeedFinder> seeds_;
-  TrafficLog traffic_log_;
+  std::optional<StreamPort> streams_;
+  std::optional<UdpPort> gossip_port_;
+  std::optional<UdpPort> data_port_;
+  Endpoint address_;
+  bool is_address_guessed_ = false;  ///< until there is a route to a seed
+  std::filesystem::file_time_type keys_written_at_;
+  Burst sent_;
+  Burst received_;
+  Instant next_traffic_line_{};
 };
 
 }  // namespace hogwild::daemon

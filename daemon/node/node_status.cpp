@@ -462,8 +462,7 @@ http::Health NodeBackend::health() const {
   const bool lacks_run = !run.info() && std::ranges::any_of(run.peers(), [](const auto& peer) {
     return peer.second.status.run != 0;
   });
-  const bool is_alone =
-      !run.info() && !base_.options.join.empty() && base_.members().counts().live() < 2;
+  const bool is_alone = !run.info() && !base_.options.join.empty() && base_.is_alone();
   return {.live = {{"not_failed", base_.has_failed ? "this node found itself faulty" : ""}},
           // A rolling update continues with the next node when this one is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},

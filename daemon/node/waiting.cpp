@@ -16,7 +16,7 @@ using std::chrono::seconds;
 
 /// What is over sooner is not worth a line.
 constexpr seconds kPause{1};
-constexpr seconds kToldAgain{30};
+constexpr seconds kWaitLoggedAgain{30};
 
 }  // namespace
 
@@ -39,28 +39,16 @@ std::string refusal_text(Refusal reason, std::uint8_t version) {
   }
 }
 
-void Waiting::begin(const SeedFinder& seeds) {
-  seeds_ = &seeds;
+void Waiting::begin() {
   begun_at_ = NodeBase::Clock::now();
-  look_again(kPause);
+  node_.after(kPause, [this] { look(); });
 }
-
-void Waiting::look_again(Duration pause) {
-  node_.after(pause, [this] { look(); });
-}
-
-bool Waiting::is_alone() const {
-  return !node_.options.join.empty() && node_.members().counts().live() < 2;
-}
-
-bool Waiting::is_joining() const { return is_alone() && !is_first_; }
 
 std::string Waiting::why_alone() const {
   if (const auto& refused_by = node_.core->refused_by(); !refused_by.empty()) {
     return refusal_text(refused_by.back().reason, refused_by.back().version);
   }
-  const std::string problem = seeds_ == nullptr ? "" : seeds_->problem();
-  if (!problem.empty()) return problem;
+  if (!seeds_.problem().empty()) return seeds_.problem();
   if (node_.options.join.front().port != kDefaultHttpPort) return "no answer";
   return fmt::format("no answer, but this is the usual port of HTTP, and --join takes {}",
                      kDefaultGossipPort);
@@ -105,17 +93,17 @@ std::optional<std::string> Waiting::text() const {
 
 void Waiting::look() {
   const Instant now = NodeBase::Clock::now();
-  if (is_joining() && seeds_->leads_to_self_only()) {
+  if (is_joining() && seeds_.lead_to_self_only()) {
     is_first_ = true;
     node_.run().need_no_peer(now);
-    return look_again(kPause);
+    return node_.after(kPause, [this] { look(); });
   }
   const std::string waiting_for = text().value_or("");
   // How much is read changes all the time, and has lines of its own.
-  const bool is_news = waiting_for != told_ && !data_.is_loading();
-  if (!waiting_for.empty() && (is_news || now - told_at_ >= kToldAgain)) {
-    told_ = waiting_for;
-    told_at_ = now;
+  const bool is_news = waiting_for != logged_ && !data_.is_loading();
+  if (!waiting_for.empty() && (is_news || now - logged_at_ >= kWaitLoggedAgain)) {
+    logged_ = waiting_for;
+    logged_at_ = now;
     if (is_joining()) {
       const auto& refused_by = node_.core->refused_by();
       node_.log.warning(
@@ -131,7 +119,7 @@ void Waiting::look() {
   if (is_alone() && limit && now - begun_at_ >= *limit)
     return node_.leave(kRefused, "join timeout");
   const Duration left = limit && is_alone() ? *limit - (now - begun_at_) : Duration(kPause);
-  look_again(std::clamp<Duration>(left, std::chrono::milliseconds(1), kPause));
+  node_.after(std::clamp<Duration>(left, std::chrono::milliseconds(1), kPause), [this] { look(); });
 }
 
 }  // namespace hogwild::daemon

@@ -3,39 +3,38 @@
 #include <optional>
 #include <string>
 
-#include "daemon/net/seed_finder.hpp"
 #include "daemon/node/node_base.hpp"
 #include "daemon/node/run_data.hpp"
+#include "daemon/node/seeds.hpp"
 
 namespace hogwild::daemon {
 
 /// What a node that is in no run yet waits for, for people. Threads: network thread only.
 class Waiting {
  public:
-  /// All must outlive this object.
-  Waiting(NodeBase& node, const RunData& data) : node_(node), data_(data) {}
+  Waiting(NodeBase& node, const Seeds& seeds, const RunData& data)
+      : node_(node), seeds_(seeds), data_(data) {}
 
-  /// Logs it from now on: when it changes, and each 30 s. Gives up joining after --join-timeout.
-  void begin(const SeedFinder& seeds);
-  /// "2 more nodes (1 of 3, see --expect)"; nothing where it waits for nothing.
+  /// Logs it from now on: when it changes, and every 30 s. Gives up joining after --join-timeout.
+  void begin();
+  /// "2 more nodes (1 of 3, see --expect)"; nothing if it waits for nothing.
   [[nodiscard]] std::optional<std::string> text() const;
   /// It is alone, and there should be others.
-  [[nodiscard]] bool is_joining() const;
+  [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_; }
 
  private:
   void look();
-  void look_again(Duration pause);
-  /// It has met no other node.
-  [[nodiscard]] bool is_alone() const;
+  /// It has a --join, and has met no other node.
+  [[nodiscard]] bool is_alone() const { return !node_.options.join.empty() && node_.is_alone(); }
   [[nodiscard]] std::string why_alone() const;
 
   NodeBase& node_;
+  const Seeds& seeds_;
   const RunData& data_;
-  const SeedFinder* seeds_ = nullptr;
   Instant begun_at_{};
   bool is_first_ = false;  ///< of its cluster: there is no other node to join
-  std::string told_;
-  Instant told_at_{};
+  std::string logged_;
+  Instant logged_at_{};
 };
 
 /// A sentence for people on why another node takes nothing from this one; `version` is the other's.

@@ -1,4 +1,6 @@
 // The parts of a node, each alone on a NodeBase whose core has no other member.
+#include <fmt/format.h>
+
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <functional>
@@ -6,7 +8,6 @@
 #include <vector>
 
 #include "daemon/node/checkpoints.hpp"
-#include "daemon/node/key_watch.hpp"
 #include "daemon/node/node_training.hpp"
 #include "daemon/node/run_options.hpp"
 #include "daemon/node/run_results.hpp"
@@ -31,6 +32,7 @@ struct Alone : TemporaryDirectory {
   }
   /// Makes the core, with the options as they are now.
   void start() {
+    ports.open();
     NodeCoreOptions core;
     core.self.id = base.id;
     core.self.name = "alone";
@@ -57,6 +59,8 @@ struct Alone : TemporaryDirectory {
 
   std::unique_ptr<Logging> log = Logging::open({.file = path() / "log"}).value();
   NodeBase base{{}, *log, membership::NodeId::from_words(1, 2)};
+  NodePorts ports{base};
+  Seeds seeds{base, ports};
   RunData data{base, nullptr};
 };
 
@@ -74,7 +78,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_with_bad_data_leaves_with_code_3, Alone) {
 BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, Alone) {
   base.options.expect = 3;
   start();
-  const Waiting waiting(base, data);
+  const Waiting waiting(base, seeds, data);
   data.load({});
   BOOST_TEST(waiting.text().value().starts_with("its data"));
   run_until([&] { return !data.is_loading(); });
@@ -84,8 +88,6 @@ BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, Alone) {
 BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_of_it_is_published, Alone) {
   base.options.stop.updates = 1'000;
   create_run();
-  NodePorts ports(base);
-  ports.open();
   NodeTraining training(base, ports);
   training.start(data.of_run()->train->rows);
   run_until([&] {
@@ -124,13 +126,28 @@ BOOST_FIXTURE_TEST_CASE(a_node_that_leaves_early_writes_a_report_and_no_model, A
 
 BOOST_FIXTURE_TEST_CASE(a_broken_key_file_leaves_the_keys_as_they_are, Alone) {
   base.options.key_file = path() / "key";
-  std::vector<KeyRing> rings;
-  KeyWatch watch(base, [&](KeyRing keys) { rings.push_back(std::move(keys)); });
+  start();
   BOOST_TEST(rotate_key_file(base.options.key_file, RotationStep::kAdd).has_value());
-  watch.reload();
+  ports.reload_keys();
   write("key", "no key\n");
-  watch.reload();
-  BOOST_TEST(rings.size() == 1U);
+  ports.reload_keys();
+  BOOST_TEST(base.core->channel().keys().size() == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(saved_members_become_seeds_and_a_wrong_line_is_named, Alone) {
+  start();
+  const auto log_after = [&](const std::string& saved) {
+    write("peers", saved);
+    seeds.begin();
+    log->drain();
+    return log->lines({}).back().text;
+  };
+  std::string saved = "# comment\n[::1]:1 b.c-d\n";
+  BOOST_TEST(log_after(saved + "nobody\n").contains("peers, line 3: expected HOST:PORT"));
+  for (int port = 1; port < 100; ++port) saved += fmt::format("127.0.0.1:{} a\n", port);
+  BOOST_TEST(log_after(saved).contains("event=peers_remembered count=100 first=[::1]:1"));
+  BOOST_TEST(seeds.add({"::1", 1}));
+  BOOST_TEST(!seeds.add({"::1", 2}));  // The list is full.
 }
 
 BOOST_AUTO_TEST_SUITE_END()
