@@ -1,48 +1,35 @@
 #pragma once
 
-#include <cstddef>
+#include <boost/beast/core/file_posix.hpp>
 #include <cstdint>
 #include <expected>
 #include <filesystem>
 #include <memory>
-#include <span>
 #include <string>
+
+#include "sgd/replica/run_outbox.hpp"
 
 namespace hogwild::daemon {
 
-/// A file that arrives in pieces, in order.
-///
-/// Owns a descriptor. Blocks for as long as the disk takes: not for the network thread.
-class FetchedFile {
- public:
-  /// `directory`/`name`, called `name`.partial until it is complete: what an earlier process stored
-  /// of it stays. With an empty name a file that has none, and is gone with this process.
-  /// Error: a sentence with the path.
+/// A cache that arrives in pieces, in order. Errors are sentences with the path.
+struct FetchedFile {
+  /// Opens `directory`/`name`.partial, and keeps what an earlier process stored there. If `name` is
+  /// empty, the file has none, and is gone with this process.
   [[nodiscard]] static std::expected<std::shared_ptr<FetchedFile>, std::string> open(
       const std::filesystem::path& directory, const std::string& name);
-  ~FetchedFile();
-  FetchedFile(const FetchedFile&) = delete;
-  FetchedFile& operator=(const FetchedFile&) = delete;
 
-  /// The stored bytes, and the id of these contents. 0 if nothing useful is stored.
-  [[nodiscard]] std::uint64_t have_bytes() const { return have_bytes_; }
-  [[nodiscard]] std::uint64_t id() const { return id_; }
+  /// After the last piece, the file gets its name. Waits for the disk: not for the network thread.
+  [[nodiscard]] std::expected<void, std::string> store(const sgd::Arrival& piece);
+  /// The path under which this process can open it.
+  [[nodiscard]] std::string path() const {
+    return "/proc/self/fd/" + std::to_string(file.native_handle());
+  }
 
-  [[nodiscard]] std::expected<void, std::string> write(std::uint64_t offset,
-                                                       std::span<const std::byte> bytes,
-                                                       bool begins_anew);
-  /// Gives the file its name; nothing is left out of it any more.
-  [[nodiscard]] std::expected<void, std::string> complete();
-  /// Under this path this process can open it.
-  [[nodiscard]] std::string path() const;
-
- private:
-  FetchedFile(int descriptor, std::filesystem::path path);
-
-  int descriptor_;
-  std::filesystem::path path_;  ///< when complete; empty: it has no name
-  std::uint64_t have_bytes_ = 0;
-  std::uint64_t id_ = 0;
+  boost::beast::file_posix file;
+  std::string final_path;  ///< Empty if it has no name.
+  // What open() found. Both are 0 if it is of no use.
+  std::uint64_t cache_id = 0;
+  std::uint64_t have_bytes = 0;
 };
 
 }  // namespace hogwild::daemon

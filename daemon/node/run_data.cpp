@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <tuple>
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
@@ -264,8 +263,8 @@ void RunData::begin_fetch(sgd::DataPart part) {
   node_.log.event(LogLevel::kMembership, "fetching_data",
                   {{"part", name_of(part)},
                    {"fingerprint", sgd::hex(fingerprint)},
-                   {"have_bytes", (*file)->have_bytes()}});
-  node_.run().fetch_data(part, (*file)->id(), (*file)->have_bytes(), NodeBase::Clock::now());
+                   {"have_bytes", (*file)->have_bytes}});
+  node_.run().fetch_data(part, (*file)->cache_id, (*file)->have_bytes, NodeBase::Clock::now());
   fetched.file = std::move(*file);
 }
 
@@ -275,14 +274,10 @@ void RunData::store(sgd::Arrival piece) {
   const auto& fetched = fetched_[static_cast<std::size_t>(part)];
   if (!fetched || !fetched->file) return;
   const std::uint64_t end = piece.offset + piece.bytes.size();
+  const bool is_last = piece.is_last;
   node_.in_background(
-      [file = fetched->file, piece = std::move(piece)]() mutable {
-        auto stored = file->write(piece.offset, piece.bytes, piece.begins_anew);
-        if (stored && piece.is_last) stored = file->complete();
-        return std::tuple(std::move(file), piece.is_last, std::move(stored));
-      },
-      [this, part, end](const auto& result) {
-        const auto& [file, is_last, stored] = result;
+      [file = fetched->file, piece = std::move(piece)] { return file->store(piece); },
+      [this, part, end, is_last, file = fetched->file](const auto& stored) {
         auto& current = fetched_[static_cast<std::size_t>(part)];
         if (!current || current->file != file) return;  // of another run
         if (!stored) return node_.fail(stored.error());
