@@ -1,22 +1,31 @@
 #include "daemon/net/envelope.hpp"
 
-#include <cstring>
+#include <algorithm>
+#include <bit>
 
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::byte kSealedBit{0x80};
-constexpr std::byte kHintChannel{3};
+constexpr std::array<char, 2> kMagic{'h', 'w'};
+constexpr std::uint8_t kSealedBit = 0x80;
+constexpr std::uint8_t kHintChannel = 3;
 
-bool has_magic(std::span<const std::byte> message) {
-  return message.size() >= HintBytes().size() && message[0] == std::byte{'h'} &&
-         message[1] == std::byte{'w'};
-}
+/// An envelope as it is sent. A hint is its first 16 bytes, with the reason in place of the
+/// cluster.
+struct WireHead {
+  std::array<char, 2> magic;
+  std::uint8_t version;
+  std::uint8_t channel;
+  std::uint32_t cluster;
+  std::uint64_t sender;
+  std::uint64_t addressee;
+};
 
-std::uint64_t id_at(std::span<const std::byte> message, std::size_t offset) {
-  std::uint64_t id = 0;
-  std::memcpy(&id, message.data() + offset, sizeof id);
-  return id;
+/// Bytes that `message` lacks are 0.
+WireHead wire_head_of(std::span<const std::byte> message) {
+  EnvelopeBytes bytes{};
+  std::copy_n(message.begin(), std::min(message.size(), bytes.size()), bytes.begin());
+  return std::bit_cast<WireHead>(bytes);
 }
 
 }  // namespace
@@ -37,68 +46,53 @@ std::uint32_t cluster_tag(std::string_view cluster_name) {
 }
 
 EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
-  EnvelopeBytes bytes{std::byte{'h'}, std::byte{'w'}, std::byte{protocol_version()},
-                      static_cast<std::byte>(envelope.channel)};
-  if (envelope.is_sealed) bytes[3] |= kSealedBit;
-  std::memcpy(bytes.data() + 4, &cluster, sizeof cluster);
-  std::memcpy(bytes.data() + 8, &envelope.sender, sizeof envelope.sender);
-  std::memcpy(bytes.data() + 16, &envelope.addressee, sizeof envelope.addressee);
-  return bytes;
+  auto channel = static_cast<std::uint8_t>(envelope.channel);
+  if (envelope.is_sealed) channel |= kSealedBit;
+  return std::bit_cast<EnvelopeBytes>(
+      WireHead{kMagic, protocol_version(), channel, cluster, envelope.sender, envelope.addressee});
 }
 
 std::expected<Envelope, Refusal> decode_envelope(std::span<const std::byte> message,
                                                  std::uint32_t cluster, std::uint64_t self) {
-  if (message.size() < HintBytes().size()) return std::unexpected(Refusal::kTruncated);
-  if (!has_magic(message)) return std::unexpected(Refusal::kNotOurs);
-  if (message[2] != std::byte{protocol_version()}) return std::unexpected(Refusal::kOtherVersion);
+  const WireHead head = wire_head_of(message);
+  const int channel = head.channel & ~kSealedBit;
+  if (message.size() < sizeof(HintBytes)) return std::unexpected(Refusal::kTruncated);
+  if (head.magic != kMagic) return std::unexpected(Refusal::kNotOurs);
+  if (head.version != protocol_version()) return std::unexpected(Refusal::kOtherVersion);
   if (message.size() < Envelope::kBytes) return std::unexpected(Refusal::kTruncated);
-  const auto channel = std::to_integer<std::uint8_t>(message[3] & ~kSealedBit);
   if (channel < 1 || channel > 2) return std::unexpected(Refusal::kBadChannel);
-  std::uint32_t tag = 0;
-  std::memcpy(&tag, message.data() + 4, sizeof tag);
-  if (tag != cluster) return std::unexpected(Refusal::kOtherCluster);
-  const Envelope envelope{.channel = static_cast<Channel>(channel),
-                          .is_sealed = (message[3] & kSealedBit) != std::byte{0},
-                          .sender = id_at(message, 8),
-                          .addressee = id_at(message, 16)};
-  if (envelope.sender == 0) return std::unexpected(Refusal::kNotOurs);
-  if (envelope.addressee != 0 && envelope.addressee != self) {
-    return std::unexpected(Refusal::kOtherProcess);
-  }
-  return envelope;
+  if (head.cluster != cluster) return std::unexpected(Refusal::kOtherCluster);
+  if (head.sender == 0) return std::unexpected(Refusal::kNotOurs);
+  if (head.addressee != 0 && head.addressee != self) return std::unexpected(Refusal::kOtherProcess);
+  return Envelope{static_cast<Channel>(channel), channel != head.channel, head.sender,
+                  head.addressee};
 }
 
 HintBytes encode(const Hint& hint) {
-  HintBytes bytes{std::byte{'h'}, std::byte{'w'}, std::byte{hint.version}, kHintChannel,
-                  static_cast<std::byte>(hint.reason)};
-  std::memcpy(bytes.data() + 8, &hint.about, sizeof hint.about);
+  const WireHead head{
+      kMagic, hint.version, kHintChannel, static_cast<std::uint32_t>(hint.reason), hint.about, 0};
+  HintBytes bytes;
+  std::copy_n(std::bit_cast<EnvelopeBytes>(head).begin(), bytes.size(), bytes.begin());
   return bytes;
 }
 
 std::optional<Hint> decode_hint(std::span<const std::byte> message) {
-  if (message.size() != HintBytes().size() || !has_magic(message) || message[3] != kHintChannel) {
-    return std::nullopt;
-  }
-  const auto reason = std::to_integer<std::size_t>(message[4]);
-  if (reason >= kRefusalCount) return std::nullopt;
-  return Hint{std::to_integer<std::uint8_t>(message[2]), static_cast<Refusal>(reason),
-              id_at(message, 8)};
+  const WireHead head = wire_head_of(message);
+  const auto reason = static_cast<std::uint8_t>(head.cluster);
+  const bool is_hint = message.size() == sizeof(HintBytes) && head.magic == kMagic &&
+                       head.channel == kHintChannel && reason < kRefusalCount;
+  if (!is_hint) return std::nullopt;
+  return Hint{head.version, static_cast<Refusal>(reason), head.sender};
 }
 
 std::optional<Hint> hint_about(std::span<const std::byte> request, Refusal refusal) {
-  switch (refusal) {
-    case Refusal::kOtherVersion:
-    case Refusal::kOtherCluster:
-    case Refusal::kNotSealed:
-    case Refusal::kSealed:
-    case Refusal::kUnknownKey:
-      break;
-    default:
-      return std::nullopt;
-  }
-  if (request.size() < HintBytes().size()) return std::nullopt;  // never longer than the request
-  if (request[3] == kHintChannel) return std::nullopt;           // never a hint about a hint
-  return Hint{.reason = refusal, .about = id_at(request, 8)};
+  using enum Refusal;
+  constexpr std::array kCanBeMended{kOtherVersion, kOtherCluster, kNotSealed, kSealed, kUnknownKey};
+  const WireHead head = wire_head_of(request);
+  // Never longer than the request, and never about another hint.
+  if (request.size() < sizeof(HintBytes) || head.channel == kHintChannel) return std::nullopt;
+  if (std::ranges::count(kCanBeMended, refusal) == 0) return std::nullopt;
+  return Hint{.reason = refusal, .about = head.sender};
 }
 
 }  // namespace hogwild::daemon

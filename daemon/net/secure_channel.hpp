@@ -1,10 +1,12 @@
 #pragma once
 
 #include <array>
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -12,11 +14,37 @@
 
 #include "daemon/net/cluster_key.hpp"
 #include "daemon/net/envelope.hpp"
-#include "daemon/net/replay_window.hpp"
 
 struct evp_cipher_ctx_st;
 
 namespace hogwild::daemon {
+
+/// Remembers which message numbers of one sender were seen.
+///
+/// Source: RFC 6479. A sender counts its messages to all receivers, so each receiver sees gaps. The
+/// window covers 64 datagrams for each of 64 members. Older numbers count as seen.
+class ReplayWindow {
+ public:
+  static constexpr std::uint64_t kWidth = 4096;
+
+  [[nodiscard]] bool is_new(std::uint64_t number) const {
+    return number >= next_ || (next_ - number <= kWidth && !seen_[number % kWidth]);
+  }
+
+  /// REQUIRES: is_new(number), and the message is genuine. Cost: one step per skipped number.
+  void mark(std::uint64_t number) {
+    if (number >= next_ + kWidth) {
+      seen_.reset();
+      next_ = number;
+    }
+    for (; next_ <= number; ++next_) seen_[next_ % kWidth] = false;
+    seen_[number % kWidth] = true;
+  }
+
+ private:
+  std::uint64_t next_ = 0;  ///< one more than the largest number seen
+  std::bitset<kWidth> seen_;
+};
 
 /// A message that may be believed.
 struct Opened {
@@ -47,10 +75,11 @@ struct Opened {
 /// own number. A probe only asks which process answers at an address.
 ///
 /// AES-256-GCM: 0.9 us for 1,400 bytes here, against 1.3 us of ChaCha20-Poly1305.
-/// Threads: one owner. Does no I/O, reads no clock. Allocates once a sender, not a datagram.
+/// Threads: one owner. Does no I/O, reads no clock. Allocates once per sender, not per datagram.
 class SecureChannel {
  public:
   using Bytes = std::vector<std::byte>;
+  using View = std::span<const std::byte>;
 
   static constexpr std::size_t kSealedHeadBytes = Envelope::kBytes + 8;
   static constexpr std::size_t kTagBytes = 16;
@@ -63,9 +92,6 @@ class SecureChannel {
   /// REQUIRES: self != 0. `first_number` is for tests.
   SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
                 std::uint64_t first_number = 0);
-  ~SecureChannel();
-  SecureChannel(const SecureChannel&) = delete;
-  SecureChannel& operator=(const SecureChannel&) = delete;
 
   /// From now on other keys. What was seen stays seen.
   void set_keys(KeyRing keys);
@@ -78,56 +104,57 @@ class SecureChannel {
 
   /// Appends the message for the process `addressee`, or for all if that is 0, to `out`. False:
   /// this process has sent kMostMessages, nothing is appended.
-  [[nodiscard]] bool seal_datagram(Channel channel, std::uint64_t addressee,
-                                   std::span<const std::byte> payload, Bytes& out);
-  [[nodiscard]] bool seal_request(Channel channel, std::uint64_t addressee,
-                                  std::span<const std::byte> payload, Bytes& out);
+  [[nodiscard]] bool seal_datagram(Channel channel, std::uint64_t addressee, View payload,
+                                   Bytes& out) {
+    return seal(datagram_lane(channel), channel, addressee, payload, {}, out);
+  }
+  [[nodiscard]] bool seal_request(Channel channel, std::uint64_t addressee, View payload,
+                                  Bytes& out) {
+    return seal(kStreamLane, channel, addressee, payload, {}, out);
+  }
   /// The answer to the request with that mark.
   [[nodiscard]] bool seal_reply(const RequestMark& request, Channel channel,
-                                std::uint64_t addressee, std::span<const std::byte> payload,
-                                Bytes& out);
+                                std::uint64_t addressee, View payload, Bytes& out) {
+    return seal(kStreamLane, channel, addressee, payload, request, out);
+  }
   /// Error: the message is dropped whole, and nothing has changed.
-  [[nodiscard]] std::expected<Opened, Refusal> open_datagram(std::span<const std::byte> message);
-  [[nodiscard]] std::expected<Opened, Refusal> open_request(std::span<const std::byte> message);
+  [[nodiscard]] std::expected<Opened, Refusal> open_datagram(View message) {
+    return open(/*is_stream=*/false, message, {});
+  }
+  [[nodiscard]] std::expected<Opened, Refusal> open_request(View message) {
+    return open(/*is_stream=*/true, message, {});
+  }
   [[nodiscard]] std::expected<Opened, Refusal> open_reply(const RequestMark& request,
-                                                          std::span<const std::byte> message);
+                                                          View message) {
+    return open(/*is_stream=*/true, message, request);
+  }
   /// The mark of a request on the wire. Zeros if it is not encrypted.
-  [[nodiscard]] static RequestMark mark_of(std::span<const std::byte> request);
+  [[nodiscard]] static RequestMark mark_of(View request);
 
  private:
   /// The sockets of a node. Each counts its messages by itself and has keys of its own.
-  enum class Lane : std::uint8_t { kGossip, kData, kStream };
-  static constexpr std::size_t kLaneCount = 3;
+  enum Lane : std::uint8_t { kGossipLane, kDataLane, kStreamLane, kLaneCount };
   [[nodiscard]] static Lane datagram_lane(Channel channel) {
-    return channel == Channel::kMembership ? Lane::kGossip : Lane::kData;
+    return channel == Channel::kMembership ? kGossipLane : kDataLane;
   }
 
+  /// Also wipes the key of the context.
   struct Free {
     void operator()(evp_cipher_ctx_st* context) const;
   };
   using Context = std::unique_ptr<evp_cipher_ctx_st, Free>;
-  /// Leaves nothing of itself in memory.
   struct SealingKey {
-    std::array<std::byte, 32> bytes{};
-    ~SealingKey();
-  };
-
-  /// Which sealing key a message has.
-  struct KeyName {
-    std::uint16_t key = 0;
-    std::uint32_t epoch = 0;  ///< the number's upper bits
-    friend bool operator==(const KeyName&, const KeyName&) = default;
+    std::uint16_t cluster_key_id;
+    std::uint32_t epoch;  ///< the upper bits of a message's number
+    std::array<std::byte, 32> bytes;
+    ~SealingKey() { wipe(bytes); }
   };
   struct SendLane {
     std::uint64_t next_number = 0;
-    std::uint32_t epoch = 0;
-    bool has_key = false;
-    Context context;
+    Context context;  ///< has the key of the last message; null before the first one
   };
   struct ReceiveLane {
-    KeyName name;
-    bool has_key = false;
-    SealingKey key{};
+    std::optional<SealingKey> key;  ///< of the last message
     ReplayWindow window;
   };
   struct Sender {
@@ -135,22 +162,13 @@ class SecureChannel {
     std::uint64_t last_used = 0;  ///< in opened_, to find the one that was silent longest
   };
 
-  [[nodiscard]] bool seal_bound(Lane lane, const Envelope& envelope,
-                                std::span<const std::byte> payload,
-                                std::span<const std::byte> bound_to, Bytes& out);
-  [[nodiscard]] Envelope envelope_for(Channel channel, std::uint64_t addressee) const {
-    return {.channel = channel, .is_sealed = is_sealed(), .sender = self_, .addressee = addressee};
-  }
-  [[nodiscard]] std::expected<Opened, Refusal> open_bound(bool is_stream,
-                                                          std::span<const std::byte> message,
-                                                          const RequestMark* request);
+  [[nodiscard]] static Context new_context(bool seals, const SealingKey* key);
+  // `request` is the mark that a reply is bound to. It is empty for other messages.
+  [[nodiscard]] bool seal(Lane lane, Channel channel, std::uint64_t addressee, View payload,
+                          View request, Bytes& out);
+  [[nodiscard]] std::expected<Opened, Refusal> open(bool is_stream, View message, View request);
   [[nodiscard]] SealingKey derive(const ClusterKey& key, std::uint64_t sender, Lane lane,
                                   std::uint32_t epoch) const;
-  /// The payload into plain_; false if the seal does not fit.
-  [[nodiscard]] bool decrypt(const SealingKey& key, std::uint64_t number,
-                             std::span<const std::byte> message,
-                             std::span<const std::byte> bound_to);
-  [[nodiscard]] ReceiveLane& lane_of(std::uint64_t sender, Lane lane);
 
   // Fixed after construction.
   std::string cluster_;
