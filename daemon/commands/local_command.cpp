@@ -35,7 +35,6 @@
 namespace hogwild::daemon {
 namespace {
 
-using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// How long nodes may take to leave after SIGTERM, and how long the result may take to be
@@ -209,7 +208,7 @@ class LocalSwarm {
     // nothing else. 20,000 datagrams per second and CPU leave most of the time for training.
     const auto most = nodes_.size() * nodes_.size() / (20 * std::max(1U, options_.learn.threads));
     if (is_given("broadcast-interval") || options_.mode != NodeMode::kAsync || most <= 5) return;
-    options_.broadcast_interval = {.updates = 0, .time = milliseconds(most)};
+    options_.broadcast_interval = {.in_updates = false, .amount = most};
     say(stdout,
         "Many nodes for {}: each one sends its updates every {} ms (--broadcast-interval)\n",
         plural(options_.learn.threads, "CPU"), most);

@@ -118,7 +118,7 @@ int run_command_line(int count, char** arguments) {
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
   const auto options = parse_options(given, environment, allowed_cpus());
   if (!options) {
-    const std::string why = options.error().text();
+    const std::string& why = options.error();
     if (prints_json_errors) return complain(given.empty() ? "" : given.front(), why, kUsage);
     say(stderr, "{}", why);
     return kUsage;

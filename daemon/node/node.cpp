@@ -107,7 +107,7 @@ void Node::open_ports() {
 void Node::claim_places() {
   NodeOptions& options = base_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
-  if (options.out.empty()) options.out = default_output_directory(options.name);
+  if (options.out.empty()) options.out = "hogwild-out/" + options.name;
   if (!options.state.empty()) {
     const auto claimed = claim_directory(options.state);
     if (!claimed) throw std::runtime_error("--state " + claimed.error());

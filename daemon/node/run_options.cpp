@@ -1,6 +1,5 @@
 #include "daemon/node/run_options.hpp"
 
-#include <algorithm>
 #include <chrono>
 
 #include "sgd/replica/run_info.hpp"
@@ -10,11 +9,6 @@ namespace hogwild::daemon {
 sgd::RunOptions run_options(const NodeOptions& options, const std::string& initial,
                             std::uint64_t seed) {
   const LearnOptions& learn = options.learn;
-  const auto to_interval = [](const UpdatesOrTime& interval) {
-    if (interval.counts_updates()) return sgd::Interval{true, interval.updates};
-    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(interval.time).count();
-    return sgd::Interval{false, static_cast<std::uint64_t>(std::max<std::int64_t>(1, ms))};
-  };
   sgd::RunOptions run;
   sgd::RunSettings& settings = run.settings;
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
@@ -35,8 +29,8 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
     settings.max_time_s = std::chrono::duration<double>(*options.stop.max_time).count();
   }
   settings.early_stopping = options.stop.early_stopping.value_or(0);
-  settings.loss_interval = to_interval(options.loss_interval);
-  settings.broadcast_interval = to_interval(options.broadcast_interval);
+  settings.loss_interval = options.loss_interval;
+  settings.broadcast_interval = options.broadcast_interval;
   settings.expect = options.expect;
   settings.is_sharded = options.shard;
   settings.is_split = options.split;

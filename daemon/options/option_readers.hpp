@@ -73,17 +73,23 @@ inline std::optional<std::uint64_t> parse_count(std::string_view text) {
   return http::parse_whole<std::uint64_t>(text, 0, UINT64_MAX);
 }
 
+/// `text` if it `is_right`. `form` describes a right one.
+inline Read<std::string> text_if(bool is_right, std::string_view text, const std::string& form) {
+  return is_right ? Read<std::string>(text) : std::unexpected("expected " + form);
+}
+
 /// `1000i` (updates) or a duration.
-inline Read<UpdatesOrTime> read_interval(const OptionSpec& option, std::string_view text) {
+inline Read<sgd::Interval> read_interval(const OptionSpec& option, std::string_view text) {
   if (text.ends_with('i')) {
     const auto updates = parse_count(text.substr(0, text.size() - 1));
-    if (updates > 0U) return UpdatesOrTime{.updates = *updates};
+    if (updates > 0U) return sgd::Interval{.in_updates = true, .amount = *updates};
     return std::unexpected("expected a number of updates from 1, such as 1000i");
   }
   const auto time = in_range(option, http::parse_duration(text),
                              "a number of updates such as 1000i, or a time such as 1s");
   if (!time) return std::unexpected(time.error());
-  return UpdatesOrTime{.time = *time};
+  const auto milliseconds = static_cast<std::uint64_t>(*time / std::chrono::milliseconds(1));
+  return sgd::Interval{.amount = std::max<std::uint64_t>(1, milliseconds)};
 }
 
 /// `drop=.1,dup=.05,reorder=.1,seed=7`, or some of these parts in any order.
@@ -135,7 +141,7 @@ Read<T> read_value(const OptionSpec& option, std::string_view text) {
   } else if constexpr (std::same_as<T, Duration>) {
     return in_range(option, http::parse_duration(text),
                     "a time with its unit, such as 5ms, 60s or 2m");
-  } else if constexpr (std::same_as<T, UpdatesOrTime>) {
+  } else if constexpr (std::same_as<T, sgd::Interval>) {
     return read_interval(option, text);
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
@@ -299,11 +305,9 @@ inline Read<sgd::InstructionPath> read_instructions(const OptionSpec&, std::stri
 
 /// Of a node or a cluster.
 inline Read<std::string> read_name(const OptionSpec&, std::string_view text) {
-  constexpr std::size_t kLongest = 63;
-  if (!text.empty() && text.size() <= kLongest && std::ranges::all_of(text, http::is_name_letter)) {
-    return std::string(text);
-  }
-  return std::unexpected("expected 1 to 63 of the characters a-z A-Z 0-9 . _ -");
+  return text_if(
+      !text.empty() && text.size() <= 63 && std::ranges::all_of(text, http::is_name_letter), text,
+      "1 to 63 of the characters a-z A-Z 0-9 . _ -");
 }
 
 inline Read<HostPort> read_advertised(const OptionSpec&, std::string_view text) {
@@ -321,8 +325,8 @@ inline Read<HostPort> read_peer(const OptionSpec&, std::string_view text) {
 }
 
 inline Read<std::string> read_host_name(const OptionSpec&, std::string_view text) {
-  if (!text.empty() && std::ranges::all_of(text, http::is_name_letter)) return std::string(text);
-  return std::unexpected("expected a host name without a port");
+  const bool is_name = !text.empty() && std::ranges::all_of(text, http::is_name_letter);
+  return text_if(is_name, text, "a host name without a port");
 }
 
 inline Read<std::uint64_t> read_bandwidth(const OptionSpec& option, std::string_view text) {
@@ -357,8 +361,7 @@ inline Read<char> read_delimiter(const OptionSpec&, std::string_view text) {
 }
 
 inline Read<std::string> read_reason(const OptionSpec&, std::string_view text) {
-  if (http::is_stop_reason(text)) return std::string(text);
-  return std::unexpected("expected a line of up to 200 bytes in UTF-8");
+  return text_if(http::is_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
 
 /// `--json` means `--format json`.
@@ -386,15 +389,12 @@ inline Read<NodeMode> read_training_mode(const OptionSpec&, std::string_view tex
 }
 
 inline Read<std::string> read_synthetic(const OptionSpec&, std::string_view text) {
-  if (text.starts_with("synth:")) return std::string(text);
-  return std::unexpected("expected synth:rcv1[?n=ROWS&seed=S&part=P]");
+  return text_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
 }
 
 inline Read<std::string> read_converted(const OptionSpec&, std::string_view text) {
-  const bool is_known =
-      text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz");
-  if (is_known) return std::string(text);
-  return std::unexpected("expected a name that ends in .hwd, .svm or .svm.gz");
+  return text_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
+                 text, "a name that ends in .hwd, .svm or .svm.gz");
 }
 
 }  // namespace hogwild::daemon

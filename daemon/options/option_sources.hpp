@@ -1,42 +1,44 @@
 #pragma once
 
-#include <map>
+#include <fmt/format.h>
+
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "daemon/options/option_table.hpp"
 
 namespace hogwild::daemon {
 
-/// The texts that one source gave for one option, and what to call that source in a message:
-/// `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml`.
-struct GivenTexts {
-  std::string source;
-  std::vector<std::string> texts;
+/// All that is wrong with a command, a line each.
+struct Violations : std::vector<std::string> {
+  template <typename... Values>
+  void add(fmt::format_string<Values...> text, Values&&... values) {
+    push_back(fmt::format(text, std::forward<Values>(values)...));
+  }
+  template <typename... Values>
+  void add_if(bool is_wrong, fmt::format_string<Values...> text, Values&&... values) {
+    if (is_wrong) add(text, std::forward<Values>(values)...);
+  }
 };
 
-/// By option name. Holds only options that belong to the command.
-using GivenByName = std::map<std::string, GivenTexts, std::less<>>;
-
-struct CommandLine {
-  GivenByName options;
-  std::vector<std::string> words;  ///< those without a flag, in order
-  bool has_unknown_flag = false;   ///< then a word may be that flag's value
+/// The texts that one source has for an option, or for a word without a flag.
+struct Given {
+  const OptionSpec* option = nullptr;
+  std::string
+      source;  ///< For messages: `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml:3`, `OUT`.
+  std::vector<std::string> texts{};
 };
 
-/// Takes what it can, and adds a line to `violations` for everything that is wrong.
-[[nodiscard]] CommandLine read_command_line(const CommandSpec& command,
-                                            std::span<const std::string> arguments,
-                                            std::vector<std::string>& violations);
-
-/// What is given for the options of `command`, in the same way: by `flags`, else by HOGWILD_* of
-/// `environment` (an empty variable is none, and those of other commands are passed over), else by
-/// the file that --config names.
-[[nodiscard]] GivenByName given_options(const CommandSpec& command, GivenByName flags,
-                                        std::span<const std::string> environment,
-                                        std::vector<std::string>& violations);
+/// Collects the options of `command` by name, and then its words. An option comes from `arguments`,
+/// else from HOGWILD_* in `environment`, else from the file of --config. Empty variables and those
+/// of other commands do not count. Values are not checked here.
+[[nodiscard]] std::vector<Given> given_options(const CommandSpec& command,
+                                               std::span<const std::string> arguments,
+                                               std::span<const std::string> environment,
+                                               Violations& violations);
 
 /// `text` for a message: control characters become '?', and long text is cut.
 [[nodiscard]] std::string shown(std::string_view text);

@@ -470,11 +470,10 @@ std::string environment_key(std::string_view option_name) {
 
 http::Config config_of(const NodeOptions& options, const boost::json::object& of_run,
                        bool has_run) {
-  const auto source_of = [&](std::string_view name) {
-    const auto given = options.given.find(name);
-    if (given == options.given.end()) return "default";
-    if (given->second == environment_key(name)) return "environment";
-    return given->second.starts_with("--") ? "flag" : "file";
+  const auto source_of = [&](std::string_view name) -> const char* {
+    const std::string source = options.source_of(name);
+    if (source == environment_key(name)) return "environment";
+    return source.empty() ? "default" : source.starts_with("--") ? "flag" : "file";
   };
   http::Config config;
   for (const OptionSpec& option : kTable) {

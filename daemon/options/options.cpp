@@ -19,8 +19,6 @@
 namespace hogwild::daemon {
 namespace {
 
-using Violations = std::vector<std::string>;
-
 bool is_help(std::string_view argument) { return argument == "--help" || argument == "-h"; }
 
 /// Removes the words of a command from the front of `arguments`. Null if they are no command.
@@ -34,20 +32,21 @@ const CommandSpec* take_command(std::span<const std::string>& arguments) {
   return &*found;
 }
 
-UsageError no_command(std::span<const std::string> arguments) {
-  UsageError error{.violations = {}, .help_command = "hogwild --help"};
-  if (arguments[0] == "data") {
-    error.violations = {"data: expected info, convert or synth after it"};
-  } else {
-    const auto distance = [&](const CommandSpec& command) {
-      return sgd::edit_distance(std::string_view(arguments[0]).substr(0, 64), command.words);
-    };
-    const CommandSpec& nearest = *std::ranges::min_element(command_table(), {}, distance);
-    error.violations = {
-        fmt::format("{}: unknown command{}", shown(arguments[0]),
-                    distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.words) : "")};
-  }
-  return error;
+std::unexpected<std::string> wrong_usage(std::span<const std::string> violations,
+                                         std::string_view command) {
+  return std::unexpected(fmt::format("hogwild: {}\nsee hogwild {}{}--help\n",
+                                     fmt::join(violations, "\nhogwild: "), command,
+                                     command.empty() ? "" : " "));
+}
+
+std::string why_no_command(std::string_view word) {
+  if (word == "data") return "data: expected info, convert or synth after it";
+  const auto distance = [&](const CommandSpec& command) {
+    return sgd::edit_distance(word.substr(0, 64), command.words);
+  };
+  const CommandSpec& nearest = *std::ranges::min_element(command_table(), {}, distance);
+  return fmt::format("{}: unknown command{}", shown(word),
+                     distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.words) : "");
 }
 
 /// A value for messages. A URL is shown without user, password and query, which may be secret.
@@ -61,83 +60,6 @@ std::string shown_value(const OptionSpec& option, std::string_view text) {
   }
   if (value.contains('?')) value.replace(value.find('?'), std::string::npos, "?...");
   return shown(value);
-}
-
-/// Sets the option to `text`. `source` names it in a violation. Returns false after one.
-bool apply(const OptionSpec& option, std::string_view source, std::string_view text,
-           Options& options, Violations& violations) {
-  const auto set = option.target.set(option, text, options);
-  if (!set) {
-    violations.push_back(
-        fmt::format("{} '{}': {}", source, shown_value(option, text), set.error()));
-  }
-  return set.has_value();
-}
-
-/// `hogwild train DATA` is `hogwild train --train DATA`, and so on.
-void take_data_word(const CommandSpec& command, CommandLine& line) {
-  if (command.data_option.empty() || line.words.empty()) return;
-  const std::string option(command.data_option);
-  if (!line.options.try_emplace(option, "--" + option, std::vector{line.words.front()}).second)
-    return;
-  line.words.erase(line.words.begin());
-}
-
-void apply_words(const CommandSpec& command, const CommandLine& line, Options& options,
-                 Violations& violations) {
-  const auto positionals = command.positionals;
-  const bool are_many = !positionals.empty() && positionals.back().target.repeatable;
-  const auto taken = are_many ? line.words.size() : std::min(line.words.size(), positionals.size());
-  for (std::size_t i = 0; i < taken; ++i) {
-    const auto& word = positionals[std::min(i, positionals.size() - 1)];
-    apply(word, word.value, line.words[i], options, violations);
-  }
-  if (line.has_unknown_flag) return;
-  for (std::size_t i = taken; i < line.words.size(); ++i) {
-    violations.push_back(fmt::format("'{}': not expected here", shown(line.words[i])));
-  }
-  for (const auto& word : positionals.subspan(std::min(taken, positionals.size()))) {
-    if (!word.is_required_by(command.command)) continue;
-    violations.push_back(fmt::format("{} is missing: {}", word.value, word.meaning));
-  }
-}
-
-void check_required(const CommandSpec& command, const GivenByName& given, Violations& violations) {
-  for (const auto& option : option_table()) {
-    if (option.is_required_by(command.command) && !given.contains(option.name)) {
-      violations.push_back(
-          fmt::format("--{} {} is missing: {}", option.name, option.value,
-                      option.meaning.substr(0, option.meaning.find_first_of(":;."))));
-    }
-  }
-}
-
-/// A file that the command line names.
-struct NamedFile {
-  std::string flag;
-  std::filesystem::path path;
-  bool is_written = false;
-  std::string_view option{};  ///< empty for a word
-};
-
-std::vector<NamedFile> named_files(const CommandSpec& command, const GivenByName& given,
-                                   const CommandLine& line) {
-  constexpr std::array<std::string_view, 5> kWritten{"output", "report", "weights-csv", "fit",
-                                                     "log-file"};
-  std::vector<NamedFile> files;
-  for (const auto& [name, from] : given) {
-    const std::string_view value = find_option(name)->value;
-    if ((value != "FILE" && value != "DATA" && value != "MODEL") || from.texts.empty()) continue;
-    const bool is_written = std::ranges::find(kWritten, name) != kWritten.end() ||
-                            (name == "model" && command.command != kPredictCommand);
-    files.push_back({from.source, from.texts.back(), is_written, name});
-  }
-  for (std::size_t i = 0; i < std::min(line.words.size(), command.positionals.size()); ++i) {
-    const std::string_view word = command.positionals[i].value;
-    if (word != "IN" && word != "OUT") continue;
-    files.push_back({std::string(word), line.words[i], word == "OUT"});
-  }
-  return files;
 }
 
 /// False for devices and pipes: they can take several outputs.
@@ -163,6 +85,14 @@ bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b
          first.st_dev == second.st_dev && first.st_ino == second.st_ino;
 }
 
+/// A file that a command reads or writes.
+struct NamedFile {
+  std::string_view source;
+  std::string_view option;  ///< empty for a word
+  std::filesystem::path path;
+  bool is_written = false;
+};
+
 bool conflict(const NamedFile& a, const NamedFile& b) {
   if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
@@ -172,19 +102,27 @@ bool conflict(const NamedFile& a, const NamedFile& b) {
 }
 
 /// No output may destroy an input or another output, and a pipe can be read once.
-void check_files(const std::vector<NamedFile>& files, Violations& violations) {
-  for (auto file = files.begin(); file != files.end(); ++file) {
-    constexpr std::array kForeign{".xlsx", ".xls", ".ods", ".parquet"};
-    const std::string ending = sgd::lower_cased(file->path.extension().string());
-    if (file->is_written && std::ranges::find(kForeign, ending) != kForeign.end()) {
-      violations.push_back(fmt::format("{} '{}': cannot write this format; for a table, use .csv",
-                                       file->flag, shown(file->path.string())));
+void check_files(const std::vector<Given>& given, Command command, Violations& violations) {
+  const auto is_in = [](std::string_view word, std::initializer_list<std::string_view> words) {
+    return std::ranges::count(words, word) > 0;
+  };
+  std::vector<NamedFile> earlier;
+  for (const auto& [option, source, texts] : given) {
+    if (texts.empty() || !is_in(option->value, {"FILE", "DATA", "MODEL", "IN", "OUT"})) continue;
+    const bool is_written =
+        is_in(option->name, {"output", "report", "weights-csv", "fit", "log-file"}) ||
+        option->value == "OUT" || (option->name == "model" && command != kPredictCommand);
+    const NamedFile file{source, option->name, texts[0], is_written};
+    const std::string ending = sgd::lower_cased(file.path.extension().string());
+    violations.add_if(is_written && is_in(ending, {".xlsx", ".xls", ".ods", ".parquet"}),
+                      "{} '{}': cannot write this format; for a table, use .csv", source,
+                      shown(texts[0]));
+    for (const NamedFile& other : earlier) {
+      violations.add_if(conflict(other, file),
+                        "{} and {} name the same file, '{}'; expected two files", other.source,
+                        source, shown(texts[0]));
     }
-    for (auto other = files.begin(); other != file; ++other) {
-      if (!conflict(*other, *file)) continue;
-      violations.push_back(fmt::format("{} and {} name the same file, '{}'; expected two files",
-                                       other->flag, file->flag, shown(file->path.string())));
-    }
+    earlier.push_back(file);
   }
 }
 
@@ -193,132 +131,127 @@ bool is_exposed(const Options& options) {
   return options.key_file.empty() && !options.insecure && !options.gossip.is_loopback();
 }
 
-/// Finds options that contradict each other.
-class Conflicts {
- public:
-  Conflicts(const Options& options, Violations& violations)
-      : options_(options), learn_(options.learn), violations_(violations) {}
+bool is_raw(const std::string& data, const LearnOptions& learn) {
+  const auto source = sgd::parse_data_source(data, learn.from);
+  return source && source->raw;
+}
 
-  void check() {
-    const Commands command = options_.command;
-    if ((command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
-      check_learning(/*has_folds=*/false);
-      check_network();
-      if (options_.shard) check_shard();
-      check_model_file("--model", options_.model);
-      check_model_file("--weights-csv", options_.weights);
-    } else if (command == kTrainCommand && !learn_.train.empty()) {
-      check_learning(/*has_folds=*/true);
-    } else if (command == kDataConvertCommand) {
-      check_recipe(options_.data);
-    }
-    refuse(options_.scores && learn_.probabilities,
-           "--scores and --probabilities: expected one of them");
+/// Refuses options for a new recipe if none is made for `data`.
+void check_recipe(const Options& options, const std::string& data, Violations& violations) {
+  const LearnOptions& learn = options.learn;
+  if (is_raw(data, learn) && learn.recipe.empty()) return;
+  if (!sgd::foreign_form_of(data).empty()) return;  // Reading it gives a better message.
+  for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
+    violations.add_if(options.given.contains(name), "{}: {}", options.source_of(name),
+                      learn.recipe.empty()
+                          ? "only for raw data; expected --from text or --from csv"
+                          : "the recipe in --recipe defines this already; expected one of them");
   }
+}
 
- private:
-  template <typename... Values>
-  void refuse(bool is_wrong, fmt::format_string<Values...> text, Values&&... values) {
-    if (is_wrong) violations_.push_back(fmt::format(text, std::forward<Values>(values)...));
+void check_learning(const Options& options, Violations& violations) {
+  const LearnOptions& learn = options.learn;
+  const bool has_folds = options.command == kTrainCommand;
+  const bool has_lambdas = learn.lambda.size() > 1;
+  violations.add_if(
+      has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
+      "--lambda: several values need test rows to compare them; expected --test DATA{}",
+      has_folds ? " or --cv K" : "");
+  violations.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
+                    "--init: expected one --lambda{} with it", has_folds ? " and no --cv" : "");
+  check_recipe(options, learn.train, violations);
+  for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
+                                     {"class-weight", !learn.class_weight.empty()},
+                                     {"labels", !learn.shape.labels.empty()}}) {
+    violations.add_if(
+        is_set && sgd::is_numeric(learn.loss),
+        "--{} and --loss {}: this loss predicts numbers, not classes; expected one of them", name,
+        sgd::to_string(learn.loss));
   }
-  /// The flag, variable or line that set the option. Empty if none did.
-  [[nodiscard]] std::string source_of(std::string_view name) const {
-    const auto given = options_.given.find(name);
-    return given == options_.given.end() ? "" : given->second;
-  }
-  [[nodiscard]] bool is_raw(const std::string& data) const {
-    const auto source = sgd::parse_data_source(data, learn_.from);
-    return source && source->raw;
-  }
+  violations.add_if(
+      !learn.raw.classes.empty() && !is_raw(learn.train, learn),
+      "--labels: only CSV and text have names of classes; expected numbers such as -1,1");
+  violations.add_if(learn.held_out_share() && learn.train.empty(),
+                    "--test {}: a share of the training rows; expected --train with it, or DATA",
+                    learn.test);
+}
 
-  /// Refuses options for a new recipe if none is made for `data`.
-  void check_recipe(const std::string& data) {
-    if (is_raw(data) && learn_.recipe.empty()) return;
-    if (!sgd::foreign_form_of(data).empty()) return;  // Reading it gives a better message.
-    for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
-      refuse(options_.given.contains(name), "{}: {}", source_of(name),
-             learn_.recipe.empty()
-                 ? "only for raw data; expected --from text or --from csv"
-                 : "the recipe in --recipe defines this already; expected one of them");
-    }
-  }
+void check_network(const Options& options, Violations& violations) {
+  const HostPort& gossip = options.gossip;
+  const HostPort& http = options.http;
+  violations.add_if(
+      is_exposed(options),
+      "{} '{}': other machines could join without a key; add --key-file, or --insecure if you "
+      "trust the network, or use 127.0.0.1:{}",
+      options.source_of("gossip"), gossip.text(), gossip.port);
+  const bool is_same_host =
+      gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
+  violations.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
+                    "--http '{}': --gossip uses this port, too; expected another one", http.text());
+  violations.add_if(options.http_cert.empty() != options.http_key.empty(),
+                    "--http-cert and --http-key: expected both or none of them");
+}
 
-  /// `has_folds`: whether the command has --cv.
-  void check_learning(bool has_folds) {
-    const bool has_lambdas = learn_.lambda.size() > 1;
-    refuse(has_lambdas && !learn_.train.empty() && learn_.test.empty() && options_.folds == 0,
-           "--lambda: several values need test rows to compare them; expected --test DATA{}",
-           has_folds ? " or --cv K" : "");
-    refuse(!learn_.init.empty() && (has_lambdas || options_.folds > 0),
-           "--init: expected one --lambda{} with it", has_folds ? " and no --cv" : "");
-    check_recipe(learn_.train);
-    for (const auto& [name, is_set] : {std::pair("probabilities", learn_.probabilities),
-                                       {"class-weight", !learn_.class_weight.empty()},
-                                       {"labels", !learn_.shape.labels.empty()}}) {
-      refuse(is_set && sgd::is_numeric(learn_.loss),
-             "--{} and --loss {}: this loss predicts numbers, not classes; expected one of them",
-             name, sgd::to_string(learn_.loss));
-    }
-    refuse(!learn_.raw.classes.empty() && !is_raw(learn_.train),
-           "--labels: only CSV and text have names of classes; expected numbers such as -1,1");
-    refuse(learn_.held_out_share() && learn_.train.empty(),
-           "--test {}: a share of the training rows; expected --train with it, or DATA",
-           learn_.test);
-  }
+void check_shard(const Options& options, Violations& violations) {
+  const LearnOptions& learn = options.learn;
+  violations.add_if(
+      options.split,
+      "--shard and --split: expected --shard if each node has its own files, or --split if "
+      "all have the same ones");
+  violations.add_if(
+      learn.class_weight.text() == "balanced",
+      "--shard and --class-weight balanced: no node knows how many rows of a class all parts "
+      "have; expected weights");
+  violations.add_if(
+      !learn.init.empty(),
+      "--shard and --init: no node has the features of all parts before the run begins; "
+      "expected one of them");
+  violations.add_if(
+      learn.probabilities && learn.loss != sgd::Loss::kLogistic,
+      "--shard and --probabilities: no node has rows of all parts for the calibration; "
+      "expected --loss logistic, which needs none");
+  violations.add_if(
+      learn.held_out_share().has_value(),
+      "--shard and --test {}: no node has rows of all parts; expected the same test DATA on "
+      "each",
+      learn.test);
+  violations.add_if(
+      learn.recipe.empty() && is_raw(learn.train, learn),
+      "--shard: each node would learn its own recipe for raw data; expected --recipe with one "
+      "recipe for all, see hogwild data convert --fit");
+  violations.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
+                    "{}: expected --train with this node's part of the data",
+                    options.source_of("shard"));
+}
 
-  void check_network() {
-    const HostPort& gossip = options_.gossip;
-    const HostPort& http = options_.http;
-    refuse(is_exposed(options_),
-           "{} '{}': other machines could join without a key; add --key-file, or --insecure if you "
-           "trust the network, or use 127.0.0.1:{}",
-           source_of("gossip"), gossip.text(), gossip.port);
-    const bool is_same_host =
-        gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
-    refuse(gossip.port != 0 && gossip.port == http.port && is_same_host,
-           "--http '{}': --gossip uses this port, too; expected another one", http.text());
-    refuse(options_.http_cert.empty() != options_.http_key.empty(),
-           "--http-cert and --http-key: expected both or none of them");
-  }
-
-  void check_shard() {
-    refuse(options_.split,
-           "--shard and --split: expected --shard if each node has its own files, or --split if "
-           "all have the same ones");
-    refuse(learn_.class_weight.text() == "balanced",
-           "--shard and --class-weight balanced: no node knows how many rows of a class all parts "
-           "have; expected weights");
-    refuse(!learn_.init.empty(),
-           "--shard and --init: no node has the features of all parts before the run begins; "
-           "expected one of them");
-    refuse(learn_.probabilities && learn_.loss != sgd::Loss::kLogistic,
-           "--shard and --probabilities: no node has rows of all parts for the calibration; "
-           "expected --loss logistic, which needs none");
-    refuse(learn_.held_out_share().has_value(),
-           "--shard and --test {}: no node has rows of all parts; expected the same test DATA on "
-           "each",
-           learn_.test);
-    refuse(learn_.recipe.empty() && is_raw(learn_.train),
-           "--shard: each node would learn its own recipe for raw data; expected --recipe with one "
-           "recipe for all, see hogwild data convert --fit");
-    refuse(learn_.train.empty() || options_.mode == NodeMode::kIdle,
-           "{}: expected --train with this node's part of the data", source_of("shard"));
-  }
-
-  /// Several nodes may replace one file, but they cannot share a stream.
-  void check_model_file(std::string_view flag, const std::filesystem::path& path) {
-    if (path.empty()) return;
-    const bool is_idle = options_.mode == NodeMode::kIdle;
-    refuse(is_idle, "{}: an idle node writes no files; --init MODEL serves a model", flag);
+/// Several nodes may replace one file, but they cannot share a stream.
+void check_model_files(const Options& options, Violations& violations) {
+  for (const auto& [flag, path] :
+       {std::pair("--model", options.model), {"--weights-csv", options.weights}}) {
     std::error_code error;
-    refuse(!is_idle && (path == "-" || is_other(path, error)), "{} '{}': expected a regular file",
-           flag, shown(path.string()));
+    if (!path.empty() && options.mode == NodeMode::kIdle) {
+      violations.add("{}: an idle node writes no files; --init MODEL serves a model", flag);
+    } else if (path == "-" || is_other(path, error)) {
+      violations.add("{} '{}': expected a regular file", flag, shown(path.string()));
+    }
   }
+}
 
-  const Options& options_;
-  const LearnOptions& learn_;
-  Violations& violations_;
-};
+/// Finds options that contradict each other.
+void check_conflicts(const Options& options, Violations& violations) {
+  if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
+    check_learning(options, violations);
+    check_network(options, violations);
+    if (options.shard) check_shard(options, violations);
+    check_model_files(options, violations);
+  } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
+    check_learning(options, violations);
+  } else if (options.command == kDataConvertCommand) {
+    check_recipe(options, options.data, violations);
+  }
+  violations.add_if(options.scores && options.learn.probabilities,
+                    "--scores and --probabilities: expected one of them");
+}
 
 /// Sets the defaults that depend on the command or on other options.
 void complete(Options& options) {
@@ -340,41 +273,42 @@ void complete(Options& options) {
   }
 }
 
-std::expected<Options, UsageError> parse_command(const CommandSpec& command,
-                                                 std::span<const std::string> arguments,
-                                                 std::span<const std::string> environment,
-                                                 unsigned cpus) {
+std::expected<Options, std::string> parse_command(const CommandSpec& command,
+                                                  std::span<const std::string> arguments,
+                                                  std::span<const std::string> environment,
+                                                  unsigned cpus) {
   Violations violations;
-  auto line = read_command_line(command, arguments, violations);
-  take_data_word(command, line);
-  const auto given = given_options(command, std::move(line.options), environment, violations);
-
+  const std::vector<Given> given = given_options(command, arguments, environment, violations);
   Options options;
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
   for (const OptionSpec& option : option_table()) {
-    if (!option.standard.empty()) apply(option, option.name, option.standard, options, violations);
+    if (!option.standard.empty()) option.target.set(option, option.standard, options).value();
   }
-  for (const auto& [name, from] : given) {
-    for (const std::string& text : from.texts) {
+  for (const auto& [option, source, texts] : given) {
+    for (const std::string& text : texts) {
+      const NodeMode mode_before = options.mode;
       // After an invalid value the default stays, and must not cause further violations.
-      if (apply(*find_option(name), from.source, text, options, violations)) {
-        options.given[name] = from.source;
+      if (const auto set = option->target.set(*option, text, options); !set) {
+        violations.add("{} '{}': {}", source, shown_value(*option, text), set.error());
+      } else if (!option->name.empty()) {
+        options.given[std::string(option->name)] = source;
+      } else if (options.mode != mode_before && options.source_of("mode") == "--mode") {
+        violations.add("'{}' and --mode differ; expected one mode", text);
       }
     }
   }
-  const NodeMode flagged_mode = options.mode;
-  apply_words(command, line, options, violations);
-  if (options.mode != flagged_mode && options.given.contains("mode") &&
-      options.given.at("mode") == "--mode") {
-    violations.push_back(fmt::format("'{}' and --mode differ; expected one mode", line.words[0]));
+  for (const OptionSpec& option : option_table()) {
+    const bool is_given = std::ranges::count(given, &option, &Given::option) > 0;
+    violations.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
+                      option.name, option.value,
+                      option.meaning.substr(0, option.meaning.find_first_of(":;.")));
   }
-  check_required(command, given, violations);
-  check_files(named_files(command, given, line), violations);
+  check_files(given, command.command, violations);
   complete(options);
-  Conflicts(options, violations).check();
+  check_conflicts(options, violations);
   if (violations.empty()) return options;
-  return std::unexpected(UsageError{violations, fmt::format("hogwild {} --help", command.words)});
+  return wrong_usage(violations, command.words);
 }
 
 Options printing(std::string text) {
@@ -391,15 +325,9 @@ std::optional<double> LearnOptions::held_out_share() const {
   return percent ? std::optional(*percent / 100) : std::nullopt;
 }
 
-std::string UsageError::text() const {
-  std::string text;
-  for (const auto& violation : violations) text += fmt::format("hogwild: {}\n", violation);
-  return text + fmt::format("see {}\n", help_command);
-}
-
-std::expected<Options, UsageError> parse_options(std::span<const std::string> arguments,
-                                                 std::span<const std::string> environment,
-                                                 unsigned cpus) {
+std::expected<Options, std::string> parse_options(std::span<const std::string> arguments,
+                                                  std::span<const std::string> environment,
+                                                  unsigned cpus) {
   const bool is_help_command = !arguments.empty() && arguments[0] == "help";
   if (is_help_command) arguments = arguments.subspan(1);
   if (arguments.empty() || is_help(arguments[0])) return printing(general_help());
@@ -416,7 +344,7 @@ std::expected<Options, UsageError> parse_options(std::span<const std::string> ar
                       : parse_command(*command, arguments, environment, cpus);
   }
   if (is_help_command || (wants_help && arguments[0] == "data")) return printing(general_help());
-  return std::unexpected(no_command(arguments));
+  return wrong_usage(std::array{why_no_command(arguments[0])}, "");
 }
 
 std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port) {
@@ -428,10 +356,6 @@ std::string default_node_name(std::string_view host_name, std::uint16_t gossip_p
     name += http::is_name_letter(letter) ? letter : '-';
   }
   return (name.empty() ? "node" : name) + suffix;
-}
-
-std::filesystem::path default_output_directory(std::string_view node_name) {
-  return std::filesystem::path("hogwild-out") / node_name;
 }
 
 }  // namespace hogwild::daemon

@@ -21,6 +21,7 @@
 #include "sgd/learn/class_weight.hpp"
 #include "sgd/learn/kernels.hpp"
 #include "sgd/learn/loss.hpp"
+#include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::daemon {
 
@@ -52,17 +53,6 @@ enum Command : Commands {
 /// The sources of the given options, by name without dashes: `--lambda`, `HOGWILD_LAMBDA` or
 /// `lambda in FILE`.
 using GivenOptions = std::map<std::string, std::string, std::less<>>;
-
-/// An interval as a number of updates, or a time. Exactly one of them is set.
-struct UpdatesOrTime {
-  std::uint64_t updates = 0;  ///< 0: the interval is one of time
-  Duration time{};            ///< 0: the interval is one of updates
-  [[nodiscard]] bool counts_updates() const { return updates != 0; }
-  [[nodiscard]] std::string text() const {
-    return counts_updates() ? std::to_string(updates) + 'i' : http::duration_text(time);
-  }
-  bool operator==(const UpdatesOrTime&) const = default;
-};
 
 /// How --fault harms incoming datagrams: shares from 0 to below 1, and the seed of the draws.
 struct FaultSpec {
@@ -136,8 +126,8 @@ struct NodeOptions {
   bool insecure = false;
   NodeMode mode = NodeMode::kAsync;
   Quorum quorum = Quorum::kAny;
-  UpdatesOrTime loss_interval;
-  UpdatesOrTime broadcast_interval;
+  sgd::Interval loss_interval;
+  sgd::Interval broadcast_interval;
   bool shard = false;
   bool split = false;
   unsigned expect = 1;
@@ -145,7 +135,7 @@ struct NodeOptions {
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
   OnFinish on_finish = OnFinish::kExit;
-  std::filesystem::path out;      ///< empty: default_output_directory()
+  std::filesystem::path out;      ///< empty: ./hogwild-out/NAME
   std::filesystem::path model;    ///< empty: written only to `out`
   std::filesystem::path weights;  ///< the same
   std::filesystem::path state;    ///< empty: nothing is remembered
@@ -165,6 +155,10 @@ struct NodeOptions {
   FaultSpec fault;
   /// A joiner is checked against its run on these alone.
   GivenOptions given;
+  /// The flag, variable or line that set an option. Empty if none did.
+  [[nodiscard]] std::string source_of(std::string_view option) const {
+    return given.contains(option) ? given.find(option)->second : "";
+  }
   /// Sentences about automatic decisions, to log at the start.
   std::vector<std::string> notices;
   /// Called when the node listens, with the ports and the name that it has.
@@ -200,27 +194,15 @@ struct Options : NodeOptions {
   std::filesystem::path retire_in;
 };
 
-/// Wrong usage, exit 2: one line per violation.
-struct UsageError {
-  std::vector<std::string> violations;
-  std::string help_command;  ///< what to type to see the right usage
-
-  /// All of it as printed on standard error, newline at the end.
-  [[nodiscard]] std::string text() const;
-};
-
-/// Reads the command line (without the program's name) over HOGWILD_* of `environment`
-/// (`KEY=VALUE`) over the file of --config, against option_table(). Reports every violation at
-/// once. Effect: reads the --config file, and looks which of the files named are the same. `cpus`
-/// is the default of --threads.
-[[nodiscard]] std::expected<Options, UsageError> parse_options(
+/// Reads the options of a command, see given_options(). `arguments` are without the program's name,
+/// and `environment` has `KEY=VALUE`. `cpus` is the default of --threads. The error is the whole
+/// text for standard error, with all violations.
+[[nodiscard]] std::expected<Options, std::string> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment,
     unsigned cpus);
 
 /// The host's name as a valid name of a node, with `-PORT` unless the port is the default one.
 [[nodiscard]] std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port);
-/// ./hogwild-out/NAME
-[[nodiscard]] std::filesystem::path default_output_directory(std::string_view node_name);
 
 inline constexpr std::uint16_t kDefaultGossipPort = 7420;
 inline constexpr std::uint16_t kDefaultHttpPort = 7421;

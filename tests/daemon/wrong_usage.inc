@@ -52,6 +52,16 @@ $ node --config /tmp
 --config /tmp: Is a directory
 
 # Values
+$ train ''
+--train '': expected a value, not an empty text
+$ node --train x --test ''
+--test '': expected a value, not an empty text
+$ predict '' --model m
+--data '': expected a value, not an empty text
+$ data info ''
+DATA '': expected a value, not an empty text
+$ data convert '' out.svm
+IN '': expected a value, not an empty text
 $ node --lambda abc
 --lambda 'abc': expected a number such as 0.5 or 1e-4
 $ node --lambda -1
