@@ -37,27 +37,15 @@ struct RunDirectory {
   }
 
   /// Takes over what has been sent to `url` so far.
-  void note(const std::string& url, const http::UploadOutcome& sofar) {
+  RunDirectory& note(const std::string& url, const http::UploadOutcome& sofar) {
     json::object& members = report.get_object();
     json::value& links = members["links"];
     if (!links.is_object()) links.emplace_object();
     for (const auto& [name, link] : sofar.links) links.get_object()[name] = link;
     members["upload"] = http::to_json(ReportedUpload{url, sofar.errors});
-  }
-
-  [[nodiscard]] std::expected<void, std::string> write() const {
-    if (auto written = write_file(path / "report.html", html_text()); !written) {
-      return written;
-    }
-    return write_file(path / "report.json", json_text());
+    return *this;
   }
 };
-
-std::uint64_t size_of(const std::filesystem::path& path) {
-  std::error_code error;
-  const auto bytes = std::filesystem::file_size(path, error);
-  return error ? 0 : bytes;
-}
 
 void show(const RunDirectory& run) {
   const auto report = http::from_json<NodeReport>(run.report);
@@ -75,36 +63,25 @@ void show(const RunDirectory& run) {
       word(result.stop_reason));
   say(stdout, "digest    {}\n", word(result.state_digest));
   say(stdout, "files     {}\n", run.path.string());
-  for (const auto& name : present_files(run.path)) {
-    const std::string link = report.link_of(name);
-    say(stdout, "  {:<18} {:>9}{}\n", name,
-        http::short_number(static_cast<double>(size_of(run.path / name)), "B"),
-        link.empty() ? "" : "  " + link);
+  for (const http::ReportFile& file : present_files(run.path)) {
+    const auto link = link_of(report.links, file.name);
+    say(stdout, "  {:<18} {:>9}{}\n", file.name,
+        http::short_number(static_cast<double>(file.bytes), "B"), link ? "  " + *link : "");
   }
 }
 
 int upload(RunDirectory& run, const Options& options) {
   auto where = http::upload_options(options.upload, options.ca_file, std::random_device{}());
   if (!where) return complain("report", where.error(), kFailed);
-  std::vector<http::Upload> files;
-  double bytes = 0;
-  for (const auto& name : present_files(run.path)) {
-    if (name.starts_with("report.") || !is_uploaded(name, options.upload_model)) continue;
-    bytes += static_cast<double>(size_of(run.path / name));
-    files.push_back({name, run.path / name});
-  }
-  say(stderr, "sending {} files of {} ({}) to {}{}\n", files.size() + 2, run.path.string(),
-      http::short_number(bytes, "B"), options.upload,
+  auto [files, bytes] = run_upload(
+      run.path, "", options.upload_model,
+      [&](const auto& sofar) { return run.note(options.upload, sofar).html_text(); },
+      [&](const auto& sofar) { return run.note(options.upload, sofar).json_text(); });
+  say(stderr, "sending {} files of {} ({}) to {}{}\n", files.size(), run.path.string(),
+      http::short_number(static_cast<double>(bytes), "B"), options.upload,
       where->proxy ? " through the proxy " + where->proxy->server.text() : "");
   boost::asio::io_context context;
   http::UploadOutcome outcome;
-  for (const auto& [name, text] : {std::pair("report.html", &RunDirectory::html_text),
-                                   {"report.json", &RunDirectory::json_text}}) {
-    files.push_back({.name = name, .make = [&, text](const http::UploadOutcome& sofar) {
-                       run.note(options.upload, sofar);
-                       return (run.*text)();
-                     }});
-  }
   const http::Uploader sender(context, kClocks, std::move(*where), std::move(files),
                               [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
@@ -112,9 +89,10 @@ int upload(RunDirectory& run, const Options& options) {
   for (const auto& [name, reason] : outcome.errors) {
     say(stderr, "hogwild report: {} was not sent: {}\n", name, reason);
   }
-  run.note(options.upload, outcome);
-  if (const auto written = run.write(); !written)
-    return complain("report", written.error(), kFailed);
+  auto written =
+      write_file(run.path / "report.html", run.note(options.upload, outcome).html_text());
+  if (written) written = write_file(run.path / "report.json", run.json_text());
+  if (!written) return complain("report", written.error(), kFailed);
   return outcome.errors.empty() ? kDone : kFailed;
 }
 

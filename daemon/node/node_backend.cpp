@@ -152,19 +152,11 @@ http::ReportStatus NodeBackend::report() const {
   }
   if (!node_.results_.directory()) return report;
   report.directory = node_.results_.directory()->string();
-  for (const char* name : kRunFiles) {
-    std::error_code error;
-    const auto bytes = std::filesystem::file_size(*node_.results_.directory() / name, error);
-    if (error) continue;
-    http::ReportFile file{name, bytes, {}, {}};
-    if (const auto& links = base_.run().links()) {
-      for (const auto& [link_name, link] : *links) {
-        if (link_name == name) file.link = link;
-      }
-    }
-    const auto failed = node_.results_.upload_errors().find(file.name);
-    if (failed != node_.results_.upload_errors().end()) file.error = failed->second;
-    report.files.push_back(std::move(file));
+  report.files = present_files(*report.directory);
+  const auto& errors = node_.results_.upload_errors();
+  for (http::ReportFile& file : report.files) {
+    file.link = link_of(base_.run().links(), file.name);
+    if (errors.contains(file.name)) file.error = errors.at(file.name);
   }
   return report;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
+#include <ranges>
 #include <tuple>
 
 #include "daemon/host/clocks.hpp"
@@ -60,7 +61,7 @@ std::string RunResults::page_text(const NodeReport& report) const {
   auto files = present_files(*out_);
   for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
     // They get their names when the node ends; in a directory that is used again they have them.
-    if (std::ranges::find(files, log) == files.end()) files.emplace_back(log);
+    if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
   }
   return html_report(report, val_stats_csv(history), train_stats_csv(history), files);
 }
@@ -171,35 +172,20 @@ void RunResults::upload() {
   auto options = http::upload_options(node_.options.upload, node_.options.ca_file,
                                       node_.members().self().short_id());
   if (!options) return uploads_done({.first_failure = options.error()});
-  std::vector<http::Upload> files;
-  std::string names;
-  std::uint64_t bytes = 0;
-  for (const std::string_view name : kRunFiles) {
-    if (name.starts_with("report.") || !is_uploaded(name, node_.options.upload_model)) continue;
-    std::error_code error;
-    std::filesystem::path path = *out_ / name;
-    if (name.ends_with(".txt")) path += ".partial";
-    const auto size = std::filesystem::file_size(path, error);
-    if (error) continue;
-    bytes += size;
-    names += std::string(name) + ", ";
-    files.push_back({std::string(name), std::move(path)});
-  }
-  node_.log.event(LogLevel::kMinimal, "uploading",
-                  {{"to", node_.options.upload},
-                   {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
-                   {"files", names + "report.html, report.json"},
-                   {"bytes", bytes}});
   const auto report_of = [this](const http::UploadOutcome& sofar) {
     upload_errors_ = sofar.errors;
     return report("finished", sofar.links);
   };
-  const auto page = [this, report_of](const auto& sofar) { return page_text(report_of(sofar)); };
-  const auto json = [report_of](const auto& sofar) {
-    return http::json_of(report_of(sofar)) + '\n';
-  };
-  files.push_back({.name = "report.html", .make = page});
-  files.push_back({.name = "report.json", .make = json});
+  auto [files, bytes] = run_upload(
+      *out_, ".partial", node_.options.upload_model,
+      [this, report_of](const auto& sofar) { return page_text(report_of(sofar)); },
+      [report_of](const auto& sofar) { return http::json_of(report_of(sofar)) + '\n'; });
+  node_.log.event(LogLevel::kMinimal, "uploading",
+                  {{"to", node_.options.upload},
+                   {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
+                   {"files", fmt::to_string(fmt::join(
+                                 files | std::views::transform(&http::Upload::name), ", "))},
+                   {"bytes", bytes}});
   uploader_.emplace(node_.context, kClocks, std::move(*options), std::move(files),
                     [this](http::UploadOutcome outcome) { uploads_done(std::move(outcome)); });
 }

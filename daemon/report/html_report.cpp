@@ -7,6 +7,7 @@
 #include <boost/json.hpp>
 #include <cmath>
 #include <optional>
+#include <ranges>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -251,12 +252,12 @@ std::string details(const NodeReport& report) {
 }
 
 /// The files beside this one, and where they were uploaded to.
-std::string file_list(const NodeReport& report, std::span<const std::string> files) {
+std::string file_list(const NodeReport& report, std::span<const http::ReportFile> files) {
   std::string text = "<h2>Files</h2>\n<ul>\n";
-  for (const std::string& name : files) {
+  for (const std::string& name : files | std::views::transform(&http::ReportFile::name)) {
     if (name == "report.html") continue;  // this one
     text += fmt::format("<li><a href=\"{0}\">{0}</a>", html_text(name));
-    const std::string link = report.link_of(name);
+    const std::string link = link_of(report.links, name).value_or("");
     if (http::UrlParts(link).is_web())
       text += fmt::format(", <a href=\"{0}\">{0}</a>", html_text(link));
     text += "</li>\n";
@@ -269,7 +270,7 @@ std::string file_list(const NodeReport& report, std::span<const std::string> fil
 }  // namespace
 
 std::string html_report(const NodeReport& report, std::string_view val_stats,
-                        std::string_view train_stats, std::span<const std::string> files) {
+                        std::string_view train_stats, std::span<const http::ReportFile> files) {
   const ReportedResult& result = report.result;
   const std::string id = report.run ? report.run->id : "-";
   std::string title = report.node.state == "finished" ? "Finished" : "Not finished";

@@ -13,6 +13,6 @@ namespace hogwild::daemon {
 /// train_stats.csv; what they lack is left out. `files` are the names of those beside it.
 [[nodiscard]] std::string html_report(const NodeReport& report, std::string_view val_stats,
                                       std::string_view train_stats,
-                                      std::span<const std::string> files);
+                                      std::span<const http::ReportFile> files);
 
 }  // namespace hogwild::daemon

@@ -19,45 +19,60 @@ namespace {
 
 std::string csv_number(double value) { return http::number_text(value, /*unknown=*/""); }
 
+constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       "weights.csv",
+                                          "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
+                                          "all_logs.txt",    "report.html",     "report.json"};
+
+std::string stored_name(std::string_view name, std::string_view log_suffix) {
+  return std::string(name).append(name.ends_with(".txt") ? log_suffix : "");
+}
+
 }  // namespace
 
-std::vector<std::string> present_files(const std::filesystem::path& directory) {
-  std::vector<std::string> names;
-  for (const char* const name : kRunFiles) {
+std::vector<http::ReportFile> present_files(const std::filesystem::path& directory,
+                                            std::string_view log_suffix) {
+  std::vector<http::ReportFile> files;
+  for (const std::string_view name : kRunFiles) {
     std::error_code error;
-    if (std::filesystem::is_regular_file(directory / name, error)) names.emplace_back(name);
+    const auto bytes = file_size(directory / stored_name(name, log_suffix), error);
+    if (!error) files.push_back({std::string(name), bytes});
   }
-  return names;
+  return files;
 }
 
 std::expected<void, std::string> set_earlier_files_aside(const std::filesystem::path& directory) {
-  const std::vector<std::string> names = present_files(directory);
-  const bool has_model = std::ranges::any_of(
-      names, [](const std::string& name) { return name.starts_with("model."); });
+  const auto files = present_files(directory);
+  const bool has_model = !files.empty() && files.front().name.starts_with("model.");
   const std::filesystem::path earlier = directory / "earlier";
   std::error_code error;
   if (has_model) {
     std::filesystem::create_directories(earlier, error);
-    for (const char* const name : kRunFiles) {
+    for (const std::string_view name : kRunFiles) {
       if (!error) std::filesystem::remove(earlier / name, error);
     }
   }
-  for (const std::string& name : names) {
-    if (error) break;
-    if (has_model) {
-      std::filesystem::rename(directory / name, earlier / name, error);
-    } else {
-      std::filesystem::remove(directory / name, error);
-    }
+  for (const http::ReportFile& file : files) {
+    if (!error && has_model) rename(directory / file.name, earlier / file.name, error);
+    if (!error && !has_model) remove(directory / file.name, error);
   }
   if (!error) return {};
   return std::unexpected(directory.string() +
                          ": files of an earlier run stay there: " + error.message());
 }
 
-bool is_uploaded(std::string_view name, bool with_model) {
-  return with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt" ||
-         name.starts_with("report.");
+RunUpload run_upload(const std::filesystem::path& directory, std::string_view log_suffix,
+                     bool with_model, MakeReport html, MakeReport json) {
+  RunUpload upload;
+  for (const auto& [name, bytes, link, error] : present_files(directory, log_suffix)) {
+    const bool is_wanted =
+        with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
+    if (!is_wanted || name.starts_with("report.")) continue;
+    upload.files.push_back({name, directory / stored_name(name, log_suffix)});
+    upload.bytes += bytes;
+  }
+  upload.files.push_back({.name = "report.html", .make = std::move(html)});
+  upload.files.push_back({.name = "report.json", .make = std::move(json)});
+  return upload;
 }
 
 std::string val_stats_csv(const std::vector<sgd::HistoryPoint>& history) {

@@ -1,31 +1,41 @@
 #pragma once
 
-#include <array>
+#include <cstdint>
 #include <expected>
 #include <filesystem>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "daemon/host/output_file.hpp"
+#include "http/status.hpp"
+#include "http/uploader.hpp"
 #include "sgd/model/main_effects.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/history.hpp"
 
 namespace hogwild::daemon {
 
-/// The files of a run that people may want, in the order in which they are uploaded.
-inline constexpr std::array<const char*, 9> kRunFiles{
-    "model.liblinear",   "model.bin",    "weights.csv", "val_stats.csv", "train_stats.csv",
-    "filtered_logs.txt", "all_logs.txt", "report.html", "report.json"};
-
-/// Those that are there.
-[[nodiscard]] std::vector<std::string> present_files(const std::filesystem::path& directory);
+/// The files of a run in `directory`, with their sizes, in the order in which they are uploaded.
+/// `log_suffix` follows the names of the logs, which are temporary while a node writes them.
+[[nodiscard]] std::vector<http::ReportFile> present_files(const std::filesystem::path& directory,
+                                                          std::string_view log_suffix = "");
 /// Moves the files of an earlier run to `directory`/earlier, to keep them apart from those of the
 /// new run. Files of a run without a model are removed, and never replace a model.
 [[nodiscard]] std::expected<void, std::string> set_earlier_files_aside(
     const std::filesystem::path& directory);
-/// Whether a file is uploaded: statistics and logs are, and the rest if the user wants it.
-[[nodiscard]] bool is_uploaded(std::string_view name, bool with_model);
+
+struct RunUpload {
+  std::vector<http::Upload> files;
+  std::uint64_t bytes = 0;  ///< without the reports
+};
+/// Makes a report, with the links of the files that were sent before it.
+using MakeReport = std::function<std::string(const http::UploadOutcome&)>;
+/// Statistics and logs, all other files `with_model`, and last report.html and report.json.
+[[nodiscard]] RunUpload run_upload(const std::filesystem::path& directory,
+                                   std::string_view log_suffix, bool with_model, MakeReport html,
+                                   MakeReport json);
 
 /// `t_seconds,updates,loss,accuracy`: the evaluations on the test data. Of numbers `rmse,r2`, too.
 [[nodiscard]] std::string val_stats_csv(const std::vector<sgd::HistoryPoint>& history);

@@ -106,7 +106,7 @@ void NodeReport::add(ReportedNode member) {
   nodes.insert(place, std::move(member));
 }
 
-std::string NodeReport::link_of(std::string_view name) const {
+std::optional<std::string> link_of(const std::optional<sgd::Links>& links, std::string_view name) {
   for (const auto& [file, link] : links.value_or(sgd::Links())) {
     if (file == name) return link;
   }

@@ -26,6 +26,10 @@ namespace hogwild::daemon {
 /// The order of nodes in all lists: "node-2" comes before "node-10".
 [[nodiscard]] bool is_listed_before(const std::string& name, const std::string& other);
 
+/// Nothing if the file `name` was not uploaded.
+[[nodiscard]] std::optional<std::string> link_of(const std::optional<sgd::Links>& links,
+                                                 std::string_view name);
+
 /// A member as report.json lists it.
 struct ReportedNode {
   std::string id;
@@ -122,8 +126,6 @@ struct NodeReport {
 
   /// Keeps the order of is_listed_before().
   void add(ReportedNode member);
-  /// Empty if the file `name` was not uploaded.
-  [[nodiscard]] std::string link_of(std::string_view name) const;
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::word(http::part(settings, name));
   }
