@@ -95,6 +95,7 @@ std::string percent_text(std::optional<double> share, std::string_view sign) {
 }
 
 std::string short_number(double number, std::string_view unit) {
+  if (!std::isfinite(number)) return "-";
   for (const auto& [size, prefix] : {std::pair(1e12, 'T'), {1e9, 'G'}, {1e6, 'M'}, {1e3, 'k'}}) {
     const double scaled = number / size;
     if (scaled < 0.99995) continue;

@@ -51,14 +51,14 @@ void show(const RunDirectory& run) {
   const auto report = http::from_json<NodeReport>(run.report);
   const ReportedResult& result = report.result;
   say(stdout, "run       {}, {} on {}, {} nodes\n", report.run ? report.run->id : "-",
-      report.node.state, report.node.name, report.nodes.size());
+      report.node.state, report.node.name, report.nodes.empty() ? "-" : word(report.nodes.size()));
   say(stdout, "result    {}, test loss {}, objective {}\n",
       report.rmse() ? "RMSE " + word(report.rmse())
       : report.is_tested()
           ? "accuracy " + http::percent_text(result.test_accuracy)
           : fmt::format("{} {}", http::measure_of(report.setting("loss")), http::kNoTestData),
       decimals(result.test_loss, 5), decimals(result.objective, 5));
-  say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", result.updates,
+  say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", word(result.updates),
       decimals(result.epochs, 2), http::short_duration(result.elapsed_seconds.value_or(NAN)),
       word(result.stop_reason));
   say(stdout, "digest    {}\n", word(result.state_digest));

@@ -126,12 +126,17 @@ std::string tiles(const NodeReport& report, const Rows& test) {
       measures.rmse
           ? tile("Explained variance", percent_text(measures.r2), saved)
           : tile("Test loss", decimals(has_left ? test.back()[kLoss] : result.test_loss, 5), saved);
-  const auto updates = static_cast<double>(result.updates);
-  const double seconds = has_left ? test.back()[kSeconds] : result.elapsed_seconds.value_or(0);
-  text += tile("Speed", seconds > 0 ? http::short_number(updates / seconds) + " rows/s" : "-",
-               http::short_number(updates) + " rows in " + http::short_duration(seconds));
+  const double updates = result.updates ? static_cast<double>(*result.updates) : NAN;
+  const double seconds = has_left ? test.back()[kSeconds] : result.elapsed_seconds.value_or(NAN);
+  text +=
+      tile("Speed",
+           seconds > 0 && result.updates ? http::short_number(updates / seconds) + " rows/s" : "-",
+           http::short_number(updates) + " rows in " + http::short_duration(seconds));
   const auto dead = std::ranges::count(report.nodes, "dead", &ReportedNode::state);
-  text += tile("Nodes", phrase("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
+  text += tile("Nodes",
+               report.nodes.empty()
+                   ? "-"
+                   : phrase("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
                has_left ? "this one left before the end" : "");
   return text + "</div>\n";
 }

@@ -62,7 +62,7 @@ ReportedResult result_on(const sgd::Run& run) {
   ReportedResult result;
   result.state_digest = sgd::hex(replica.digest());
   result.updates = replica.sums().examples();
-  result.epochs = static_cast<double>(result.updates) / static_cast<double>(info.trained_rows());
+  result.epochs = static_cast<double>(*result.updates) / static_cast<double>(info.trained_rows());
   if (info.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
   if (info.candidate_count() > 1) {
     result.lambda = sgd::kUnknown;

@@ -77,7 +77,7 @@ BOOST_DESCRIBE_STRUCT(ReportedCandidate, (), (lambda, test_loss, test_accuracy, 
 
 struct ReportedResult {
   std::optional<std::string> state_digest;
-  std::uint64_t updates = 0;
+  std::optional<std::uint64_t> updates;
   double epochs = sgd::kUnknown;
   double test_accuracy = sgd::kUnknown;
   double test_loss = sgd::kUnknown;

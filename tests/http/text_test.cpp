@@ -39,7 +39,8 @@ BOOST_AUTO_TEST_CASE(numbers_and_durations_are_short) {
                                                              {999.99, "1.00 k"},
                                                              {12345, "12.3 k"},
                                                              {9.996e6, "10.0 M"},
-                                                             {4.5e11, "450 G"}});
+                                                             {4.5e11, "450 G"},
+                                                             {NAN, "-"}});
   check([](double number) { return short_number(number, "B"); },
         {{950, "950 B"}, {1.2e6, "1.20 MB"}});
   check(short_duration, {{0.26, "0.3 s"},
