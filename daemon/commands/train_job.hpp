@@ -1,0 +1,68 @@
+#pragma once
+
+#include <boost/json/object.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "daemon/host/output_file.hpp"
+#include "daemon/training/initial_model.hpp"
+#include "daemon/training/local_trainer.hpp"
+#include "daemon/training/training_data.hpp"
+#include "sgd/model/main_effects.hpp"
+
+/// What `hogwild train` knows at each stage (train_command.cpp), and how it shows that
+/// (train_output.cpp).
+namespace hogwild::daemon {
+
+/// What standard output gets. It gets nothing if a file is written there.
+enum class Shown : std::uint8_t { kNothing, kText, kJson };
+[[nodiscard]] Shown shown_for(const Options& options);
+
+/// Everything that is known before the first update.
+struct TrainJob {
+  const Options& options;
+  Shown shown = shown_for(options);
+  LearnOptions learn = options.learn;                        ///< completed by the model of --init
+  std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless a user asked for it.
+  std::shared_ptr<const InitialModel> initial{};
+  TrainingData data{};
+  sgd::RunInfo info{};
+  LocalLimits limits{};
+  boost::json::value search{};  ///< for the report; null if lambda was given
+
+  [[nodiscard]] bool has_binary_model() const { return options.model.extension() == ".bin"; }
+  [[nodiscard]] double epochs_of(std::uint64_t updates) const {
+    return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
+  }
+};
+
+/// The weights that training ends with, and how they came about.
+struct Trained {
+  LocalProgress progress{};
+  sgd::Weights weights{};
+  std::optional<sgd::Evaluation> test{};  ///< of these weights
+  sgd::LastLosses losses{};
+  /// Of the training rows. Only its loss is known if no user or report sees it.
+  sgd::Evaluation fit{};
+  double objective = 0;
+
+  [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }
+  [[nodiscard]] double test_accuracy() const { return test ? test->accuracy() : sgd::kUnknown; }
+};
+
+/// The model as users get it.
+struct TrainResult {
+  sgd::LinearModel model;
+  sgd::FeatureNotes notes;
+  sgd::Measures measures;  ///< of the test rows, if there are any
+};
+
+void print_start(const TrainJob& job);
+void print_evaluation(const TrainJob& job, const Trained& now, bool is_first);
+void print_result(const TrainJob& job, const Trained& trained, const TrainResult& result);
+/// The content of --report.
+[[nodiscard]] boost::json::object report_of(const TrainJob& job, const Trained& trained,
+                                            const TrainResult& result);
+
+}  // namespace hogwild::daemon
