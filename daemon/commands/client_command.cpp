@@ -96,6 +96,19 @@ void print_line(std::string_view text) {
 
 // ── What shows something ──
 
+/// Shows `text` in place of what the terminal showed, cut to its size.
+void redraw(std::string_view text, TerminalSize size) {
+  // Erasing line by line does not flicker.
+  std::string out = "\x1b[H";
+  for (const char c : http::clipped(text, size.columns, size.rows - 1)) {
+    if (c == '\n') out += "\x1b[K";
+    out += c;
+  }
+  out += "\x1b[J";
+  say(stdout, "{}", out);
+  std::fflush(stdout);
+}
+
 /// Shows the status or the members of a node. With --watch it redraws a terminal, and appends lines
 /// to anything else.
 class NodeView {

@@ -10,7 +10,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
-#include <cstdio>
 #include <string>
 #include <utility>
 
@@ -27,7 +26,6 @@ bool has_colours(int descriptor) {
 }
 
 constexpr int kPauseMs = 10;
-constexpr std::string_view kErase = "\r\x1b[K";
 
 /// Opens standard error again, so that writing never blocks. O_NONBLOCK on the given descriptor
 /// would affect other processes that share it.
@@ -57,48 +55,32 @@ std::string highlighted(const std::string& text) {
   return has_colours(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
 }
 
-void redraw(std::string_view text, TerminalSize size) {
-  // To the corner; each line and, at the end, erasing of what was there; so nothing flickers.
-  std::string out = "\x1b[H";
-  for (const char c : http::clipped(text, size.columns, size.rows - 1)) {
-    if (c == '\n') out += "\x1b[K";
-    out += c;
-  }
-  out += "\x1b[J";
-  say(stdout, "{}", out);
-  std::fflush(stdout);
-}
-
-Console::Console(std::filesystem::path file, bool is_shared)
-    : file_(std::move(file)),
-      descriptor_(file_.empty() ? own_standard_error() : -1),
-      is_shared_(is_shared && terminal_size(descriptor_)),
-      has_colours_(has_colours(descriptor_)) {}
+Console::Console(const LogOptions& options)
+    : options_(options), descriptor_(options.file.empty() ? own_standard_error() : -1) {}
 
 Console::~Console() {
   if (descriptor_ > STDERR_FILENO) ::close(descriptor_);
 }
 
 std::expected<void, std::string> Console::open() {
-  if (file_.empty()) return {};
+  if (options_.file.empty()) return {};
   // A pipe that is open for reading, too, survives its reader: the next reader goes on.
-  const int opened =
-      ::open(file_.c_str(), O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
-  if (opened < 0) return file_failure(file_, "cannot open");
+  const int opened = ::open(options_.file.c_str(),
+                            O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
+  if (opened < 0) return file_failure(options_.file, "cannot open");
   const int before = std::exchange(descriptor_, opened);
   if (before >= 0) ::close(before);
   return {};
 }
 
-void Console::print(std::string_view line, std::string_view colour) {
-  std::string text(is_shared_ ? kErase : "");
-  if (has_colours_ && !colour.empty()) {
-    text.append(colour).append(line).append("\x1b[m");
-  } else {
-    text += line;
+void Console::print(std::string_view line, LogLevel level, bool is_warning) {
+  if (options_.is_watched && !is_warning && level <= LogLevel::kEvaluations) return;
+  std::string text = options_.prefix + std::string(line);
+  if (is_terminal_ && level == LogLevel::kMinimal && variable("NO_COLOR").empty()) {
+    text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // yellow, bold
   }
-  text += '\n';
-  is_stuck_ = !(is_stuck_ ? write_in_time(descriptor_, text, 0) : write_in_time(descriptor_, text));
+  if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // erases the live line
+  is_stuck_ = !write_in_time(descriptor_, text + '\n', is_stuck_ ? 0 : kPatienceMs);
 }
 
 // A pipe takes a piece of PIPE_BUF bytes as a whole. A terminal may report room that is too small

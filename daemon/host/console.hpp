@@ -2,10 +2,11 @@
 
 #include <cstddef>
 #include <expected>
-#include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "daemon/host/log_line.hpp"
 
 namespace hogwild::daemon {
 
@@ -21,10 +22,6 @@ struct TerminalSize {
 /// A main result for standard output: green on a terminal, unless NO_COLOR is set.
 [[nodiscard]] std::string highlighted(const std::string& text);
 
-/// Shows `text` on the terminal of standard output in place of what it showed: from its upper left
-/// corner, cut to its size.
-void redraw(std::string_view text, TerminalSize size);
-
 /// Shows the log while a node runs: on standard error, or in --log-file.
 ///
 /// A terminal gets colours. If the reader takes nothing for a
@@ -32,9 +29,7 @@ void redraw(std::string_view text, TerminalSize size);
 /// caller locks.
 class Console {
  public:
-  /// An empty `file` is standard error. With `is_shared`, another process shows a live line on the
-  /// same terminal, which lines of the log erase.
-  explicit Console(std::filesystem::path file, bool is_shared = false);
+  explicit Console(const LogOptions& options);
   ~Console();
   Console(const Console&) = delete;
   Console& operator=(const Console&) = delete;
@@ -42,18 +37,18 @@ class Console {
   /// Opens the file, again if it is open: it may have been moved. If that fails, lines go where
   /// they went before. The error names the file.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// `colour`: an escape sequence for a terminal; empty: none.
-  void print(std::string_view line, std::string_view colour);
+  /// Leaves out what `hogwild watch` shows on the same terminal.
+  void print(std::string_view line, LogLevel level, bool is_warning);
 
  private:
-  std::filesystem::path file_;
+  const LogOptions options_;
   int descriptor_;
-  bool is_shared_;
-  bool has_colours_;
+  const bool is_terminal_ = terminal_size(descriptor_).has_value();
   bool is_stuck_ = false;
 };
 
+inline constexpr int kPatienceMs = 1000;
 /// Returns false if writing fails, or if `descriptor` takes nothing for `patience_ms`.
-bool write_in_time(int descriptor, std::string_view text, int patience_ms = 1000);
+bool write_in_time(int descriptor, std::string_view text, int patience_ms = kPatienceMs);
 
 }  // namespace hogwild::daemon

@@ -3,19 +3,9 @@
 #include <fstream>
 #include <string>
 
+#include "http/text.hpp"
+
 namespace hogwild::daemon {
-namespace {
-
-void add_chain(std::filesystem::path hierarchy, std::string_view group,
-               std::vector<std::filesystem::path>& out) {
-  out.push_back(hierarchy);
-  for (const auto& part : std::filesystem::path(group).relative_path()) {
-    hierarchy /= part;
-    out.push_back(hierarchy);
-  }
-}
-
-}  // namespace
 
 std::vector<std::filesystem::path> control_groups(const std::filesystem::path& root,
                                                   std::string_view controller) {
@@ -23,18 +13,17 @@ std::vector<std::filesystem::path> control_groups(const std::filesystem::path& r
   std::vector<std::filesystem::path> groups;
   std::ifstream file(root / "proc/self/cgroup");
   bool has_unified = false;
-  // NUMBER:CONTROLLERS:/GROUP; without number and controllers that of the unified hierarchy.
+  // NUMBER:CONTROLLERS:/GROUP, or 0::/GROUP in the unified hierarchy.
   for (std::string line; std::getline(file, line);) {
-    const auto first = line.find(':');
-    const auto second = line.find(':', first + 1);
-    if (second == std::string::npos) continue;
-    const std::string controllers = line.substr(first + 1, second - first - 1);
-    const std::string group = line.substr(second + 1);
-    if (line.starts_with("0::")) {
-      has_unified = true;
-      add_chain(mounts, group, groups);
-    } else if ((',' + controllers + ',').contains(',' + std::string(controller) + ',')) {
-      add_chain(mounts / controllers, group, groups);
+    std::string_view group = line;
+    const bool is_unified = http::take_until(group, ':') == "0";
+    const std::string controllers(http::take_until(group, ':'));
+    if (!is_unified && !(',' + controllers + ',').contains(',' + std::string(controller) + ','))
+      continue;
+    has_unified |= is_unified;
+    groups.push_back(mounts / controllers);
+    for (const auto& part : std::filesystem::path(group).relative_path()) {
+      groups.push_back(groups.back() / part);
     }
   }
   if (!has_unified) groups.push_back(mounts);

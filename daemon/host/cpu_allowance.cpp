@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <fstream>
-#include <optional>
 #include <thread>
 
 #include "daemon/host/control_groups.hpp"
@@ -28,40 +27,24 @@ std::vector<unsigned> cpus_of_affinity() {
   return cpus;
 }
 
-/// Quota and period, which may come from one stream, in CPUs rounded down.
-std::optional<unsigned> cpus_in(std::istream& quota_file, std::istream& period_file) {
+/// The quota of a group, in CPUs. Cgroup v2 has `150000 100000` or `max 100000` in one file. Cgroup
+/// v1 has two files, and -1 for no quota.
+double cpus_of_group(const std::filesystem::path& group) {
   double quota = 0;
   double period = 0;
-  if (!(quota_file >> quota) || !(period_file >> period) || quota <= 0 || period <= 0) {
-    return std::nullopt;
-  }
-  const double cpus = std::min(quota / period, static_cast<double>(kMostCpus));
-  return std::max(static_cast<unsigned>(cpus), 1U);
-}
-
-/// The quota of one `cpu.max` (`150000 100000`, or `max 100000`).
-std::optional<unsigned> cpus_of_quota(const std::filesystem::path& cpu_max) {
-  std::ifstream file(cpu_max);
-  return cpus_in(file, file);
-}
-
-/// The quota of a group in CPUs, rounded down: v1 has it in two files, and -1 for none.
-std::optional<unsigned> cpus_of_group(const std::filesystem::path& group) {
-  if (const auto cpus = cpus_of_quota(group / "cpu.max")) return cpus;
-  std::ifstream quota(group / "cpu.cfs_quota_us");
-  std::ifstream period(group / "cpu.cfs_period_us");
-  return cpus_in(quota, period);
+  std::ifstream(group / "cpu.cfs_quota_us") >> quota;
+  std::ifstream(group / "cpu.cfs_period_us") >> period;
+  std::ifstream(group / "cpu.max") >> quota >> period;
+  return quota > 0 && period > 0 ? quota / period : kMostCpus;
 }
 
 }  // namespace
 
 unsigned allowed_cpus(const std::filesystem::path& root) {
   const auto of_affinity = static_cast<unsigned>(cpus_of_affinity().size());
-  unsigned cpus = std::max(of_affinity > 0 ? of_affinity : std::thread::hardware_concurrency(), 1U);
-  for (const auto& group : control_groups(root, "cpu")) {
-    cpus = std::min(cpus, cpus_of_group(group).value_or(cpus));
-  }
-  return cpus;
+  double cpus = of_affinity > 0 ? of_affinity : std::thread::hardware_concurrency();
+  for (const auto& group : control_groups(root, "cpu")) cpus = std::min(cpus, cpus_of_group(group));
+  return std::max(static_cast<unsigned>(cpus), 1U);
 }
 
 std::vector<unsigned> cpus_to_keep(Pinning pinning, unsigned workers) {

@@ -11,6 +11,7 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <ranges>
 #include <utility>
 
 #include "daemon/host/clocks.hpp"
@@ -19,11 +20,6 @@
 
 namespace hogwild::daemon {
 namespace {
-
-using std::chrono_literals::operator""s;
-
-constexpr std::string_view kBold = "\x1b[1m";
-constexpr std::string_view kBoldYellow = "\x1b[33m\x1b[1m";
 
 // What spdlog's levels stand for here: the four of LogLevel, and a warning.
 constexpr auto kWarning = spdlog::level::err;
@@ -45,96 +41,53 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
 
 }  // namespace
 
-/// The lines of /v1/logs. It has a lock of its own, so that readers never wait for a disk.
-class LogRing {
- public:
-  void push(http::WallTime time, LogLevel level, std::string_view text) {
-    const std::scoped_lock lock(mutex_);
-    auto& lines = levels_[static_cast<std::size_t>(level)];
-    if (lines.size() == Logging::kRingLinesPerLevel) lines.pop_front();
-    lines.push_back({++last_sequence_, time, static_cast<int>(level), std::string(text)});
-  }
-
-  std::vector<http::LogLine> lines(const http::LogQuery& query) {
-    std::vector<http::LogLine> found;
-    const std::scoped_lock lock(mutex_);
-    for (const auto& lines : std::span(levels_).first(static_cast<std::size_t>(query.level) + 1)) {
-      // The newest `limit` of all levels are among the newest `limit` of each.
-      for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
-        if (lines[i].sequence > query.since) found.push_back(lines[i]);
-      }
-    }
-    std::ranges::sort(found, std::greater(), &http::LogLine::sequence);
-    found.resize(std::min(found.size(), query.limit));
-    std::ranges::reverse(found);
-    return found;
-  }
-
- private:
-  std::mutex mutex_;
-  std::uint64_t last_sequence_ = 0;
-  std::array<std::deque<http::LogLine>, kLogLevelCount> levels_;
-};
-
 /// Where lines go. spdlog's thread holds the lock of its base while it writes one.
 class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit Sink(const LogOptions& options)
-      : level(static_cast<LogLevel>(options.level)),
-        console(options.file, options.is_watched),
-        prefix(options.prefix),
-        is_watched(options.is_watched) {}
+      : level(static_cast<LogLevel>(options.level)), console(options) {}
 
-  /// Calls `use` while nothing is written.
-  template <class Use>
-  auto with_lock(Use use) {
-    const std::scoped_lock lock(mutex_);
-    return use();
-  }
-  /// Waits until `is_over`(lines handled) is true; false after two seconds.
-  template <class Condition>
-  bool wait(Condition is_over) {
-    std::unique_lock lock(mutex_);
-    return has_handled_.wait_for(lock, 2s, [&] { return is_over(handled_); });
+  [[nodiscard]] bool shows(LogLevel line) const {
+    return line <= level.load(std::memory_order_relaxed);
   }
 
-  // Any thread, relaxed: a line more or less at the switch is harmless
-  std::atomic<LogLevel> level;
-  // Any thread, locked inside
-  LogRing ring;
-  // With the lock
+  std::atomic<LogLevel> level;  // Relaxed: a line more or less at a change is harmless.
+
+  // With mutex_
+  using base_sink::mutex_;
   Console console;
-  std::string prefix;  ///< these two as in LogOptions
-  bool is_watched;
-  LogFile filtered{Logging::kMostFileBytes};
-  LogFile all{Logging::kMostFileBytes};
+  LogFile filtered{kMostFileBytes};
+  LogFile all{kMostFileBytes};
+  std::uint64_t handled = 0;
+  std::condition_variable has_handled;
+
+  // The lines of /v1/logs. They have a lock of their own, so that readers never wait for a disk.
+  std::mutex latest_mutex;
+  std::uint64_t last_sequence = 0;
+  std::array<std::deque<http::LogLine>, kLogLevelCount> latest;
 
  private:
   void sink_it_(const spdlog::details::log_msg& message) override {
     const std::string_view text(message.payload.data(), message.payload.size());
     const LogLevel line_level = from_spdlog(message.level);
-    const bool is_for_files = message.logger_name != kConsoleAlone;
-    if (line_level <= level.load(std::memory_order_relaxed)) {
-      const std::string_view colour = message.level == kWarning ? kBoldYellow : kBold;
-      if (!is_watched || message.level == kWarning || line_level >= LogLevel::kMembership) {
-        console.print(prefix + std::string(text), line_level == LogLevel::kMinimal ? colour : "");
-      }
-      if (is_for_files) filtered.append(line_level, text);
-    }
-    if (is_for_files) {
+    if (shows(line_level))
+      console.print(text, line_level, /*is_warning=*/message.level == kWarning);
+    if (message.logger_name != kConsoleAlone) {
+      if (shows(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);
-      ring.push(floor<std::chrono::milliseconds>(message.time), line_level, text);
+      const std::scoped_lock lock(latest_mutex);
+      auto& lines = latest[std::to_underlying(line_level)];
+      if (lines.size() == kRingLinesPerLevel) lines.pop_front();
+      lines.push_back({++last_sequence, floor<std::chrono::milliseconds>(message.time),
+                       std::to_underlying(line_level), std::string(text)});
     }
-    ++handled_;
-    has_handled_.notify_all();
+    ++handled;
+    has_handled.notify_all();
   }
   void flush_() override {
     filtered.flush();
     all.flush();
   }
-
-  std::condition_variable_any has_handled_;
-  std::uint64_t handled_ = 0;
 };
 
 std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOptions& options) {
@@ -175,42 +128,39 @@ void Logging::log(spdlog::async_logger& to, LogLevel level, bool is_warning, std
   to.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
 }
 
-void Logging::event(LogLevel level, std::string_view event,
-                    std::initializer_list<LogField> fields) {
-  log(*everywhere_, level, /*is_warning=*/false, event, fields);
-}
-
-void Logging::event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
-  log(*everywhere_, level, /*is_warning=*/false, event, fields);
-}
-
-void Logging::warning(std::string_view event, std::initializer_list<LogField> fields) {
-  log(*everywhere_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
-}
-
 void Logging::show_data_text(LogLevel level, std::string_view event, std::string_view key,
                              const DataText& text) {
   const LogField field{key, std::string_view(text)};
   log(*console_alone_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
 }
 
-LogLevel Logging::level() const { return sink_->level.load(std::memory_order_relaxed); }
-
+bool Logging::shows(LogLevel level) const { return sink_->shows(level); }
 void Logging::set_level(LogLevel level) { sink_->level.store(level, std::memory_order_relaxed); }
 
 std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
-  return sink_->ring.lines(query);
+  std::vector<http::LogLine> found;
+  const std::scoped_lock lock(sink_->latest_mutex);
+  for (const auto& lines : sink_->latest | std::views::take(query.level + 1)) {
+    // The newest `limit` of all levels are among the newest `limit` of each.
+    for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
+      if (lines[i].sequence > query.since) found.push_back(lines[i]);
+    }
+  }
+  std::ranges::sort(found, std::greater(), &http::LogLine::sequence);
+  found.resize(std::min(found.size(), query.limit));
+  std::ranges::reverse(found);
+  return found;
 }
 
 std::expected<void, std::string> Logging::reopen() {
-  return sink_->with_lock([&] { return sink_->console.open(); });
+  const std::scoped_lock lock(sink_->mutex_);
+  return sink_->console.open();
 }
 
 std::expected<void, std::string> Logging::open_files(const std::filesystem::path& directory) {
-  return sink_->with_lock([&] {
-    auto opened = sink_->filtered.open(directory / "filtered_logs.txt");
-    return opened ? sink_->all.open(directory / "all_logs.txt") : opened;
-  });
+  const std::scoped_lock lock(sink_->mutex_);
+  auto opened = sink_->filtered.open(directory / "filtered_logs.txt");
+  return opened ? sink_->all.open(directory / "all_logs.txt") : opened;
 }
 
 std::expected<void, std::string> Logging::finish_files() {
@@ -219,24 +169,26 @@ std::expected<void, std::string> Logging::finish_files() {
     warning("log_lines_dropped", {{"lines", dropped}});
     drain();
   }
-  return sink_->with_lock([&] {
-    auto finished = sink_->filtered.finish();
-    return finished ? sink_->all.finish() : finished;
-  });
+  const std::scoped_lock lock(sink_->mutex_);
+  auto finished = sink_->filtered.finish();
+  return finished ? sink_->all.finish() : finished;
 }
 
 bool Logging::drain() {
   const auto queued = queued_lines_.load(std::memory_order_relaxed);
-  const bool is_done = sink_->wait(
-      [&](std::uint64_t handled) { return handled + pool_->overrun_counter() >= queued; });
+  std::unique_lock lock(sink_->mutex_);
+  const bool is_done = sink_->has_handled.wait_for(lock, std::chrono::seconds(2), [&] {
+    return sink_->handled + pool_->overrun_counter() >= queued;
+  });
+  lock.unlock();
   sink_->flush();
   return is_done;
 }
 
 std::uint64_t Logging::dropped_lines() {
+  const std::scoped_lock lock(sink_->mutex_);
   return dropped_lines_.load(std::memory_order_relaxed) + pool_->overrun_counter() +
-         sink_->with_lock(
-             [&] { return sink_->filtered.dropped_lines() + sink_->all.dropped_lines(); });
+         sink_->filtered.dropped_lines() + sink_->all.dropped_lines();
 }
 
 }  // namespace hogwild::daemon

@@ -25,11 +25,10 @@ namespace hogwild::daemon {
 
 /// The log of a process. A line goes to standard error or --log-file and to `filtered_logs.txt` if
 /// the level allows it, and always to `all_logs.txt` and the memory of /v1/logs.
-/// Threads: any for event(), warning(), lines(), level(), set_level(), drain() and dropped_lines();
-/// one for the others. A caller formats its line and passes it to the thread of spdlog, which
-/// writes it. Callers never wait. Invariant: memory is bounded. If the queue is nearly full,
-/// kTraffic lines are dropped, and beyond that the oldest lines. The files of a run take kTraffic
-/// lines up to kMostFileBytes. finish_files() logs how many lines were dropped.
+///
+/// Threads: any. A caller formats its line and passes it to the thread of spdlog, and never waits.
+/// Invariant: memory is bounded. If the queue is nearly full, kTraffic lines are dropped, and
+/// beyond that the oldest lines. The files of a run take kTraffic lines up to kMostFileBytes.
 class Logging {
  public:
   /// Starts the log's thread. Error: --log-file cannot be opened; the text names it and why.
@@ -40,22 +39,26 @@ class Logging {
   Logging(const Logging&) = delete;
   Logging& operator=(const Logging&) = delete;
 
-  void event(LogLevel level, std::string_view event, std::initializer_list<LogField> fields = {});
-  void event(LogLevel level, std::string_view event, std::span<const LogField> fields);
+  void event(LogLevel level, std::string_view event, std::initializer_list<LogField> fields = {}) {
+    this->event(level, event, std::span(fields));
+  }
+  void event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
+    log(*everywhere_, level, /*is_warning=*/false, event, fields);
+  }
   /// As event() at kMinimal, in the colour of a warning on a terminal.
-  void warning(std::string_view event, std::initializer_list<LogField> fields = {});
+  void warning(std::string_view event, std::initializer_list<LogField> fields = {}) {
+    log(*everywhere_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
+  }
   /// Prints a line that may quote data, on the console alone: files of a run are uploaded, and
   /// strangers may read /v1/logs. At kMinimal it is a warning.
   void show_data_text(LogLevel level, std::string_view event, std::string_view key,
                       const DataText& text);
   /// True if event(level, …) reaches the console: for lines that are costly to make.
-  [[nodiscard]] bool shows(LogLevel level) const { return level <= this->level(); }
+  [[nodiscard]] bool shows(LogLevel level) const;
+  void set_level(LogLevel level);
 
   /// Opens --log-file again, for tools that move it. If that fails, the old file goes on.
   [[nodiscard]] std::expected<void, std::string> reopen();
-
-  [[nodiscard]] LogLevel level() const;
-  void set_level(LogLevel level);
 
   /// The latest lines, oldest first. Memory holds kRingLinesPerLevel of each level, so frequent
   /// lines do not displace rare ones.
@@ -66,7 +69,7 @@ class Logging {
   [[nodiscard]] std::expected<void, std::string> open_files(const std::filesystem::path& directory);
   /// Writes all earlier lines to the files (in at most two seconds), syncs them and renames them.
   /// Logs first how many lines were dropped. Later lines are still appended; another call syncs
-  /// them. Error: open_files() failed, or the disk fails. Any thread.
+  /// them. Error: open_files() failed, or the disk fails.
   [[nodiscard]] std::expected<void, std::string> finish_files();
   /// Waits until everything logged so far is written; false if that took over two seconds.
   bool drain();
