@@ -11,14 +11,14 @@ namespace {
 /// A state that takes long to write is written less often: this part of the time goes into it.
 constexpr double kMostShare = 0.02;
 /// The time after which the same failure is logged again.
-constexpr std::chrono::minutes kToldAgain{1};
+constexpr std::chrono::minutes kFailureLoggedAgain{1};
 
 }  // namespace
 
 void Checkpoints::begin() {
   if (node_.options.state.empty()) return;
   save();
-  const std::chrono::duration<double> slow(counters_.seconds / kMostShare);
+  const std::chrono::duration<double> slow(counters_.write_seconds / kMostShare);
   node_.after(
       std::max(node_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(slow)),
       [this] { begin(); });
@@ -47,13 +47,13 @@ bool Checkpoints::save() {
       [this, saved, updates](const auto& result) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
-        counters_.seconds = seconds;
+        counters_.write_seconds = seconds;
         if (!bytes) return failed(bytes.error());
         newest_ = saved;
         ++counters_.written_total;
         counters_.updates = updates;
         counters_.bytes = *bytes;
-        counters_.at = NodeBase::Clock::now();
+        written_at_ = NodeBase::Clock::now();
         node_.log.event(LogLevel::kTraffic, "checkpoint_written",
                         {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
       });
@@ -64,11 +64,18 @@ bool Checkpoints::save() {
 void Checkpoints::failed(const std::string& reason) {
   ++counters_.failed_total;
   const Instant now = NodeBase::Clock::now();
-  if (reason == told_reason_ && now - told_at_ < kToldAgain) return;
-  told_reason_ = reason;
-  told_at_ = now;
+  if (reason == logged_reason_ && now - logged_at_ < kFailureLoggedAgain) return;
+  logged_reason_ = reason;
+  logged_at_ = now;
   node_.log.warning("checkpoint_failed",
-                    {{"reason", reason}, {"updates_saved", counters_.updates}});
+                    {{"reason", reason}, {"updates_saved", counters_.updates.value_or(0)}});
+}
+
+std::optional<http::CheckpointInfo> Checkpoints::info() const {
+  if (node_.options.state.empty()) return std::nullopt;
+  http::CheckpointInfo info = counters_;
+  if (info.updates) info.age_seconds = sgd::seconds_between(written_at_, NodeBase::Clock::now());
+  return info;
 }
 
 bool Checkpoints::saves_last() {

@@ -2,10 +2,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "daemon/node/node_base.hpp"
+#include "http/status.hpp"
 
 namespace hogwild::daemon {
 
@@ -22,29 +24,23 @@ class Checkpoints {
   /// Removes the checkpoint of a finished run, so that the next start begins another run.
   void forget();
 
-  struct Counters {
-    std::uint64_t written_total = 0;
-    std::uint64_t failed_total = 0;
-    std::uint64_t updates = 0;  ///< of the newest one
-    std::uint64_t bytes = 0;
-    double seconds = 0;  ///< that the last one took
-    Instant at{};
-  };
-  [[nodiscard]] const Counters& counters() const { return counters_; }
+  /// Nothing without --state.
+  [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
   bool save();
   void failed(const std::string& reason);
 
   NodeBase& node_;
-  Counters counters_;
+  http::CheckpointInfo counters_;
+  Instant written_at_{};
   std::shared_ptr<const sgd::RunInfo> info_;       ///< of the run that is saved
   std::pair<sgd::RunId, std::uint64_t> newest_{};  ///< run and digest that were saved last
   bool is_saving_ = false;
   bool is_removing_ = false;
   bool is_last_begun_ = false;
-  std::string told_reason_;
-  Instant told_at_{};
+  std::string logged_reason_;
+  Instant logged_at_{};
 };
 
 }  // namespace hogwild::daemon

@@ -61,7 +61,7 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
     : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
       backend_(std::make_unique<NodeBackend>(*this)),
       data_(base_, initial),
-      results_(base_, checkpoints_, [this] { backend_->tell_finished(); }),
+      results_(base_, checkpoints_, [this] { backend_->publish_finished(); }),
       terminal_(find_terminal()),
       asleep_(time_asleep()) {
   open_ports();
@@ -197,7 +197,7 @@ void Node::take_turn() {
   training_.step(now);
   carry_out();
   check_end(now);
-  backend_->tell_leaders();
+  backend_->publish_leaders();
   ports_.log_traffic(now);
   arm_timer();
 }

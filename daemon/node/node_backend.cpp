@@ -184,23 +184,15 @@ void NodeBackend::export_model(http::ModelFormat format,
       base_.background, [make = std::move(make), info = run != nullptr ? *run : sgd::RunInfo(),
                          format, place = exports_, completion = std::move(completion)]() mutable {
         const sgd::LinearModel model = make();
-        std::string bytes;
-        switch (format) {
-          case http::ModelFormat::kLiblinear:
-            if (auto complaint =
-                    sgd::liblinear_complaint(model.feature_count, model.column_count());
-                !complaint.empty()) {
-              return completion(refused(Problem::kUnavailable, std::move(complaint)));
-            }
-            bytes = sgd::to_liblinear(model);
-            break;
-          case http::ModelFormat::kCsv:
-            bytes = sgd::to_weights_csv(model, feature_notes(model, info));
-            break;
-          case http::ModelFormat::kBinary:
-            bytes = sgd::to_binary(model);
-            break;
+        using enum http::ModelFormat;
+        auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
+        if (format == kLiblinear && !complaint.empty()) {
+          return completion(refused(Problem::kUnavailable, std::move(complaint)));
         }
+        std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
+                            : format == kBinary
+                                ? sgd::to_binary(model)
+                                : sgd::to_weights_csv(model, feature_notes(model, info));
         // The place is given back with the bytes: clients that are slow to take them cannot pile up
         // models.
         const auto held =
@@ -292,7 +284,7 @@ void NodeBackend::predict(http::PredictionQuery query,
 
 // ── What happens ──
 
-void NodeBackend::tell_member(const membership::MemberEvent& event, std::string_view name) {
+void NodeBackend::publish_member(const membership::MemberEvent& event, std::string_view name) {
   constexpr std::string_view kPrefix = "member_";
   if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
   const std::uint64_t id = event.member.short_id();
@@ -306,23 +298,23 @@ void NodeBackend::tell_member(const membership::MemberEvent& event, std::string_
   server_.publish("member", json_of(row));
 }
 
-void NodeBackend::tell_evaluations() {
+void NodeBackend::publish_evaluations() {
   const auto& history = base_.run().history();
-  if (history.size() < told_points_) told_points_ = 0;  // that of another run
-  for (; told_points_ < history.size(); ++told_points_) {
-    server_.publish("evaluation", json_of(row_of(history[told_points_])));
+  if (history.size() < published_points_) published_points_ = 0;  // that of another run
+  for (; published_points_ < history.size(); ++published_points_) {
+    server_.publish("evaluation", json_of(row_of(history[published_points_])));
   }
 }
 
-void NodeBackend::tell_finished() {
-  tell_evaluations();
+void NodeBackend::publish_finished() {
+  publish_evaluations();
   server_.publish("finished", json_of(http::Finished{status(), report()}));
 }
 
-void NodeBackend::tell_leaders() {
+void NodeBackend::publish_leaders() {
   const sgd::Run& run = base_.run();
   const std::pair leaders(run.nominee(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
-  if (leaders == std::exchange(told_leaders_, leaders)) return;
+  if (leaders == std::exchange(published_leaders_, leaders)) return;
   const http::ClusterInfo now = cluster();
   server_.publish("coordinator", json_of(http::Leaders{now.coordinator, now.evaluator}));
 }
@@ -338,10 +330,7 @@ http::Done NodeBackend::request_stop(std::string_view reason) {
     return refused(Problem::kConflict,
                    "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
-  const Instant now = Node::Clock::now();
-  base_.core->with_run(now, base_.outbox, [&](sgd::Run& at, sgd::RunOutbox& wanted) {
-    at.request_stop(std::string(reason), now, wanted);
-  });
+  base_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
 }
 

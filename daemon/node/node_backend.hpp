@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <variant>
 
@@ -17,9 +18,15 @@
 
 namespace hogwild::daemon {
 
-/// Rejected messages by reason. `with_zeros` also lists reasons that did not occur, for series that
-/// must exist from the start.
-[[nodiscard]] http::Labelled labelled(const sgd::RejectionCounts& counts, bool with_zeros);
+/// Counts that are indexed by `Reason`, with the names of the reasons.
+template <typename Reason>
+[[nodiscard]] http::Labelled by_reason(std::span<const std::uint64_t> counts) {
+  http::Labelled labelled;
+  for (const std::uint64_t count : counts) {
+    labelled.emplace_back(to_string(static_cast<Reason>(labelled.size())), count);
+  }
+  return labelled;
+}
 
 class Node;
 struct NodeBase;
@@ -43,11 +50,11 @@ class NodeBackend final : public http::Backend {
 
   // What happens, for /v1/events
   /// `name` is the event's name in the log.
-  void tell_member(const membership::MemberEvent& event, std::string_view name);
-  void tell_evaluations();
-  void tell_finished();
+  void publish_member(const membership::MemberEvent& event, std::string_view name);
+  void publish_evaluations();
+  void publish_finished();
   /// Publishes an event if another member coordinates or evaluates now. Cheap if not.
-  void tell_leaders();
+  void publish_leaders();
 
   void time_round(double seconds) { round_duration_.observe(seconds); }
   void time_evaluation(double seconds) { evaluation_duration_.observe(seconds); }
@@ -82,9 +89,7 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] std::function<sgd::LinearModel()> model_maker() const;
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
-  [[nodiscard]] std::optional<http::CheckpointInfo> checkpoint() const;
   [[nodiscard]] http::RunOverview run_info() const;
-  [[nodiscard]] http::ReplicaInfo replica_info() const;
   [[nodiscard]] std::optional<double> majority_accuracy() const;
   [[nodiscard]] http::TrainingInfo training() const;
   [[nodiscard]] http::ClusterInfo cluster() const;
@@ -109,9 +114,9 @@ class NodeBackend final : public http::Backend {
   mutable std::map<std::uint64_t, sgd::OriginId> origins_;
   /// Of the test rows with this fingerprint: what status() shows of them.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
-  std::size_t told_points_ = 0;                       ///< of the history
-  std::pair<sgd::PeerId, sgd::PeerId> told_leaders_;  ///< evaluator, coordinator
-  std::shared_ptr<ReadyModel> ready_model_;           ///< what predictions are made with
+  std::size_t published_points_ = 0;                       ///< of the history
+  std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< evaluator, coordinator
+  std::shared_ptr<ReadyModel> ready_model_;                ///< what predictions are made with
   /// Each job holds a copy, so use_count() is one more than the number of jobs.
   using Ticket = std::shared_ptr<std::monostate>;
   Ticket exports_ = std::make_shared<std::monostate>();

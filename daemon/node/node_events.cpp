@@ -15,12 +15,6 @@
 namespace hogwild::daemon {
 namespace {
 
-/// An evaluation may wait; the threads that train and the one that gossips should not. Affects the
-/// calling thread alone, on Linux.
-void lower_priority_of_this_thread() {
-  static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
-}
-
 /// Whether no member that is alive started before this one.
 bool is_oldest(const membership::MemberTable& members) {
   return std::ranges::none_of(members.all(), [&](const membership::Member& other) {
@@ -46,7 +40,7 @@ void Node::on_member_event(const membership::MemberEvent& event) {
                    {"gossip", membership::to_string(event.member.profile.gossip)},
                    {"evidence", event.evidence}});
   results_.note_change({http::iso_8601(wall_now()), member, std::string(name), event.evidence});
-  backend_->tell_member(event, name);
+  backend_->publish_member(event, name);
   seeds_.save_members();
   if (event.type == Type::kNameConflict) {
     base_.log.warning(
@@ -117,7 +111,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       break;
     case Type::kPoint:
       log_point();
-      backend_->tell_evaluations();
+      backend_->publish_evaluations();
       break;
     case Type::kStopping:
       base_.log.event(LogLevel::kEvaluations, "stopping",
@@ -223,7 +217,8 @@ void Node::evaluate(sgd::EvaluationRequest request) {
       [request = std::move(request), info = run.info, rule = base_.rule,
        data = run.has_rows_in_order() ? data_.of_run() : nullptr,
        all_threads = base_.options.learn.threads] {
-        lower_priority_of_this_thread();
+        // An evaluation may wait, unlike training and gossip. This affects one thread, on Linux.
+        static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
         auto report = evaluate_state(request, info, *rule, data.get(), threads);
@@ -236,17 +231,6 @@ void Node::evaluate(sgd::EvaluationRequest request) {
       });
 }
 
-namespace {
-
-/// Updates per second of the cluster between two evaluations.
-double rate_between(const sgd::HistoryPoint& before, const sgd::HistoryPoint& point) {
-  const double seconds = point.t_seconds - before.t_seconds;
-  if (seconds <= 0) return 0;
-  return (static_cast<double>(point.updates) - static_cast<double>(before.updates)) / seconds;
-}
-
-}  // namespace
-
 void Node::log_point() {
   const auto& history = base_.run().history();
   if (history.empty() || history.back().updates == logged_updates_) return;
@@ -256,6 +240,8 @@ void Node::log_point() {
   const auto& resumed = base_.run().joined()->resumed;
   const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
   const sgd::HistoryPoint& before = history.size() > 1 ? history.end()[-2] : first;
+  const double seconds = point.t_seconds - before.t_seconds;
+  const double updates = static_cast<double>(point.updates) - static_cast<double>(before.updates);
   const bool is_numeric = sgd::is_numeric(base_.run().info()->settings.loss);
   base_.log.event(LogLevel::kEvaluations, "evaluation",
                   {{"t_seconds", point.t_seconds},
@@ -266,7 +252,7 @@ void Node::log_point() {
                    {is_numeric ? "test_rmse" : "test_accuracy",
                     is_numeric ? point.test_rmse : point.test_accuracy},
                    {"lambda", base_.run().info()->settings.lambda[point.candidate]},
-                   {"updates_per_second", rate_between(before, point)}});
+                   {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
 }
 
 }  // namespace hogwild::daemon

@@ -6,15 +6,6 @@
 
 namespace hogwild::daemon {
 
-http::Labelled labelled(const sgd::RejectionCounts& counts, bool with_zeros) {
-  http::Labelled labelled;
-  for (std::size_t i = 0; i < counts.size(); ++i) {
-    if (counts[i] == 0 && !with_zeros) continue;
-    labelled.emplace_back(sgd::to_string(static_cast<sgd::Rejection>(i)), counts[i]);
-  }
-  return labelled;
-}
-
 void NodeBackend::add_membership(http::Exposition& out) const {
   const membership::SwimCounters& swim = base_.core->swim().counters();
   const http::MemberCounts members = cluster().members;
@@ -49,19 +40,12 @@ void NodeBackend::add_membership(http::Exposition& out) const {
   out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
       .sample(swim.bytes_received_total);
   const NodeTraffic& traffic = base_.core->traffic();
-  const auto by_reason = [](const auto& counts) {
-    http::Labelled labelled;
-    for (std::size_t reason = 0; reason < kRefusalCount; ++reason) {
-      labelled.emplace_back(to_string(static_cast<Refusal>(reason)), counts[reason]);
-    }
-    return labelled;
-  };
   out.counter("hogwild_messages_refused_total",
               "Messages from other nodes that were not accepted, by reason.")
-      .samples("reason", by_reason(traffic.refused_total));
+      .samples("reason", by_reason<Refusal>(traffic.refused_total));
   out.counter("hogwild_messages_refused_by_peers_total",
               "Requests of this node that other nodes did not accept, by reason.")
-      .samples("reason", by_reason(traffic.hints_total));
+      .samples("reason", by_reason<Refusal>(traffic.hints_total));
   out.counter("hogwild_messages_unsealable_total",
               "Messages not sent, because all message numbers are used.")
       .sample(traffic.unsealable_total);
@@ -126,7 +110,7 @@ void NodeBackend::add_training(http::Exposition& out) const {
                 evaluation_duration_);
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
-      .sample(replica_info().pending_updates);
+      .sample(node_.training_.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
       .sample(base_.core->lookahead(Node::Clock::now()));
   out.gauge("hogwild_replica_divergence",
@@ -155,7 +139,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
         .sample(replica->retained_ring().bytes());
   }
   out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
-      .samples("reason", labelled(run.peers().rejections(), /*with_zeros=*/true));
+      .samples("reason", by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {
     out.gauge("hogwild_delta_staleness_seconds", "Longest time since a live member was heard.")
         .sample(staleness());
@@ -177,7 +161,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
       .sample(snapshots.sent_total, {{"direction", "out"}, {"result", "success"}});
   out.counter("hogwild_snapshot_bytes_total", "Bytes of snapshots transferred.")
       .sample(snapshots.bytes_total);
-  if (const auto saved = checkpoint()) {
+  if (const auto saved = node_.checkpoints_.info()) {
     out.counter("hogwild_checkpoints_total", "Checkpoints written to --state, by result.")
         .samples("result", {{"success", saved->written_total}, {"failure", saved->failed_total}});
     out.gauge("hogwild_checkpoint_age_seconds", "Time since the last checkpoint.")

@@ -35,16 +35,6 @@ std::optional<double> nonzeros_of(double rows, const RunData& run_data) {
                static_cast<double>(set.row_count()));
 }
 
-/// The states are the same, in the same order.
-http::MemberState state_of(membership::MemberState state) {
-  static_assert(std::size(http::kMemberStates) == 1 + std::size_t(membership::MemberState::kLeft));
-  return static_cast<http::MemberState>(state);
-}
-
-http::MemberCounts counts_of(const membership::MemberCounts& counts) {
-  return {counts.alive, counts.suspect, counts.dead, counts.left};
-}
-
 /// By rounds: whether they stand still for lack of a coordinator that reaches enough members.
 bool lacks_quorum(const sgd::Run& run) {
   return run.phase() <= sgd::Phase::kStopped &&
@@ -69,6 +59,22 @@ void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
   result.f1 = sgd::f1_of(measures.labels[1]);
   result.positive = sgd::label_text(run.constants.labels.positive(), sgd::classes_of(run.recipe));
   result.roc_auc = known(measures.roc_auc);
+}
+
+/// Until the first of the run's limits is reached as the cluster goes now; infinite without one.
+double seconds_left(const sgd::Run& run, Instant now) {
+  const sgd::RunSettings& settings = run.info()->settings;
+  const auto done = static_cast<double>(run.replica()->sums().examples());
+  const double rate = run.cluster_rate();
+  double left = std::numeric_limits<double>::infinity();
+  const auto limit = [&](double seconds) { left = std::min(left, std::max(0.0, seconds)); };
+  if (settings.max_time_s > 0) {
+    limit(settings.max_time_s - run.joined()->elapsed_s(now));
+  }
+  if (const double most = run.info()->most_updates(); rate > 0 && most > 0) {
+    limit((most - done) / rate);
+  }
+  return left;
 }
 
 }  // namespace
@@ -99,26 +105,6 @@ http::NodeState NodeBackend::state() const {
   if (node_.data_.is_loading() || node_.data_.is_fetching()) return State::kLoading;
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
-
-namespace {
-
-/// Until the first of the run's limits is reached as the cluster goes now; infinite without one.
-double seconds_left(const sgd::Run& run, Instant now) {
-  const sgd::RunSettings& settings = run.info()->settings;
-  const auto done = static_cast<double>(run.replica()->sums().examples());
-  const double rate = run.cluster_rate();
-  double left = std::numeric_limits<double>::infinity();
-  const auto limit = [&](double seconds) { left = std::min(left, std::max(0.0, seconds)); };
-  if (settings.max_time_s > 0) {
-    limit(settings.max_time_s - run.joined()->elapsed_s(now));
-  }
-  if (const double most = run.info()->most_updates(); rate > 0 && most > 0) {
-    limit((most - done) / rate);
-  }
-  return left;
-}
-
-}  // namespace
 
 // Counted once: the rows stay the same, and the network thread has other things to do.
 std::optional<double> NodeBackend::majority_accuracy() const {
@@ -166,42 +152,36 @@ http::TrainingInfo NodeBackend::training() const {
       training.test_r2 = known(result.measures.regression.r2);
     }
   }
-  if (const sgd::BlockTally& tally = run.replica()->tally(); tally.blocks_an_epoch() > 0) {
-    training.sampling = {tally.closed_epochs(), tally.blocks_an_epoch(), tally.missed(),
-                         tally.repeated()};
-  }
+  training.sampling = sampling_of(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
   if (run.is_training()) training.eta_seconds = known(seconds_left(run, Node::Clock::now()));
   return training;
 }
 
 http::ClusterInfo NodeBackend::cluster() const {
-  const NodeCore& core = *base_.core;
-  const sgd::Run& run = core.run();
+  const sgd::Run& run = base_.run();
   http::ClusterInfo cluster;
   cluster.name = base_.options.cluster;
   cluster.mode = run.info() != nullptr                   ? run.info()->settings.mode
                  : base_.options.mode == NodeMode::kIdle ? "idle"
                  : base_.options.mode == NodeMode::kSync ? "sync"
                                                          : "async";
-  cluster.members = counts_of(core.swim().members().counts());
+  const membership::MemberCounts counts = base_.members().counts();
+  cluster.members = {counts.alive, counts.suspect, counts.dead, counts.left};
   // A member that came back under its name, as a new process, is not missed.
   std::set<std::string_view> live;
-  for (const membership::Member& member : core.swim().members().all()) {
+  for (const membership::Member& member : base_.members().all()) {
     if (member.is_live()) live.insert(member.profile.name);
   }
-  for (const membership::Member& member : core.swim().members().all()) {
+  for (const membership::Member& member : base_.members().all()) {
     const bool is_dead = member.state == membership::MemberState::kDead;
     if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
   }
-  if (const sgd::PeerId nominee = run.nominee(); nominee != 0) {
-    const membership::Member* member = core.swim().members().find(nominee.bits);
-    if (member != nullptr) {
-      cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
-    }
+  if (const auto* member = base_.members().find(run.nominee().bits)) {
+    cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
   }
   if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !lacks_quorum(run)) {
-    if (const auto* member = core.swim().members().find(rounds->coordinator().bits)) {
+    if (const auto* member = base_.members().find(rounds->coordinator().bits)) {
       cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
                              rounds->border().term, wall_time(rounds->coordinator_since()),
                              rounds->coordinator_reason()};
@@ -230,21 +210,6 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   return info;
 }
 
-std::optional<http::CheckpointInfo> NodeBackend::checkpoint() const {
-  if (base_.options.state.empty()) return std::nullopt;
-  const Checkpoints::Counters& saved = node_.checkpoints_.counters();
-  http::CheckpointInfo info;
-  if (saved.written_total > 0) {
-    info.updates = saved.updates;
-    info.age_seconds = duration<double>(Node::Clock::now() - saved.at).count();
-  }
-  info.bytes = saved.bytes;
-  info.write_seconds = saved.seconds;
-  info.written_total = saved.written_total;
-  info.failed_total = saved.failed_total;
-  return info;
-}
-
 // REQUIRES: this node has a run.
 http::RunOverview NodeBackend::run_info() const {
   const sgd::Run& run = base_.run();
@@ -268,21 +233,10 @@ http::RunOverview NodeBackend::run_info() const {
   return shown;
 }
 
-// REQUIRES: this node has a run.
-http::ReplicaInfo NodeBackend::replica_info() const {
-  const sgd::Replica& replica = *base_.run().replica();
-  http::ReplicaInfo shown;
-  shown.state_digest = hex(replica.digest());
-  shown.divergence = base_.run().joined()->divergence();
-  shown.published_seq = replica.last_seq();
-  shown.pending_updates = node_.training_.pending_updates();
-  return shown;
-}
-
 http::NodeStatus NodeBackend::status() const {
   const NodeCore& core = *base_.core;
   const sgd::Run& run = core.run();
-  const membership::Member& self = core.swim().members().self();
+  const membership::Member& self = base_.members().self();
   http::NodeStatus status;
   status.node = {membership::to_string(self.profile.id),
                  self.profile.name,
@@ -300,15 +254,16 @@ http::NodeStatus NodeBackend::status() const {
   status.network.received_bytes_total = traffic.received_bytes_total;
   const sgd::RejectionCounts& rejected = run.peers().rejections();
   status.network.datagrams_rejected_total =
-      std::accumulate(rejected.begin(), rejected.end(), std::uint64_t{0});
-  for (const std::uint64_t refused : traffic.refused_total) {
-    status.network.datagrams_rejected_total += refused;
-  }
-  status.checkpoint = checkpoint();
+      std::reduce(rejected.begin(), rejected.end()) +
+      std::reduce(traffic.refused_total.begin(), traffic.refused_total.end());
+  status.checkpoint = node_.checkpoints_.info();
   if (run.info() == nullptr) return status;
 
   status.run = run_info();
-  status.replica = replica_info();
+  status.replica = {.state_digest = hex(run.replica()->digest()),
+                    .pending_updates = node_.training_.pending_updates(),
+                    .divergence = run.joined()->divergence(),
+                    .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
   if (run.phase() == sgd::Phase::kDone) {
@@ -331,7 +286,8 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
   http::MemberStatus row;
   row.id = membership::to_string(member.profile.id);
   row.name = member.profile.name;
-  row.state = state_of(member.state);
+  static_assert(std::size(http::kMemberStates) == 1 + std::size_t(membership::MemberState::kLeft));
+  row.state = static_cast<http::MemberState>(member.state);  // They have the same order.
   row.gossip = membership::to_string(member.profile.gossip);
   if (const auto meta = decode_meta(member.profile.meta)) {
     row.http = meta->http;
@@ -401,8 +357,8 @@ http::Deltas NodeBackend::deltas() const {
     peer.bytes_sent_total = traffic.bytes_sent_total;
     peer.bytes_received_total = traffic.bytes_received_total;
     const sgd::Run& run = base_.run();
-    peer.rejected_total =
-        labelled(run.peers().rejections_of(sgd::PeerId(id)), /*with_zeros=*/false);
+    peer.rejected_total = by_reason<sgd::Rejection>(run.peers().rejections_of(sgd::PeerId(id)));
+    std::erase_if(peer.rejected_total, [](const auto& each) { return each.second == 0; });
     if (const sgd::Status* said = run.peers().status_of(sgd::PeerId(id)))
       origins_[id] = said->origin;
     if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {

@@ -77,15 +77,15 @@ void RunData::load(const sgd::RunSettings& settings) {
 
 void RunData::begin(LoadJob job) {
   loading_since_ = NodeBase::Clock::now();
-  tell_progress(*loading_since_);
+  log_progress(*loading_since_);
   loader_ = std::jthread([this, job = std::move(job)] {
     const auto load = [this, &job] { return job(&progress_); };
     node_.give_result(load, [this](auto loaded) { arrived(std::move(loaded)); });
   });
 }
 
-/// Says how far loading is, each few seconds until it has ended.
-void RunData::tell_progress(Instant start) {
+/// Logs how far loading is, every few seconds until it has ended.
+void RunData::log_progress(Instant start) {
   node_.after(kLoadNews, [this, start] {
     if (loading_since_ != start) return;
     const double seconds = std::chrono::duration<double>(NodeBase::Clock::now() - start).count();
@@ -95,7 +95,7 @@ void RunData::tell_progress(Instant start) {
                      {"percent", percent_loaded(progress_)},
                      {"rows", progress_.rows.load()},
                      {"seconds", seconds}});
-    tell_progress(start);
+    log_progress(start);
   });
 }
 

@@ -49,7 +49,7 @@ class RunData {
   using LoadJob =
       std::function<std::expected<TrainingData, DataFailure>(sgd::LoadProgress* progress)>;
   void begin(LoadJob job);
-  void tell_progress(Instant start);
+  void log_progress(Instant start);
   void arrived(std::expected<TrainingData, DataFailure> loaded);
   void refuse(const DataText& reason, int exit_code);
   [[nodiscard]] sgd::LocalData describe(const TrainingData& loaded);

@@ -69,10 +69,7 @@ ReportedResult result_on(const sgd::Run& run) {
     result.candidates.emplace();
   }
   if (run.final_record()) add_final_record(info, *run.final_record(), result);
-  if (const sgd::BlockTally& tally = replica.tally(); tally.blocks_an_epoch() > 0) {
-    result.sampling = {tally.closed_epochs(), tally.blocks_an_epoch(), tally.missed(),
-                       tally.repeated()};
-  }
+  result.sampling = sampling_of(replica);
   result.partial = !run.unreached().empty();
   return result;
 }
@@ -88,6 +85,12 @@ std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalR
   std::string advice = sgd::advice_of(losses, record.result.measures,
                                       run.candidate_count() > 1 ? "" : sgd::kStrengthsToSearch);
   return advice.empty() ? std::nullopt : std::optional(std::move(advice));
+}
+
+std::optional<http::SamplingInfo> sampling_of(const sgd::Replica& replica) {
+  const sgd::BlockTally& tally = replica.tally();
+  if (tally.blocks_an_epoch() == 0) return std::nullopt;
+  return {{tally.closed_epochs(), tally.blocks_an_epoch(), tally.missed(), tally.repeated()}};
 }
 
 json::object run_settings(const sgd::RunSettings& settings) {

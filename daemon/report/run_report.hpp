@@ -19,6 +19,9 @@ namespace hogwild::daemon {
 [[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
                                                     const sgd::FinalRecord& record);
 
+/// Nothing if parts are private.
+[[nodiscard]] std::optional<http::SamplingInfo> sampling_of(const sgd::Replica& replica);
+
 /// The settings of a run, by the names of their flags. Times have their unit, and a setting that is
 /// not set is null. The seed is text, because it may have more digits than JSON readers keep.
 [[nodiscard]] boost::json::object run_settings(const sgd::RunSettings& settings);

@@ -104,7 +104,7 @@ BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_ch
   create_run();
   Checkpoints checkpoints(base);
   checkpoints.begin();
-  run_until([&] { return checkpoints.counters().written_total == 1; });
+  run_until([&] { return checkpoints.info()->written_total == 1; });
   const auto saved =
       sgd::decode<sgd::Snapshot>(read_checkpoint(checkpoint_path(path())).value()->content);
   BOOST_CHECK(saved.value().info.id == base.run().info()->id);
