@@ -5,8 +5,7 @@
 #include <boost/test/unit_test.hpp>
 #include <string>
 
-#include "tests/daemon/limited_file_size.hpp"
-#include "tests/temporary_directory.hpp"
+#include "tests/daemon/files.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -62,8 +61,7 @@ BOOST_AUTO_TEST_CASE(link_in_the_place_of_the_file_is_not_followed) {
 }
 
 // A user who may move the directory away can put another one there.
-BOOST_AUTO_TEST_CASE(link_in_a_directory_that_was_exchanged_is_not_followed,
-                     *boost::unit_test::precondition([](auto) { return geteuid() == 0; })) {
+BOOST_AUTO_TEST_CASE(link_in_a_directory_that_was_exchanged_is_not_followed, *needs_root()) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("ours");
   rename(out, path() / "moved");
@@ -105,10 +103,9 @@ BOOST_AUTO_TEST_CASE(what_waits_for_the_opening_is_bounded_and_counted_once_it_m
 BOOST_AUTO_TEST_CASE(full_disk_is_an_error_and_leaves_the_old_file_and_no_half_line) {
   put_file(out / "log", "old");
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
-  {
-    const LimitedFileSize full(4096);
+  on_full_disk([&] {
     for (int i = 0; i < 10; ++i) log(std::string(999, 'x'));
-  }
+  });
   BOOST_TEST(!file.finish().has_value());
   BOOST_TEST(file_size(out / "log.partial") == 4000U);
   BOOST_TEST(content_of(out / "log") == "old");

@@ -9,155 +9,29 @@
 
 #include <boost/test/unit_test.hpp>
 #include <filesystem>
-#include <functional>
 #include <string>
 
-#include "tests/daemon/limited_file_size.hpp"
-#include "tests/temporary_directory.hpp"
+#include "tests/daemon/files.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace fs = std::filesystem;
 
-struct WithDirectory {
-  const TemporaryDirectory directory;
-};
-
-BOOST_FIXTURE_TEST_SUITE(output_file, WithDirectory)
-
-mode_t mode_of(const fs::path& path) {
-  struct stat facts {};
-  BOOST_TEST_REQUIRE(stat(path.c_str(), &facts) == 0);
-  return facts.st_mode & 07777U;
+/// The error of write_file(), or "".
+std::string write_error(const fs::path& path, const std::string& content = "new") {
+  const auto written = write_file(path, content);
+  return written ? "" : written.error();
 }
 
-BOOST_AUTO_TEST_CASE(a_new_file_holds_exactly_the_content) {
-  const std::string content("a\0b\n", 4);
-  BOOST_TEST_REQUIRE(write_file(directory.path() / "f", content).has_value());
-  BOOST_TEST(content_of(directory.path() / "f") == content);
+/// The content of `read` after "new" was written to `path`.
+std::string after_writing(const fs::path& path, const fs::path& read) {
+  BOOST_TEST(write_error(path) == "");
+  return content_of(read);
 }
 
-BOOST_AUTO_TEST_CASE(an_old_file_is_replaced_at_the_commit_and_nothing_else_is_left) {
-  put_file(directory.path() / "f", "a longer old content");
-  const auto file = OutputFile::open(directory.path() / "f");
-  BOOST_TEST_REQUIRE(file.has_value());
-  BOOST_TEST_REQUIRE((*file)->write("new").has_value());
-  BOOST_TEST(content_of(directory.path() / "f") == "a longer old content");
-  BOOST_TEST(entries_of(directory.path()) == 1U);
-  BOOST_TEST_REQUIRE((*file)->commit().has_value());
-  BOOST_TEST(content_of(directory.path() / "f") == "new");
-  BOOST_TEST(entries_of(directory.path()) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(without_a_commit_nothing_has_changed) {
-  put_file(directory.path() / "old", "old");
-  for (const char* const name : {"old", "new"}) {
-    const auto file = OutputFile::open(directory.path() / name);
-    BOOST_TEST_REQUIRE((*file)->write("half of it").has_value());
-  }
-  BOOST_TEST(content_of(directory.path() / "old") == "old");
-  BOOST_TEST(entries_of(directory.path()) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(a_device_is_written_to_and_never_replaced) {
-  const auto link = directory.path() / "null";
-  fs::create_symlink("/dev/null", link);
-  BOOST_TEST(write_file(link, "content").has_value());
-  BOOST_TEST(fs::is_symlink(link));
-  const auto full = directory.path() / "full";
-  fs::create_symlink("/dev/full", full);
-  const auto written = write_file(full, "content");
-  BOOST_TEST_REQUIRE(!written.has_value());
-  BOOST_TEST(written.error() == full.string() + ": cannot be written: No space left on device");
-  BOOST_TEST(fs::is_symlink(full));
-  BOOST_TEST(entries_of(directory.path()) == 2U);
-}
-
-BOOST_AUTO_TEST_CASE(a_pipe_gets_the_content) {
-  const auto pipe = directory.path() / "pipe";
-  BOOST_TEST_REQUIRE(mkfifo(pipe.c_str(), 0600) == 0);
-  const int reader = open(pipe.c_str(), O_RDONLY | O_NONBLOCK);
-  BOOST_TEST(write_file(pipe, "content").has_value());
-  char got[16] = {};
-  BOOST_TEST(read(reader, got, sizeof got) == 7);
-  close(reader);
-  BOOST_TEST(std::string(got) == "content");
-  BOOST_TEST(fs::is_fifo(pipe));
-}
-
-BOOST_AUTO_TEST_CASE(an_open_file_of_the_process_is_written_to_from_its_end) {
-  put_file(directory.path() / "f", "old ");
-  const int descriptor = open((directory.path() / "f").c_str(), O_WRONLY | O_APPEND);
-  BOOST_TEST(write_file("/dev/fd/" + std::to_string(descriptor), "new").has_value());
-  close(descriptor);
-  BOOST_TEST(content_of(directory.path() / "f") == "old new");
-}
-
-BOOST_AUTO_TEST_CASE(what_cannot_be_written_is_refused_before_the_work) {
-  const auto missing = directory.path() / "missing" / "f";
-  BOOST_TEST(OutputFile::open(missing).error() ==
-             missing.string() + ": cannot be written: No such file or directory");
-  BOOST_TEST(OutputFile::open(directory.path()).error() ==
-             directory.path().string() + ": cannot be written: Is a directory");
-  BOOST_TEST(entries_of(directory.path()) == 0U);
-}
-
-BOOST_AUTO_TEST_CASE(a_new_file_has_the_rights_that_the_umask_leaves_and_an_old_one_its_own) {
-  const auto path = directory.path() / "f";
-  const auto old_mask = umask(027);
-  const auto written = write_file(path, "x");
-  umask(old_mask);
-  BOOST_TEST_REQUIRE(written.has_value());
-  BOOST_TEST(mode_of(path) == 0640U);
-  for (const mode_t mode : {0600U, 0644U, 0666U, 0444U}) {
-    BOOST_TEST_REQUIRE(chmod(path.c_str(), mode) == 0);
-    BOOST_TEST_REQUIRE(write_file(path, "y").has_value());
-    BOOST_TEST(mode_of(path) == mode);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(links_stay_and_lead_to_the_new_content) {
-  const auto real = directory.path() / "elsewhere" / "real";
-  put_file(real, "old");
-  fs::create_symlink("elsewhere/real", directory.path() / "first");
-  fs::create_symlink(directory.path() / "first", directory.path() / "second");
-  fs::create_symlink("elsewhere/none", directory.path() / "dangling");
-  BOOST_TEST(write_file(directory.path() / "second", "new").has_value());
-  BOOST_TEST(write_file(directory.path() / "dangling", "made").has_value());
-  BOOST_TEST(content_of(real) == "new");
-  BOOST_TEST(content_of(directory.path() / "elsewhere" / "none") == "made");
-  for (const char* const link : {"first", "second", "dangling"}) {
-    BOOST_TEST(fs::is_symlink(directory.path() / link));
-  }
-}
-
-bool is_root(boost::unit_test::test_unit_id) { return geteuid() == 0; }
-auto needs_root() { return boost::unit_test::precondition(is_root); }
-
-// It could lead anywhere: to a file of this user's that the other one cannot write.
-BOOST_AUTO_TEST_CASE(a_link_that_another_user_made_is_replaced, *needs_root()) {
-  put_file(directory.path() / "mine", "old");
-  fs::create_symlink("mine", directory.path() / "link");
-  BOOST_TEST_REQUIRE(lchown((directory.path() / "link").c_str(), 65534, 65534) == 0);
-  BOOST_TEST(write_file(directory.path() / "link", "new").has_value());
-  BOOST_TEST(content_of(directory.path() / "mine") == "old");
-  BOOST_TEST(content_of(directory.path() / "link") == "new");
-}
-
-BOOST_AUTO_TEST_CASE(a_pipe_that_another_user_made_is_replaced, *needs_root()) {
-  const auto pipe = directory.path() / "pipe";
-  BOOST_TEST_REQUIRE(mkfifo(pipe.c_str(), 0666) == 0);
-  BOOST_TEST_REQUIRE(chown(pipe.c_str(), 65534, 65534) == 0);
-  const int reader = open(pipe.c_str(), O_RDONLY | O_NONBLOCK);  // else a failure would wait
-  BOOST_TEST(write_file(pipe, "new").has_value());
-  close(reader);
-  BOOST_TEST_REQUIRE(fs::is_regular_file(pipe));
-  BOOST_TEST(content_of(pipe) == "new");
-}
-
-/// What `test` returns in a process that has mounts of its own.
-bool holds_with_mounts(const std::function<bool()>& test) {
+/// The result of `test` in a process that has mounts of its own.
+bool holds_with_mounts(auto test) {
   const pid_t child = fork();
   if (child == 0) {
     const bool is_alone =
@@ -165,113 +39,136 @@ bool holds_with_mounts(const std::function<bool()>& test) {
     _exit(is_alone && test() ? 0 : 1);
   }
   int status = 0;
-  waitpid(child, &status, 0);
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+  return waitpid(child, &status, 0) == child && status == 0;
 }
 
-bool bind(const fs::path& from, const fs::path& to, unsigned long more = 0) {
-  return mount(from.c_str(), to.c_str(), nullptr, MS_BIND, nullptr) == 0 &&
-         (more == 0 ||
-          mount("none", to.c_str(), nullptr, MS_REMOUNT | MS_BIND | more, nullptr) == 0);
+bool bind(const char* from, const char* to, unsigned long flags = 0) {
+  return mount(from, to, nullptr, MS_BIND, nullptr) == 0 &&
+         (flags == 0 || mount("none", to, nullptr, MS_REMOUNT | MS_BIND | flags, nullptr) == 0);
+}
+
+BOOST_FIXTURE_TEST_SUITE(output_file, InDirectory)
+
+BOOST_AUTO_TEST_CASE(a_file_changes_at_the_commit_and_nothing_else_is_ever_left) {
+  write("f", "a longer old content");
+  for (const char* name : {"f", "g"}) BOOST_CHECK(OutputFile::open(name).value()->write("half"));
+  const auto file = OutputFile::open("f").value();
+  BOOST_CHECK(file->write(std::string("a\0b", 3)));
+  BOOST_TEST((content_of("f") == "a longer old content" && entries_of(".") == 1));
+  BOOST_CHECK(file->commit("\n"));
+  BOOST_TEST((content_of("f") == std::string("a\0b\n", 4) && entries_of(".") == 1));
+}
+
+BOOST_AUTO_TEST_CASE(devices_pipes_and_open_files_are_written_to_and_never_replaced) {
+  fs::create_symlink("/dev/null", "null");
+  fs::create_symlink("/dev/full", "full");
+  BOOST_TEST(write_error("null") == "");
+  BOOST_TEST(write_error("full") == "full: cannot be written: No space left on device");
+  BOOST_TEST_REQUIRE(mkfifo("pipe", 0600) == 0);
+  const int reader = open("pipe", O_RDONLY | O_NONBLOCK);
+  BOOST_TEST(write_error("pipe") == "");
+  char got[16] = {};
+  BOOST_TEST((read(reader, got, sizeof got) == 3 && std::string(got) == "new"));
+  close(reader);
+  BOOST_TEST((fs::is_symlink("null") && fs::is_symlink("full") && fs::is_fifo("pipe")));
+  const int descriptor = open(write("f", "old ").c_str(), O_WRONLY | O_APPEND);
+  BOOST_TEST(after_writing("/dev/fd/" + std::to_string(descriptor), "f") == "old new");
+  close(descriptor);
+  BOOST_TEST(entries_of(".") == 4U);
+}
+
+BOOST_AUTO_TEST_CASE(what_cannot_be_written_is_refused_before_the_work) {
+  BOOST_TEST(OutputFile::open("no/f").error() ==
+             "no/f: cannot be written: No such file or directory");
+  BOOST_TEST(OutputFile::open(".").error() == ".: cannot be written: Is a directory");
+  BOOST_TEST(entries_of(".") == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(a_new_file_has_the_rights_that_the_umask_leaves_and_an_old_one_its_own) {
+  const auto old_mask = umask(027);
+  BOOST_TEST((write_error("f") == "" && mode_of("f") == 0640));
+  umask(old_mask);
+  for (const mode_t mode : {0600U, 0644U, 0666U, 0444U}) {
+    BOOST_TEST((chmod("f", mode) == 0 && write_error("f") == "" && mode_of("f") == mode), mode);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(links_stay_and_lead_to_the_new_content) {
+  put_file("elsewhere/real", "old");
+  fs::create_symlink("elsewhere/real", "first");
+  fs::create_symlink(path() / "first", "second");
+  fs::create_symlink("elsewhere/none", "dangling");
+  BOOST_TEST(after_writing("second", "elsewhere/real") == "new");
+  BOOST_TEST(after_writing("dangling", "elsewhere/none") == "new");
+  for (const char* link : {"first", "second", "dangling"}) BOOST_TEST(fs::is_symlink(link));
+}
+
+// The link could lead to a file that the other user cannot write, and the pipe may have no reader.
+BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()) {
+  fs::create_symlink(write("mine", "old"), "link");
+  BOOST_TEST_REQUIRE(mkfifo("pipe", 0666) == 0);
+  const int reader = open("pipe", O_RDONLY | O_NONBLOCK);  // Otherwise a failure would wait.
+  for (const char* name : {"link", "pipe"}) {
+    BOOST_TEST_REQUIRE((lchown(name, 65534, 65534) == 0 && write_error(name) == ""));
+    BOOST_TEST((fs::is_regular_file(name) && content_of(name) == "new"), name);
+  }
+  close(reader);
+  BOOST_TEST(content_of("mine") == "old");
 }
 
 BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_root()) {
-  const auto outside = directory.path() / "outside";
-  const auto target = directory.path() / "container" / "m";
-  put_file(outside, "a longer old content");
-  put_file(target, "");
-  const auto write = [&] { return write_file(target, "new").has_value(); };
-  BOOST_TEST(holds_with_mounts([&] { return bind(outside, target) && write(); }));
-  BOOST_TEST(content_of(outside) == "new");
-  // The same where no file can be made beside it.
-  put_file(outside, "old");
-  BOOST_TEST(holds_with_mounts([&] {
-    return bind(target.parent_path(), target.parent_path(), MS_RDONLY) && bind(outside, target) &&
-           write();
-  }));
-  BOOST_TEST(content_of(outside) == "new");
-  // Not committed, it stays as it was.
-  BOOST_TEST(holds_with_mounts([&] {
-    return bind(outside, target) && (*OutputFile::open(target))->write("half").has_value();
-  }));
-  BOOST_TEST(content_of(outside) == "new");
+  put_file("container/m", "");
+  for (const unsigned long flags : {0UL, 0UL | MS_RDONLY}) {  // of the directory
+    write("outside", "a longer old content");
+    BOOST_TEST(holds_with_mounts([&] {
+      return bind("container", "container", flags) && bind("outside", "container/m") &&
+             write_error("container/m") == "" &&
+             OutputFile::open("container/m").value()->write("not committed");
+    }));
+    BOOST_TEST(content_of("outside") == "new");
+  }
 }
 
-// As in a container whose only file system is an old one.
-BOOST_AUTO_TEST_CASE(where_a_nameless_file_cannot_get_a_name_it_is_copied, *needs_root()) {
-  const auto path = directory.path() / "f";
-  put_file(path, "a longer old content");
-  BOOST_TEST_REQUIRE(chmod(path.c_str(), 0640) == 0);
-  BOOST_TEST(holds_with_mounts([&] {
-    return mount("none", "/proc", "tmpfs", 0, nullptr) == 0 && write_file(path, "new").has_value();
-  }));
-  BOOST_TEST(content_of(path) == "new");
-  BOOST_TEST(mode_of(path) == 0640U);
-  BOOST_TEST(entries_of(directory.path()) == 1U);
+// As in a container without /proc.
+BOOST_AUTO_TEST_CASE(a_nameless_file_that_cannot_get_a_name_is_copied, *needs_root()) {
+  BOOST_TEST_REQUIRE(chmod(write("f", "a longer old content").c_str(), 0640) == 0);
+  BOOST_TEST(holds_with_mounts(
+      [] { return mount("none", "/proc", "tmpfs", 0, nullptr) == 0 && write_error("f") == ""; }));
+  BOOST_TEST((content_of("f") == "new" && mode_of("f") == 0640 && entries_of(".") == 1));
 }
 
 BOOST_AUTO_TEST_CASE(what_is_mounted_to_be_read_is_refused_before_the_work, *needs_root()) {
-  const auto target = directory.path() / "m";
-  put_file(target, "old");
-  const auto is_refused = [](const fs::path& path) {
-    const auto file = OutputFile::open(path);
-    return !file && file.error().ends_with("m: cannot be written: Read-only file system");
-  };
-  BOOST_TEST(
-      holds_with_mounts([&] { return bind(target, target, MS_RDONLY) && is_refused(target); }));
-  BOOST_TEST(holds_with_mounts(
-      [&] { return bind(directory.path(), directory.path(), MS_RDONLY) && is_refused(target); }));
-  fs::remove(target);
-  BOOST_TEST(holds_with_mounts(
-      [&] { return bind(directory.path(), directory.path(), MS_RDONLY) && is_refused(target); }));
+  put_file("d/old", "old");
+  for (const auto& [mounted, name] :
+       {std::pair("d/old", "d/old"), {"d", "d/old"}, {"d", "d/new"}}) {
+    BOOST_TEST(holds_with_mounts([&] {
+      return bind(mounted, mounted, MS_RDONLY) && !OutputFile::open(name) &&
+             OutputFile::open(name).error().ends_with(": cannot be written: Read-only file system");
+    }));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_full_disk_leaves_the_old_file_and_no_other) {
-  put_file(directory.path() / "f", "old");
-  std::expected<void, std::string> written;
-  {
-    const LimitedFileSize full(4096);
-    written = write_file(directory.path() / "f", std::string(100'000, 'x'));
-  }
-  BOOST_TEST_REQUIRE(!written.has_value());
-  BOOST_TEST(written.error().find((directory.path() / "f").string()) == 0U);
-  BOOST_TEST(content_of(directory.path() / "f") == "old");
-  BOOST_TEST(entries_of(directory.path()) == 1U);
+  write("f", "old");
+  std::string error;
+  on_full_disk([&] { error = write_error("f", std::string(100'000, 'x')); });
+  BOOST_TEST((error.starts_with("f: ") && content_of("f") == "old" && entries_of(".") == 1));
 }
 
 BOOST_AUTO_TEST_CASE(a_directory_that_was_moved_away_or_removed_is_made_again) {
   for (const bool is_moved : {true, false}) {
-    const auto out = directory.path() / "out";
-    fs::create_directories(out);
-    const auto file = OutputFile::open(out / "f");
-    BOOST_TEST_REQUIRE((*file)->write("result").has_value());
-    if (is_moved) {
-      fs::rename(out, directory.path() / "moved");
-    } else {
-      fs::remove_all(out);
-    }
-    BOOST_TEST_REQUIRE((*file)->commit().has_value());
-    BOOST_TEST(content_of(out / "f") == "result");
+    fs::create_directory("out");
+    const auto file = OutputFile::open("out/f").value();
+    is_moved ? fs::rename("out", "moved") : void(fs::remove_all("out"));
+    BOOST_TEST((file->commit("result") && content_of("out/f") == "result"));
   }
-  BOOST_TEST(entries_of(directory.path() / "moved") == 0U);
+  BOOST_TEST(entries_of("moved") == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(a_name_that_ends_in_gz_is_packed_where_that_is_asked_for) {
-  const auto file = OutputFile::open(directory.path() / "f.gz", OutputFile::Form::kByName);
-  BOOST_TEST_REQUIRE((*file)->write("content").has_value());
-  BOOST_TEST_REQUIRE((*file)->commit().has_value());
-  BOOST_TEST(content_of(directory.path() / "f.gz").starts_with("\x1f\x8b"));
-  BOOST_TEST(write_file(directory.path() / "f.gz", "content").has_value());
-  BOOST_TEST(content_of(directory.path() / "f.gz") == "content");
-}
-
-BOOST_AUTO_TEST_CASE(a_name_without_a_directory_is_one_of_the_working_directory) {
-  const auto before = fs::current_path();
-  fs::current_path(directory.path());
-  const auto written = write_file("f", "x");
-  fs::current_path(before);
-  BOOST_TEST_REQUIRE(written.has_value());
-  BOOST_TEST(content_of(directory.path() / "f") == "x");
+BOOST_AUTO_TEST_CASE(a_name_that_ends_in_gz_is_packed_if_that_is_asked_for) {
+  BOOST_CHECK(OutputFile::open("f.gz", OutputFile::Form::kByName).value()->commit("content"));
+  BOOST_TEST(content_of("f.gz").starts_with("\x1f\x8b"));
+  BOOST_TEST(after_writing("f.gz", "f.gz") == "new");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,10 +1,12 @@
 #include "daemon/net/secure_channel.hpp"
 
 #include <boost/test/unit_test.hpp>
-#include <deque>
 #include <random>
 #include <set>
 #include <string>
+
+#include "daemon/net/member_meta.hpp"
+#include "tests/fuzz.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -24,9 +26,11 @@ const ClusterKey kOld = key(1, 0x0101);
 const ClusterKey kNew = key(2, 0x0202);
 
 Bytes bytes(std::string_view text) {
-  Bytes result;
-  for (const char c : text) result.push_back(static_cast<std::byte>(c));
-  return result;
+  const auto view = std::as_bytes(std::span(text));
+  return {view.begin(), view.end()};
+}
+std::string text_in(std::span<const std::byte> view) {
+  return {reinterpret_cast<const char*>(view.data()), view.size()};
 }
 
 Bytes datagram(SecureChannel& channel, std::string_view text, Channel to = Channel::kReplication,
@@ -36,77 +40,79 @@ Bytes datagram(SecureChannel& channel, std::string_view text, Channel to = Chann
   return message;
 }
 
-/// The text of a datagram that is taken, or the reason why it is not.
-std::string taken(SecureChannel& channel, const Bytes& message) {
-  const auto opened = channel.open_datagram(message);
-  if (!opened) return "refused: " + std::string(to_string(opened.error()));
-  return {reinterpret_cast<const char*>(opened->payload.data()), opened->payload.size()};
+Bytes request(SecureChannel& channel, std::string_view text, std::uint64_t addressee = 0) {
+  Bytes message;
+  BOOST_TEST_REQUIRE(channel.seal_request(Channel::kReplication, addressee, bytes(text), message));
+  return message;
 }
 
-SecureChannel channel_of(std::uint64_t self, KeyRing keys, std::string cluster = "c") {
-  return SecureChannel(std::move(cluster), self, std::move(keys));
+/// The text of a message, or the reason why it was refused.
+std::string outcome(const std::expected<Opened, Refusal>& opened) {
+  return opened ? text_in(opened->payload) : "refused: " + std::string(to_string(opened.error()));
 }
+std::string taken(SecureChannel& channel, const Bytes& message) {
+  return outcome(channel.open_datagram(message));
+}
+std::string taken(SecureChannel&& channel, const Bytes& message) { return taken(channel, message); }
+
+struct TwoMembers {
+  SecureChannel a{"c", kA, {kOld}};
+  SecureChannel b{"c", kB, {kOld}};
+};
 
 }  // namespace
 
-BOOST_AUTO_TEST_SUITE(secure_channel)
+BOOST_FIXTURE_TEST_SUITE(secure_channel, TwoMembers)
 
 BOOST_AUTO_TEST_CASE(what_is_sealed_opens_elsewhere_and_cannot_be_read_on_the_way) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
   const std::string secret = "an integer for each cell";
   for (const Channel channel : {Channel::kMembership, Channel::kReplication}) {
     const Bytes message = datagram(a, secret, channel);
     BOOST_TEST(message.size() == secret.size() + a.overhead());
-    const std::string wire(reinterpret_cast<const char*>(message.data()), message.size());
-    BOOST_TEST(wire.find(secret.substr(0, 8)) == std::string::npos);
-    const auto opened = b.open_datagram(message);
-    BOOST_TEST_REQUIRE(opened.has_value());
-    BOOST_TEST(opened->envelope.sender == kA);
-    BOOST_TEST((opened->envelope.channel == channel));
-    BOOST_TEST((Bytes(opened->payload.begin(), opened->payload.end()) == bytes(secret)));
+    BOOST_TEST(!text_in(message).contains(secret.substr(0, 8)));
+    const Opened opened = b.open_datagram(message).value();
+    BOOST_TEST((opened.envelope.sender == kA && opened.envelope.channel == channel));
+    BOOST_TEST(text_in(opened.payload) == secret);
   }
   BOOST_TEST(taken(b, datagram(a, "")) == "");
 }
 
-BOOST_AUTO_TEST_CASE(without_a_key_nothing_is_sealed) {
-  auto a = channel_of(kA, {});
-  auto b = channel_of(kB, {});
-  BOOST_TEST(a.overhead() == Envelope::kBytes);
+BOOST_AUTO_TEST_CASE(without_a_key_nothing_is_sealed_and_only_the_two_channels_are_taken) {
+  a.set_keys({});
+  b.set_keys({});
   const Bytes message = datagram(a, "x");
-  BOOST_TEST(taken(b, message) == "x");
-  BOOST_TEST(taken(b, message) == "x");
+  BOOST_TEST(message.size() == Envelope::kBytes + 1);
+  BOOST_TEST(taken(b, message) + taken(b, message) == "xx");
+  for (const Channel other : {Channel{0}, Channel{3}, Channel{4}}) {
+    BOOST_TEST(taken(b, datagram(a, "x", other)) == "refused: bad_channel");
+  }
 }
 
-BOOST_AUTO_TEST_CASE(any_bit_changed_is_refused_and_the_true_message_still_taken) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
-  const Bytes message = datagram(a, "payload");
-  for (std::size_t bit = 0; bit < message.size() * 8; ++bit) {
-    Bytes changed = message;
-    changed[bit / 8] ^= std::byte{1} << (bit % 8);
-    BOOST_TEST(taken(b, changed).starts_with("refused: "), "bit " << bit);
-  }
-  BOOST_TEST(taken(b, message) == "payload");
-}
-
-BOOST_AUTO_TEST_CASE(any_truncation_or_addition_is_refused) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
-  const Bytes message = datagram(a, "payload");
-  for (std::size_t size = 0; size < message.size(); ++size) {
-    const Bytes cut(message.begin(), message.begin() + static_cast<std::ptrdiff_t>(size));
-    BOOST_TEST(taken(b, cut).starts_with("refused: "), "size " << size);
-  }
-  Bytes longer = message;
-  longer.push_back(std::byte{0});
-  BOOST_TEST(taken(b, longer) == "refused: forged");
-  BOOST_TEST(taken(b, message) == "payload");
+BOOST_AUTO_TEST_CASE(any_changed_bit_or_length_is_refused_and_the_true_message_is_still_taken) {
+  const auto check = [](const Bytes& message, auto open) {
+    for (std::size_t bit = 0; bit < message.size() * 8; ++bit) {
+      Bytes changed = message;
+      changed[bit / 8] ^= std::byte{1} << (bit % 8);
+      BOOST_TEST((!open(changed) && !open(std::span(message).first(bit / 8))), "bit " << bit);
+    }
+    BOOST_TEST(outcome(open(bytes(text_in(message) + '\0'))) == "refused: forged");
+    BOOST_TEST(outcome(open(message)) == "payload");
+  };
+  check(datagram(a, "payload"), [&](auto message) { return b.open_datagram(message); });
+  const Bytes asked = request(a, "payload");
+  check(asked, [&](auto message) { return b.open_request(message); });
+  const auto mark = SecureChannel::mark_of(asked);
+  Bytes reply;
+  BOOST_TEST_REQUIRE(b.seal_reply(mark, Channel::kMembership, kA, bytes("payload"), reply));
+  check(reply, [&](auto message) { return a.open_reply(mark, message); });
+  // A reply answers its own request alone, and a request is taken once.
+  const auto other = SecureChannel::mark_of(request(a, "payload"));
+  BOOST_TEST(outcome(a.open_reply(other, reply)) == "refused: forged");
+  BOOST_TEST(outcome(a.open_request(reply)) == "refused: forged");
+  BOOST_TEST(outcome(b.open_request(asked)) == "refused: replayed");
 }
 
 BOOST_AUTO_TEST_CASE(a_message_is_taken_once) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
   const Bytes first = datagram(a, "1");
   const Bytes second = datagram(a, "2");
   BOOST_TEST(taken(b, second) == "2");
@@ -118,78 +124,53 @@ BOOST_AUTO_TEST_CASE(a_message_is_taken_once) {
 // Recorded on its way to one process, it is of no use to any other, nor to the next one there.
 BOOST_AUTO_TEST_CASE(a_message_for_one_process_is_taken_by_no_other) {
   for (const KeyRing& keys : {KeyRing{kOld}, KeyRing{}}) {
-    auto a = channel_of(kA, keys);
-    auto b = channel_of(kB, keys);
-    auto successor = channel_of(0xbbbc, keys);
+    a.set_keys(keys);
+    b.set_keys(keys);
+    SecureChannel successor("c", kB + 1, keys);
     const Bytes message = datagram(a, "for b", Channel::kMembership, kB);
     BOOST_TEST(taken(successor, message) == "refused: other_process");
     BOOST_TEST(taken(b, message) == "for b");
-    Bytes request;
-    BOOST_TEST_REQUIRE(a.seal_request(Channel::kReplication, kB, bytes("x"), request));
-    BOOST_TEST((successor.open_request(request).error() == Refusal::kOtherProcess));
-    BOOST_TEST(b.open_request(request).has_value());
+    BOOST_TEST(outcome(successor.open_request(request(a, "x", kB))) == "refused: other_process");
+    BOOST_TEST(outcome(b.open_request(request(a, "x", kB))) == "x");
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_message_cannot_be_given_another_address) {
-  auto a = channel_of(kA, {kOld});
-  auto c = channel_of(0xcccc, {kOld});
-  Bytes message = datagram(a, "for b", Channel::kMembership, kB);
-  const Bytes for_c = datagram(a, "for c", Channel::kMembership, 0xcccc);
-  std::copy_n(for_c.begin() + 16, 8, message.begin() + 16);
-  BOOST_TEST(taken(c, message) == "refused: forged");
-  std::fill_n(message.begin() + 16, 8, std::byte{0});
-  BOOST_TEST(taken(c, message) == "refused: forged");
+// Both stand in clear, and the hash of the cluster's name is too short to keep anybody out.
+BOOST_AUTO_TEST_CASE(a_message_cannot_be_given_another_addressee_or_cluster) {
+  const auto taken_by = [&](const std::string& cluster, std::uint64_t self,
+                            std::uint64_t addressee) {
+    Bytes message = datagram(a, "for b", Channel::kMembership, kB);
+    const Envelope envelope{Channel::kMembership, /*is_sealed=*/true, kA, addressee};
+    std::ranges::copy(encode(envelope, cluster_tag(cluster)), message.begin());
+    return taken({cluster, self, {kOld}}, message);
+  };
+  BOOST_TEST(taken_by("c", kB, kB) == "for b");
+  BOOST_TEST(taken_by("c", kB + 1, kB + 1) == "refused: forged");
+  BOOST_TEST(taken_by("c", kB + 1, 0) == "refused: forged");
+  BOOST_TEST(taken_by("d", kB, kB) == "refused: forged");
 }
 
-BOOST_AUTO_TEST_CASE(each_socket_counts_by_itself) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
+BOOST_AUTO_TEST_CASE(each_socket_has_its_own_numbers_and_keys) {
+  const Bytes asked = request(a, "request");
+  BOOST_TEST(taken(b, asked) == "refused: forged");
+  const Bytes data = datagram(a, "data");
+  BOOST_TEST(outcome(b.open_request(data)) == "refused: forged");
+  BOOST_TEST(taken(b, data) == "data");
   BOOST_TEST(taken(b, datagram(a, "gossip", Channel::kMembership)) == "gossip");
-  BOOST_TEST(taken(b, datagram(a, "data", Channel::kReplication)) == "data");
-  Bytes request;
-  BOOST_TEST_REQUIRE(a.seal_request(Channel::kReplication, 0, bytes("request"), request));
-  BOOST_TEST(taken(b, request) == "refused: replayed");  // number 0 of the data socket was seen
-  auto c = channel_of(0xcccc, {kOld});
-  BOOST_TEST(taken(c, request) == "refused: forged");
-  BOOST_TEST(c.open_request(request).has_value());
+  BOOST_TEST(outcome(b.open_request(asked)) == "request");
 }
 
-BOOST_AUTO_TEST_CASE(other_keys_clusters_and_senders_are_told_apart) {
-  auto a = channel_of(kA, {kOld});
-  auto other_key = channel_of(kB, {kNew});
-  auto other_cluster = channel_of(kB, {kOld}, "d");
-  auto same_id = channel_of(kB, {key(9, kOld.id)});
-  auto no_key = channel_of(kB, {});
+BOOST_AUTO_TEST_CASE(other_keys_and_clusters_are_told_apart) {
   const Bytes message = datagram(a, "x");
-  BOOST_TEST(taken(other_key, message) == "refused: other_key");
-  BOOST_TEST(taken(other_cluster, message) == "refused: other_cluster");
-  BOOST_TEST(taken(same_id, message) == "refused: forged");
-  BOOST_TEST(taken(no_key, message) == "refused: sealed");
-  BOOST_TEST(taken(a, datagram(no_key, "x")) == "refused: not_sealed");
-}
-
-BOOST_AUTO_TEST_CASE(only_the_two_channels_are_taken) {
-  auto a = channel_of(kA, {});
-  auto b = channel_of(kB, {});
-  for (const Channel other : {Channel{0}, Channel{3}, Channel{4}}) {
-    BOOST_TEST(taken(b, datagram(a, "x", other)) == "refused: bad_channel");
-  }
-}
-
-// The hash of the name stands in clear, and is too short to keep anybody out.
-BOOST_AUTO_TEST_CASE(a_cluster_whose_name_has_the_same_hash_is_another_cluster) {
-  auto a = channel_of(kA, {kOld}, "c");
-  auto b = channel_of(kB, {kOld}, "d");
-  Bytes message = datagram(a, "x");
-  const Bytes of_b = datagram(b, "x");
-  std::copy_n(of_b.begin() + 4, 4, message.begin() + 4);
-  BOOST_TEST(taken(b, message) == "refused: forged");
+  BOOST_TEST(taken({"c", kB, {kNew}}, message) == "refused: other_key");
+  BOOST_TEST(taken({"d", kB, {kOld}}, message) == "refused: other_cluster");
+  BOOST_TEST(taken({"c", kB, {key(9, kOld.id)}}, message) == "refused: forged");
+  b.set_keys({});
+  BOOST_TEST(taken(b, message) == "refused: sealed");
+  BOOST_TEST(taken(a, datagram(b, "x")) == "refused: not_sealed");
 }
 
 BOOST_AUTO_TEST_CASE(keys_are_changed_without_a_message_lost) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
   const Bytes late = datagram(a, "late");
   BOOST_TEST(taken(b, datagram(a, "both old")) == "both old");
   b.set_keys({kOld, kNew});
@@ -206,69 +187,36 @@ BOOST_AUTO_TEST_CASE(keys_are_changed_without_a_message_lost) {
 }
 
 BOOST_AUTO_TEST_CASE(the_sealing_key_changes_in_time_and_messages_around_it_are_taken) {
-  SecureChannel a("c", kA, {kOld}, SecureChannel::kMessagesAKey - 2);
-  auto b = channel_of(kB, {kOld});
-  std::deque<Bytes> messages;
-  for (int i = 0; i < 4; ++i) messages.push_back(datagram(a, std::to_string(i)));
-  for (const int i : {2, 0, 3, 1}) {
-    BOOST_TEST(taken(b, messages[static_cast<std::size_t>(i)]) == std::to_string(i));
-  }
+  a = SecureChannel("c", kA, {kOld}, SecureChannel::kMessagesAKey - 2);
+  const std::array messages{datagram(a, "0"), datagram(a, "1"), datagram(a, "2"), datagram(a, "3")};
+  for (const unsigned i : {2U, 0U, 3U, 1U}) BOOST_TEST(taken(b, messages[i]) == std::to_string(i));
 }
 
 // Equal numbers under two keys must not give equal streams of bits.
 BOOST_AUTO_TEST_CASE(one_text_is_never_sealed_to_the_same_bytes_twice) {
-  std::set<Bytes> seen;
-  std::size_t made = 0;
+  std::set<std::string> seen;
+  const auto is_new = [&](const Bytes& message) {
+    return seen.insert(text_in(message).substr(SecureChannel::kSealedHeadBytes, 8)).second;
+  };
   for (const std::uint64_t self : {kA, kB}) {
     for (const std::uint64_t first : {std::uint64_t{0}, SecureChannel::kMessagesAKey}) {
-      SecureChannel channel("c", self, {kOld}, first);
-      for (const Channel to : {Channel::kMembership, Channel::kReplication}) {
-        for (int i = 0; i < 3; ++i, ++made) {
-          const Bytes message = datagram(channel, "the same text", to);
-          seen.insert(Bytes(message.begin() + SecureChannel::kSealedHeadBytes, message.end()));
-        }
+      a = SecureChannel("c", self, {kOld}, first);
+      for (int i = 0; i < 3; ++i) {
+        BOOST_TEST((is_new(datagram(a, "the same")) && is_new(request(a, "the same"))));
+        BOOST_TEST(is_new(datagram(a, "the same", Channel::kMembership)));
       }
-      Bytes request;
-      BOOST_TEST_REQUIRE(
-          channel.seal_request(Channel::kMembership, 0, bytes("the same text"), request));
-      seen.insert(Bytes(request.begin() + SecureChannel::kSealedHeadBytes, request.end()));
-      ++made;
     }
   }
-  BOOST_TEST(seen.size() == made);
 }
 
 BOOST_AUTO_TEST_CASE(a_process_that_used_up_its_numbers_sends_no_more) {
-  SecureChannel a("c", kA, {kOld}, SecureChannel::kMostMessages - 1);
-  auto b = channel_of(kB, {kOld});
+  a = SecureChannel("c", kA, {kOld}, SecureChannel::kMostMessages - 1);
   BOOST_TEST(taken(b, datagram(a, "last")) == "last");
   Bytes none;
   BOOST_TEST(!a.seal_datagram(Channel::kReplication, 0, bytes("x"), none));
   BOOST_TEST(none.empty());
   BOOST_TEST(taken(b, datagram(a, "gossip", Channel::kMembership)) == "gossip");
 }
-
-BOOST_AUTO_TEST_CASE(a_reply_answers_its_request_and_no_other) {
-  auto a = channel_of(kA, {kOld});
-  auto b = channel_of(kB, {kOld});
-  std::array<Bytes, 2> requests;
-  for (Bytes& request : requests) {
-    BOOST_TEST_REQUIRE(a.seal_request(Channel::kMembership, 0, bytes("who is there?"), request));
-    BOOST_TEST_REQUIRE(b.open_request(request).has_value());
-  }
-  const auto first = SecureChannel::mark_of(requests[0]);
-  const auto second = SecureChannel::mark_of(requests[1]);
-  Bytes reply;
-  BOOST_TEST_REQUIRE(b.seal_reply(first, Channel::kMembership, 0, bytes("nobody"), reply));
-  BOOST_TEST((a.open_reply(second, reply).error() == Refusal::kForged));
-  BOOST_TEST((a.open_request(reply).error() == Refusal::kForged));
-  BOOST_TEST(a.open_reply(first, reply).has_value());
-  BOOST_TEST((b.open_request(requests[0]).error() == Refusal::kReplayed));
-}
-
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(replay_window)
 
 // Against a set of all numbers ever seen.
 BOOST_AUTO_TEST_CASE(each_number_is_new_once_and_old_ones_never) {
@@ -291,48 +239,45 @@ BOOST_AUTO_TEST_CASE(each_number_is_new_once_and_old_ones_never) {
   }
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(hint)
-
-BOOST_AUTO_TEST_CASE(a_hint_says_why_and_about_whom) {
-  auto stranger = channel_of(kA, {kNew});
-  Bytes request;
-  BOOST_TEST_REQUIRE(stranger.seal_request(Channel::kMembership, 0, bytes("let me in"), request));
-  const auto given = hint_about(request, Refusal::kUnknownKey);
-  BOOST_TEST_REQUIRE(given.has_value());
-  const HintBytes wire = encode(*given);
-  BOOST_TEST(wire.size() <= request.size());
-  const auto read = decode_hint(wire);
-  BOOST_TEST_REQUIRE(read.has_value());
-  BOOST_TEST((read->reason == Refusal::kUnknownKey));
-  BOOST_TEST(read->about == kA);
-  BOOST_TEST(read->version == protocol_version());
-  // The version stands where every version finds it.
-  Bytes future(wire.begin(), wire.end());
-  future[2] = std::byte{7};
-  BOOST_TEST(decode_hint(future)->version == 7U);
+BOOST_AUTO_TEST_CASE(a_hint_has_the_reason_and_the_sender_and_the_same_bytes_in_every_version) {
+  const HintBytes wire = encode(hint_about(request(a, ""), Refusal::kUnknownKey).value());
+  Bytes future = bytes({"hw\x63\3\7\0\0\0\xaa\xaa\0\0\0\0\0\0", 16});
+  const Hint read = decode_hint(future).value();
+  BOOST_TEST((read.version == 0x63 && read.reason == Refusal::kUnknownKey && read.about == kA));
+  future[2] = std::byte{protocol_version()};
+  BOOST_TEST(std::ranges::equal(wire, future));
+  BOOST_TEST((!decode_hint(std::span(wire).first(15)) && !decode_hint(datagram(a, ""))));
+  future[4] = std::byte{kRefusalCount};
+  BOOST_TEST(!decode_hint(future));
 }
 
 BOOST_AUTO_TEST_CASE(no_hint_answers_what_is_forged_replayed_or_a_hint_itself) {
-  auto stranger = channel_of(kA, {kNew});
-  Bytes request;
-  BOOST_TEST_REQUIRE(stranger.seal_request(Channel::kMembership, 0, bytes("x"), request));
-  for (const Refusal silent : {Refusal::kTruncated, Refusal::kNotOurs, Refusal::kBadChannel,
-                               Refusal::kForged, Refusal::kReplayed, Refusal::kOtherProcess}) {
-    BOOST_TEST(!hint_about(request, silent).has_value());
+  using enum Refusal;
+  for (const Refusal silent :
+       {kTruncated, kNotOurs, kBadChannel, kForged, kReplayed, kOtherProcess}) {
+    BOOST_TEST(!hint_about(request(a, "x"), silent));
   }
-  const HintBytes hint = encode(*hint_about(request, Refusal::kUnknownKey));
-  BOOST_TEST(!hint_about(hint, Refusal::kOtherVersion).has_value());
+  BOOST_TEST(!hint_about(encode(Hint{.about = kA}), kOtherVersion));
 }
 
-BOOST_AUTO_TEST_CASE(what_is_no_hint_is_none) {
-  HintBytes wire = encode(Hint{.reason = Refusal::kSealed, .about = kA});
-  BOOST_TEST(!decode_hint(std::span(wire).first(15)).has_value());
-  wire[4] = std::byte{kRefusalCount};
-  BOOST_TEST(!decode_hint(wire).has_value());
-  auto a = channel_of(kA, {});
-  BOOST_TEST(!decode_hint(datagram(a, "")).has_value());
+// Without a key, any bytes may come.
+BOOST_AUTO_TEST_CASE(changed_envelopes_and_metas_are_read_or_refused) {
+  a.set_keys({});
+  b.set_keys({});
+  const MemberMeta meta{0x0102, "h:1", "0.1", {3, 4}};
+  const std::string meta_text("\2\1\3h:1\0030.1\3\0\4\0", 14);
+  BOOST_TEST(text_in(encode_meta(meta)) == meta_text);
+  BOOST_TEST((decode_meta(bytes(meta_text)) == meta && data_port_of(bytes(meta_text)) == 0x0102));
+  fuzz(20'000, [&](FuzzRandom& random) -> std::string {
+    std::string text = random.one_in(2) ? meta_text : text_in(datagram(a, meta_text));
+    mutate(random, {"hw", "\x01", "\x02", "\x81", "\x82", "\xff"}, text);
+    const Bytes message = bytes(text);
+    static_cast<void>(taken(b, message) + outcome(b.open_request(message)));
+    const auto hint = hint_about(message, Refusal::kOtherVersion);
+    if (hint && encode(*hint).size() > message.size()) return "a hint is longer than its request";
+    const auto read = decode_meta(message);
+    return !read || decode_meta(encode_meta(*read)) == read ? "" : "a meta is written as another";
+  });
 }
 
 BOOST_AUTO_TEST_SUITE_END()

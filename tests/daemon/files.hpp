@@ -1,0 +1,41 @@
+#pragma once
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <boost/test/unit_test.hpp>
+#include <csignal>
+#include <filesystem>
+
+#include "tests/temporary_directory.hpp"
+
+namespace hogwild::daemon {
+
+/// Runs a test in an empty directory.
+struct InDirectory : TemporaryDirectory {
+  InDirectory() { current_path(path()); }
+  ~InDirectory() { current_path(before); }
+  std::filesystem::path before = std::filesystem::current_path();
+};
+
+inline unsigned mode_of(const std::filesystem::path& path) {
+  return static_cast<unsigned>(symlink_status(path).permissions());
+}
+
+inline auto needs_root() {
+  return boost::unit_test::precondition([](auto) { return geteuid() == 0; });
+}
+
+/// Calls `write` while no file can grow past 4096 bytes.
+void on_full_disk(auto write) {
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  rlimit before{};
+  getrlimit(RLIMIT_FSIZE, &before);
+  const rlimit small{4096, before.rlim_max};
+  setrlimit(RLIMIT_FSIZE, &small);
+  write();
+  setrlimit(RLIMIT_FSIZE, &before);
+  std::signal(SIGXFSZ, handler);
+}
+
+}  // namespace hogwild::daemon
