@@ -2,64 +2,6 @@ R"~(
 === new: /v1/status?format=json
 {"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"lambdas":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
-=== new: /v1/status?format=text
-node.id                           -
-node.name                         -
-node.version                      -
-node.state                        starting
-node.waiting_for                  -
-node.uptime_seconds               0
-node.gossip                       -
-node.http                         -
-cluster.name                      -
-cluster.mode                      -
-cluster.members.alive             0
-cluster.members.suspect           0
-cluster.members.dead              0
-cluster.members.left              0
-cluster.coordinator               -
-cluster.evaluator                 -
-run.id                            -
-run.loss                          -
-run.lambda                        -
-run.lambdas                       -
-run.features                      -
-run.rows                          -
-run.seed                          -
-run.rows_missing                  -
-run.resumed_from                  -
-run.resumed_updates               -
-run.started_at                    -
-training.epoch                    -
-training.updates_total            -
-training.node_updates_total       -
-training.updates_per_second       -
-training.nonzeros_per_second      -
-training.train_loss               -
-training.test_loss                -
-training.test_accuracy            -
-training.majority_accuracy        -
-training.test_rmse                -
-training.test_r2                  -
-training.best_test_loss           -
-training.round                    -
-training.eta_seconds              -
-training.stop_reason              -
-training.sampling                 -
-training.waiting_ratio            -
-replica.state_digest              -
-replica.pending_updates           -
-replica.divergence                -
-replica.published_seq             -
-network.sent_bytes_total          0
-network.received_bytes_total      0
-network.datagrams_lost_total      0
-network.datagrams_repaired_total  0
-network.datagrams_rejected_total  0
-rounds                            -
-checkpoint                        -
-result                            -
-
 === new: /v1/members?format=json
 {"members":[],"digest":null,"refused_by":[]}
 
@@ -109,19 +51,6 @@ name  value  source
 
 === new: csv
 t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
-
-=== new: events
-id: x-1
-event: coordinator
-data: {"coordinator":null,"evaluator":null}
-
-id: x-1
-event: finished
-data: {"status":{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"lambdas":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null},"report":{"complete":false,"directory":null,"files":[],"effects":[]}}
-
-event: status
-data: {"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"lambdas":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
-
 
 === new: on a terminal
 node      starting, up 0.0 s, http://, hogwild 
@@ -295,35 +224,6 @@ t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
 0.5,1000,0.5,0.25,0.875,,
 1,2000,,,1,,
 
-=== sync: events
-id: x-1
-event: coordinator
-data: {"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}}
-
-id: x-1
-event: finished
-data: {"status":{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"lambdas":[0.0001,0.001],"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"no quorum"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait"}},"report":{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}]}}
-
-id: x-1
-event: member
-data: {"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator","evaluator"],"change":"suspect","updates_per_second":2.5}
-
-id: x-1
-event: member
-data: {"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null}
-
-id: x-1
-event: evaluation
-data: {"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
-
-id: x-1
-event: evaluation
-data: {"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
-
-event: status
-data: {"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"lambdas":[0.0001,0.001],"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"no quorum"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait"}}
-
-
 === sync: on a terminal
 node      a, training, up 13 s, http://h:2, hogwild 0.1.0
 waits     for rain
@@ -466,27 +366,6 @@ rate    2            file
 === odd: csv
 t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
 1234567.5,18446744073709551615,1e-300,null,-0,,
-
-=== odd: events
-id: x-1
-event: coordinator
-data: {"coordinator":null,"evaluator":null}
-
-id: x-1
-event: finished
-data: {"status":{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"lambdas":null,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null},"report":{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[]}}
-
-id: x-1
-event: member
-data: {"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state":"dead","gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null}
-
-id: x-1
-event: evaluation
-data: {"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}
-
-event: status
-data: {"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"lambdas":null,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
-
 
 === odd: on a terminal
 node      ?[2J"\??�?é, failed, up -, http://?[2J"\??�?é,

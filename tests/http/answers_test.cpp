@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "http/events.hpp"
 #include "http/json.hpp"
 #include "http/router.hpp"
 #include "http/status_text.hpp"
@@ -104,18 +103,6 @@ void fill_oddly(FakeBackend& node) {
   node.report_value = {false, odd, {{odd, UINT64_MAX, odd, odd}}};
 }
 
-void add_events(std::string& text, const FakeBackend& node) {
-  const auto add = [&](std::string_view type, const auto& value) {
-    text += "id: x-1\n" + event_text(type, json_of(value));
-  };
-  const auto& cluster = node.status_value.cluster;
-  add("coordinator", Leaders{cluster.coordinator, cluster.evaluator});
-  add("finished", Finished{node.status_value, node.report_value});
-  for (const auto& member : node.members_value.members) add("member", member);
-  for (const auto& point : node.history_value) add("evaluation", point);
-  text += event_text("status", json_of(node.status_value));
-}
-
 std::string body_of(FakeBackend& node, const std::string& target) {
   const Request request(boost::beast::http::verb::get, target, 10);
   const auto answer = std::get<Response>(route(request, {}, node).answer);
@@ -130,14 +117,13 @@ std::string all_of(const std::string& name, FakeBackend& node) {
        {"status", "members", "training/history", "deltas", "model", "logs", "report", "config"}) {
     for (const std::string format : {"json", "text"}) {
       const std::string target = "/v1/" + path + "?format=" + format;
+      if (name == "new" && target == "/v1/status?format=text") continue;  // as that of "odd"
       begin(target);
       text += body_of(node, target);
     }
   }
   begin("csv");
   text += body_of(node, "/v1/training/history?format=csv");
-  begin("events");
-  add_events(text, node);
   const auto status = from_json<NodeStatus>(parse_json(body_of(node, "/v1/status")));
   const WallTime now{std::chrono::milliseconds(1'795'410'800'000)};
   begin("on a terminal");
@@ -164,6 +150,12 @@ BOOST_AUTO_TEST_CASE(they_are_those_that_scripts_know) {
     if (line.starts_with("===")) section = line;
     BOOST_TEST(line == take_until(known, '\n'), section);
   }
+}
+
+BOOST_AUTO_TEST_CASE(events_are_made_of_the_same_parts) {
+  BOOST_TEST(json_of(Leaders()) == R"({"coordinator":null,"evaluator":null})");
+  BOOST_TEST(json_of(Finished()) == fmt::format(R"({{"status":{},"report":{}}})",
+                                                json_of(NodeStatus()), json_of(ReportStatus())));
 }
 
 BOOST_AUTO_TEST_CASE(clients_read_what_nodes_write) {

@@ -15,48 +15,29 @@ BOOST_AUTO_TEST_SUITE(texts)
 
 using namespace std::chrono;
 
-void check(auto text_of, std::initializer_list<std::pair<double, std::string_view>> cases) {
-  for (const auto& [number, text] : cases) BOOST_TEST(text_of(number) == text);
+/// The texts of `numbers`, with a comma after each one.
+std::string all(auto text_of, std::initializer_list<double> numbers) {
+  std::string texts;
+  for (const double number : numbers) texts += text_of(number) + ',';
+  return texts;
 }
 
 BOOST_AUTO_TEST_CASE(numbers_and_durations_are_short) {
-  check([](double number) { return number_text(number); }, {{0.0001, "0.0001"},
-                                                            {0.1, "0.1"},
-                                                            {200000, "200000"},
-                                                            {0, "0"},
-                                                            {-1.5, "-1.5"},
-                                                            {1e-9, "1e-09"},
-                                                            {1e300, "1e+300"},
-                                                            {NAN, "null"},
-                                                            {-INFINITY, "null"}});
-  check(rounded_text, {{0.123456789, "0.123457"},
-                       {1234567.8, "1234568"},
-                       {99999.5, "99999.5"},
-                       {0, "0"},
-                       {NAN, "-"}});
-  check([](double number) { return short_number(number); }, {{0, "0"},
-                                                             {950, "950"},
-                                                             {999.99, "1.00 k"},
-                                                             {12345, "12.3 k"},
-                                                             {9.996e6, "10.0 M"},
-                                                             {4.5e11, "450 G"},
-                                                             {NAN, "-"}});
-  check([](double number) { return short_number(number, "B"); },
-        {{950, "950 B"}, {1.2e6, "1.20 MB"}});
-  check(short_duration, {{0.26, "0.3 s"},
-                         {59.4, "59 s"},
-                         {59.6, "1 min 00 s"},
-                         {192.4, "3 min 12 s"},
-                         {11100, "3 h 05 min"},
-                         {187200, "2 d 04 h"},
-                         {INFINITY, "-"}});
-}
-
-BOOST_AUTO_TEST_CASE(percentages_ticks_and_ages_are_short) {
-  check([](double share) { return percent_text(share); }, {{0.94416, "94.42 %"}, {NAN, "-"}});
-  check(tick_text, {{1e-17, "0"}, {2500, "2500"}, {12500, "12.5k"}, {-3e6, "-3M"}});
-  check([](double time) { return age_text(seconds(std::lround(time))); },
-        {{-1, "0s"}, {45, "45s"}, {750, "12m30s"}, {11100, "3h05m"}, {187200, "2d04h"}});
+  BOOST_TEST(all([](double x) { return number_text(x); },
+                 {1e-4, 0.1, 2e5, 0, -1.5, 1e-9, 1e300, NAN, -INFINITY}) ==
+             "0.0001,0.1,200000,0,-1.5,1e-09,1e+300,null,null,");
+  BOOST_TEST(all(rounded_text, {0.123456789, 1234567.8, 99999.5, 0, NAN}) ==
+             "0.123457,1234568,99999.5,0,-,");
+  BOOST_TEST(all([](double x) { return short_number(x); },
+                 {0, 950, 999.99, 12345, 9.996e6, 4.5e11, NAN}) ==
+             "0,950,1.00 k,12.3 k,10.0 M,450 G,-,");
+  BOOST_TEST(short_number(950, "B") + ',' + short_number(1.2e6, "B") == "950 B,1.20 MB");
+  BOOST_TEST(percent_text(0.94416) + ',' + percent_text(NAN) == "94.42 %,-");
+  BOOST_TEST(all(tick_text, {1e-17, 2500, 12500, -3e6}) == "0,2500,12.5k,-3M,");
+  BOOST_TEST(all(short_duration, {0.26, 59.4, 59.6, 192.4, 11100, 187200, INFINITY}) ==
+             "0.3 s,59 s,1 min 00 s,3 min 12 s,3 h 05 min,2 d 04 h,-,");
+  BOOST_TEST(all([](double x) { return age_text(seconds(std::lround(x))); },
+                 {-1, 45, 750, 11100, 187200}) == "0s,45s,12m30s,3h05m,2d04h,");
 }
 
 /// Checks that `parse` reads each of `right` as its value, and refuses each of `wrong`.

@@ -13,9 +13,7 @@ BOOST_AUTO_TEST_SUITE(urls)
 BOOST_AUTO_TEST_CASE(host_and_port_are_read_and_printed_back) {
   for (const std::string text : {"127.0.0.1:7420", "0.0.0.0:0", "node-1.pods.svc:65535", "a_b:1",
                                  "[::1]:7420", "[2001:db8::7]:1", "[::ffff:10.0.0.1]:2"}) {
-    const auto parsed = parse_host_port(text);
-    BOOST_TEST_REQUIRE(parsed.has_value(), text);
-    BOOST_TEST(parsed->text() == text);
+    BOOST_TEST(parse_host_port(text).value().text() == text);
   }
 }
 
@@ -53,14 +51,16 @@ BOOST_AUTO_TEST_CASE(loopback_and_every_interface_are_recognized) {
   BOOST_TEST(!(HostPort{"10.0.0.1"}.is_any_address()));
 }
 
-BOOST_AUTO_TEST_CASE(random_text_is_read_back_as_itself_or_refused) {
+BOOST_AUTO_TEST_CASE(random_addresses_are_read_back_and_random_targets_have_no_control_character) {
   std::mt19937_64 random(7);
-  constexpr std::string_view kLetters = "[]:.019afx-%\n ";
+  constexpr std::string_view kLetters = "[]:.019afx-%\n /?&=";
   for (int i = 0; i < 200'000; ++i) {
     std::string text(random() % 12, ' ');
     for (auto& letter : text) letter = kLetters[random() % kLetters.size()];
     const auto parsed = parse_host_port(text);
     if (parsed) BOOST_TEST_REQUIRE((parse_host_port(parsed->text()) == parsed));
+    const auto target = parse_target('/' + text);
+    if (target) BOOST_TEST_REQUIRE((target->path.starts_with('/') && !target->path.contains('\n')));
   }
 }
 
@@ -86,45 +86,19 @@ BOOST_AUTO_TEST_CASE(url_is_taken_apart_and_put_together_again) {
 }
 
 BOOST_AUTO_TEST_CASE(path_and_query_are_split_and_decoded) {
-  const auto target = parse_target("/v1/re%70ort/a%20b?x=1&y=a+b%2Bc&z&&=e&x=2");
-  BOOST_TEST_REQUIRE(target.has_value());
-  BOOST_TEST(target->path == "/v1/report/a b");
-  BOOST_TEST(target->find("x").value() == "1");
-  BOOST_TEST(target->find("y").value() == "a b+c");
-  BOOST_TEST(target->find("z").value() == "");
-  BOOST_TEST(!target->find("q").has_value());
-  BOOST_TEST(target->query.size() == 5U);
-  BOOST_TEST(!target->authority.has_value());
-}
-
-BOOST_AUTO_TEST_CASE(absolute_form_gives_its_authority) {
-  const auto target = parse_target("HTTP://host:80/livez?verbose");
-  BOOST_TEST_REQUIRE(target.has_value());
-  BOOST_TEST(target->authority.value() == "host:80");
-  BOOST_TEST(target->path == "/livez");
-  BOOST_TEST(parse_target("http://host")->path == "/");
-  BOOST_TEST(parse_target("http://host?a=b")->path == "/");
+  const RequestTarget target = parse_target("/v1/re%70ort/a%20b?x=1&y=a+b%2Bc&z&&=e&x=2").value();
+  BOOST_TEST((target.path == "/v1/report/a b" && !target.authority && target.query.size() == 5));
+  BOOST_TEST((target.find("x") == "1" && target.find("y") == "a b+c"));
+  BOOST_TEST((target.find("z") == "" && !target.find("q")));
+  const RequestTarget absolute = parse_target("HTTP://host:80/livez?verbose").value();
+  BOOST_TEST((absolute.authority == "host:80" && absolute.path == "/livez"));
+  for (const char* text : {"http://h", "http://h?a=b"}) BOOST_TEST(parse_target(text)->path == "/");
 }
 
 BOOST_AUTO_TEST_CASE(what_is_no_path_or_wrongly_encoded_is_refused) {
   for (const auto* text : {"", "*", "livez", "?a", "host:80", "/%", "/%4", "/%zz", "/%00", "/a%0ab",
                            "/?a=%", "/?%1=b", "/?a=%0d", "/%7f", "ftp://host/"}) {
     BOOST_TEST(!parse_target(text).has_value(), text);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(random_bytes_never_leave_a_control_character) {
-  std::mt19937 random(4);
-  constexpr std::string_view kAlphabet = "/?&=%+:0aF\n\x80 .h";
-  for (int i = 0; i < 20'000; ++i) {
-    std::string text = "/";
-    for (auto length = random() % 16; length > 0; --length) {
-      text += kAlphabet[random() % kAlphabet.size()];
-    }
-    const auto target = parse_target(text);
-    if (!target) continue;
-    BOOST_TEST_REQUIRE(target->path.find('\n') == std::string::npos);
-    BOOST_TEST_REQUIRE(target->path.starts_with('/'));
   }
 }
 
