@@ -71,31 +71,33 @@ void Node::on_refusal(const RefusalEvent& refusal) {
 
 void Node::on_run_event(sgd::RunEvent& event) {
   using Type = sgd::RunEventType;
+  Logging& log = base_.log;
+  const sgd::Run& run = base_.run();
+  const std::string peer = base_.core->name_of(event.peer);
   switch (event.type) {
     case Type::kCreated:
-      base_.log.event(LogLevel::kMembership, "run_created", {{"run", event.detail}});
+      log.event(LogLevel::kMembership, "run_created", {{"run", event.detail}});
       break;
     case Type::kResumed:
-      base_.log.event(LogLevel::kMinimal, "run_resumed",
-                      {{"from", event.detail},
-                       {"run", sgd::hex(base_.run().info()->id)},
-                       {"updates", base_.run().replica()->sums().examples()},
-                       {"digest", sgd::hex(base_.run().replica()->digest())}});
+      log.event(LogLevel::kMinimal, "run_resumed",
+                {{"from", event.detail},
+                 {"run", sgd::hex(run.info()->id)},
+                 {"updates", run.replica()->sums().examples()},
+                 {"digest", sgd::hex(run.replica()->digest())}});
       break;
     case Type::kJoined:
       run_joined();
       break;
     case Type::kDataMissing:
       if (event.detail.empty() && waiting_.is_joining()) break;  // join_fails has the reason
-      base_.log.warning(
+      log.warning(
           "data_missing",
           {{"reason", event.detail.empty() ? "no member has training data"
                                            : "no member has the data of run " + event.detail},
            {"hint", "start a member that has them, with --train and --join"}});
       break;
     case Type::kPartGone:
-      base_.log.warning("part_gone",
-                        {{"name", base_.core->name_of(event.peer)}, {"rows", event.detail}});
+      log.warning("part_gone", {{"name", peer}, {"rows", event.detail}});
       break;
     case Type::kSurvey:
       data_.survey();
@@ -114,13 +116,11 @@ void Node::on_run_event(sgd::RunEvent& event) {
       backend_->publish_evaluations();
       break;
     case Type::kStopping:
-      base_.log.event(LogLevel::kEvaluations, "stopping",
-                      {{"reason", event.detail}, {"by", base_.core->name_of(event.peer)}});
+      log.event(LogLevel::kEvaluations, "stopping", {{"reason", event.detail}, {"by", peer}});
       break;
     case Type::kConfirmed:
-      base_.log.event(LogLevel::kMembership, "final_state_confirmed",
-                      {{"digest", sgd::hex(base_.run().replica()->digest())},
-                       {"finisher", base_.core->name_of(event.peer)}});
+      log.event(LogLevel::kMembership, "final_state_confirmed",
+                {{"digest", sgd::hex(run.replica()->digest())}, {"finisher", peer}});
       break;
     case Type::kDone:
       results_.export_model();
@@ -129,66 +129,59 @@ void Node::on_run_event(sgd::RunEvent& event) {
       results_.begin_upload();
       break;
     case Type::kLinks:
-      base_.log.event(LogLevel::kMembership, "links_known");
+      log.event(LogLevel::kMembership, "links_known");
       break;
     case Type::kRefused:
       // --class-weight has names of classes.
-      base_.log.show_data_text(
+      log.show_data_text(
           LogLevel::kMinimal, "refused_by_run", "reason",
           event.detail + "; start it with what the run has, or with another --cluster or --state");
       base_.leave(kRefused, "refused");
       break;
     case Type::kAdopted:
-      base_.log.warning("run_given_up",
-                        {{"for", event.detail}, {"reason", "two separate runs met"}});
+      log.warning("run_given_up", {{"for", event.detail}, {"reason", "two separate runs met"}});
       break;
     case Type::kFellBehind:
-      base_.log.event(LogLevel::kMembership, "fell_behind",
-                      {{"asking", base_.core->name_of(event.peer)}});
+      log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
       break;
     case Type::kCrowded:
-      base_.log.warning("run_is_crowded",
-                        {{"reason", "too many processes have taken part in this run"},
-                         {"hint", "this node follows without training"}});
+      log.warning("run_is_crowded", {{"reason", "too many processes have taken part in this run"},
+                                     {"hint", "this node follows without training"}});
       break;
     case Type::kPassedOver:
-      base_.log.warning(
+      log.warning(
           "nominee_passed_over",
-          {{"node", base_.core->name_of(event.peer)},
+          {{"node", peer},
            {"reason",
             "it showed no work on the run's evaluation, end or upload, so this node does it"}});
       break;
     case Type::kWorkLost:
-      base_.log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});
+      log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});
       break;
     case Type::kDigestMismatch:
-      base_.log.warning(
-          "digest_mismatch",
-          {{"with", base_.core->name_of(event.peer)},
-           {"hint", "equal datagrams gave different sums: a bug or a broken machine"}});
+      log.warning("digest_mismatch",
+                  {{"with", peer},
+                   {"hint", "equal datagrams gave different sums: a bug or a broken machine"}});
       break;
     case Type::kRound: {
-      const sgd::RoundSummary& round = base_.run().round_work().last();
+      const sgd::RoundSummary& round = run.round_work().last();
       backend_->time_round(round.seconds);
-      base_.log.event(LogLevel::kTraffic, "round",
-                      {{"number", round.round},
-                       {"contributors", round.contributors},
-                       {"updates", round.examples},
-                       {"seconds", round.seconds}});
+      log.event(LogLevel::kTraffic, "round",
+                {{"number", round.round},
+                 {"contributors", round.contributors},
+                 {"updates", round.examples},
+                 {"seconds", round.seconds}});
       break;
     }
     case Type::kCoordinator:
-      base_.log.event(LogLevel::kMembership, "coordinator",
-                      {{"name", base_.core->name_of(event.peer)},
-                       {"term", base_.run().rounds()->border().term},
-                       {"why", event.detail}});
+      log.event(LogLevel::kMembership, "coordinator",
+                {{"name", peer}, {"term", run.rounds()->border().term}, {"why", event.detail}});
       break;
     case Type::kLeaderless:
-      base_.log.event(LogLevel::kMembership, "coordinator_lost",
-                      {{"name", base_.core->name_of(event.peer)}, {"why", event.detail}});
+      log.event(LogLevel::kMembership, "coordinator_lost", {{"name", peer}, {"why", event.detail}});
       break;
     case Type::kOverflow:
-      base_.log.warning("overflow", {{"reason", event.detail}});
+      log.warning("overflow", {{"reason", event.detail}});
       break;
   }
 }
