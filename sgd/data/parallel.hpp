@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <exception>
 #include <expected>
 #include <mutex>
@@ -56,47 +56,30 @@ void for_each_range(std::size_t size, std::size_t step, unsigned threads, const 
 /// may use what all pieces share. Threads: const members from any.
 class Turn {
  public:
-  struct Queue {
-    std::mutex mutex;  ///< of all below
-    std::condition_variable moved;
-    std::size_t current = 0;  ///< the piece that has the turn
-    bool has_failed = false;
+  /// The piece that has the turn, or kFailed.
+  using Current = std::atomic<std::uint32_t>;
+  static constexpr std::uint32_t kFailed = 0xffffffffU;
 
-    void fail() {
-      const std::lock_guard lock(mutex);
-      has_failed = true;
-      moved.notify_all();
-    }
-  };
-
-  Turn(Queue& queue, std::size_t piece, std::size_t thread)
-      : queue_(queue), piece_(piece), thread_(thread) {}
+  Turn(Current& current, std::uint32_t piece, std::size_t thread)
+      : current_(current), piece_(piece), thread_(thread) {}
 
   /// The thread that works on the piece, from 0.
   [[nodiscard]] std::size_t thread() const { return thread_; }
   /// Whether await() would return at once.
-  [[nodiscard]] bool is_due() const {
-    const std::lock_guard lock(queue_.mutex);
-    return has_come();
-  }
+  [[nodiscard]] bool is_due() const { return current_ >= piece_; }
   /// Waits until all earlier pieces have passed. False if another piece has failed.
   [[nodiscard]] bool await() const {
-    std::unique_lock lock(queue_.mutex);
-    queue_.moved.wait(lock, [this] { return has_come(); });
-    return !queue_.has_failed;
+    for (std::uint32_t seen = current_; seen < piece_; seen = current_) current_.wait(seen);
+    return current_ != kFailed;
   }
   /// Gives the turn to the next piece. REQUIRES: await() was true, and this piece will not fail.
   void pass() {
-    const std::lock_guard lock(queue_.mutex);
-    queue_.current = std::max(queue_.current, piece_ + 1);
-    queue_.moved.notify_all();
+    if (auto own = piece_; current_.compare_exchange_strong(own, own + 1)) current_.notify_all();
   }
 
  private:
-  [[nodiscard]] bool has_come() const { return queue_.current >= piece_ || queue_.has_failed; }
-
-  Queue& queue_;
-  std::size_t piece_;
+  Current& current_;
+  std::uint32_t piece_;
   std::size_t thread_;
 };
 
@@ -109,9 +92,13 @@ class Turn {
 template <class Next, class Work>
 [[nodiscard]] auto for_each_in_turn(unsigned threads, Next next, const Work& work) {
   decltype(work(*next(), std::declval<Turn&>())) outcome;
-  Turn::Queue queue;
+  Turn::Current current{0};
+  const auto fail = [&current] {
+    current = Turn::kFailed;
+    current.notify_all();
+  };
   std::mutex fetching;  // of the next two
-  std::size_t fetched = 0;
+  std::uint32_t fetched = 0;
   bool is_over = false;
   const auto work_on_next = [&](std::size_t thread) {
     std::unique_lock lock(fetching);
@@ -119,7 +106,7 @@ template <class Next, class Work>
     auto piece = next();
     if (!piece) return false;
     is_over = false;
-    Turn turn(queue, fetched++, thread);
+    Turn turn(current, fetched++, thread);
     lock.unlock();
     auto worked = work(std::move(*piece), turn);
     if (!turn.await()) return false;
@@ -128,14 +115,14 @@ template <class Next, class Work>
       return true;
     }
     outcome = std::move(worked);
-    queue.fail();
+    fail();
     return false;
   };
   for_each_part(threads, threads, [&](std::size_t thread) {
     try {
       while (work_on_next(thread)) continue;
     } catch (...) {
-      queue.fail();
+      fail();
       throw;
     }
   });
