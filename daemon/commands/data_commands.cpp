@@ -15,7 +15,6 @@
 #include "http/json.hpp"
 #include "sgd/data/cache.hpp"
 #include "sgd/data/labels.hpp"
-#include "sgd/data/parallel.hpp"
 #include "sgd/data/recipe.hpp"
 #include "sgd/data/source.hpp"
 #include "sgd/data/svmlight.hpp"
@@ -23,20 +22,6 @@
 
 namespace hogwild::daemon {
 namespace {
-
-constexpr std::size_t kRowsAtOnce = 4096;
-
-/// Writes rows as text in pieces, so that a large set needs no second copy of itself.
-std::expected<void, std::string> write_text(const sgd::Dataset& dataset, OutputFile& file) {
-  const sgd::SvmlightWriter writer(dataset);
-  std::string piece;
-  for (std::size_t first = 0; first < dataset.row_count(); first += kRowsAtOnce) {
-    piece.clear();
-    writer.append(first, std::min(dataset.row_count(), first + kRowsAtOnce), piece);
-    if (auto written = file.write(piece); !written) return written;
-  }
-  return file.commit();
-}
 
 /// Writes the weights of rows beside their text. The reader looks for them there.
 std::expected<void, std::string> write_weights(const sgd::Dataset& dataset,
@@ -213,7 +198,9 @@ int run_data(const Options& options) {
     return complain("data", written.error(), kFailed);
   }
   if (!writes) return print_info(*dataset, options.format == OutputFormat::kJson);
-  auto written = write_text(*dataset, **output);
+  auto written = sgd::write_svmlight(*dataset, options.learn.threads,
+                                     [&](std::string_view text) { return (*output)->write(text); });
+  if (written) written = (*output)->commit();
   if (written) written = write_weights(*dataset, options.output);
   return written ? kDone : complain("data", written.error(), kFailed);
 }

@@ -303,10 +303,9 @@ class LocalSwarm {
                             [file](std::string_view bytes) { return write_all(file, bytes); });
   }
 
-  static Written write_text(const sgd::Dataset& dataset, int file) {
-    std::string text;
-    sgd::SvmlightWriter(dataset).append(0, dataset.row_count(), text);
-    return write_all(file, text);
+  [[nodiscard]] Written write_text(const sgd::Dataset& dataset, int file) const {
+    return sgd::write_svmlight(dataset, options_.learn.threads,
+                               [file](std::string_view text) { return write_all(file, text); });
   }
 
   // ── Nodes ──

@@ -76,7 +76,7 @@ Predicted unusable(const sgd::DataError& error) {
 
 /// Files of svmlight text are predicted as they are read; other sources are loaded first.
 Predicted predict(const sgd::DataSource& source, sgd::RawReading& raw, bool is_table,
-                  const sgd::Predictor& predictor, unsigned threads, const sgd::WriteLines& write) {
+                  const sgd::Predictor& predictor, unsigned threads, const sgd::ByteSink& write) {
   if (source.kind == sgd::DataSource::Kind::kText) {
     sgd::PredictionTally sum;
     for (const std::string& path : sgd::files_of(source.path)) {
@@ -154,9 +154,7 @@ int run_predict(const Options& options) {
                                  is_table ? sgd::PredictionTable::kSeparator : '\0');
   const auto output = OutputFile::open(options.output, OutputFile::Form::kByName);
   if (!output) return complain("predict", output.error(), kFailed);
-  const sgd::WriteLines write = [&output](std::string_view lines) {
-    return (*output)->write(lines);
-  };
+  const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
   // Excel knows UTF-8 by this mark.
   if (is_table && sgd::mappable_beginning(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));

@@ -66,10 +66,7 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
                                kMostScores / scores_per_row, scores_per_row, dataset->row_count()));
   }
   std::string lines;
-  const auto tally = predictor.predict(*dataset, /*threads=*/1, [&](std::string_view text) {
-    lines += text;
-    return std::expected<void, std::string>();
-  });
+  const auto tally = predictor.predict(*dataset, /*threads=*/1, sgd::appending_to(lines));
   if (!tally) {
     return refused(Problem::kInvalid, tally.error().message);
   }

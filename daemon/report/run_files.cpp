@@ -106,11 +106,8 @@ std::string train_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
 std::expected<void, std::string> write_model(OutputFile& file, const sgd::LinearModel& model,
                                              bool is_binary, unsigned threads) {
   if (is_binary) return file.commit(sgd::to_binary(model));
-  std::expected<void, std::string> written;
-  static_cast<void>(sgd::write_liblinear(model, threads, [&](std::string_view piece) {
-    written = file.write(piece);
-    return written.has_value();
-  }));
+  const auto written = sgd::write_liblinear(
+      model, threads, [&](std::string_view piece) { return file.write(piece); });
   return written ? file.commit() : written;
 }
 

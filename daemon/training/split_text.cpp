@@ -148,11 +148,7 @@ class Survey : public sgd::RowSink {
       numbers_.insert(numbers_.end(), noted.label.begin(), noted.label.end());
       return {};
     }
-    for (const float label : noted.label) {
-      if (!is_missing(label)) classes_.insert(label + 0.0F);  // -0 becomes 0
-    }
-    for (const sgd::FurtherLabel& further : noted.further_label)
-      classes_.insert(further.label + 0.0F);
+    classes_.merge(sgd::labels_in(noted));
     is_multilabel_ |= !noted.further_label.empty();
     return {};
   }
@@ -239,9 +235,9 @@ struct SegmentReader {
         rows.row_count() != summaries[index].rows) {
       return differs;
     }
-    const auto set = sgd::prepare_scoring(std::move(rows), layout, 1);
-    if (!set || !set->rows.labels().unseen().empty()) return differs;
-    return sgd::standardized(set->rows, mixed_order(set->rows.row_count()), columns, 1,
+    const auto laid_out = sgd::prepare_scoring(std::move(rows), layout, 1);
+    if (!laid_out || !laid_out->labels().unseen().empty()) return differs;
+    return sgd::standardized(*laid_out, mixed_order(laid_out->row_count()), columns, 1,
                              room.new_file);
   }
 };
@@ -372,9 +368,7 @@ DataResult<TrainingData> lay_out_text(const TrainingData& listed, const LearnOpt
   reader.room.memory /= 4 * learn.threads;  // the model and the other segments need memory, too
   const sgd::TrainingRows no_rows({}, *sgd::encode_labels({}, constants.labels),
                                   reader.layout.order.size());
-  auto lazy =
-      std::make_shared<const sgd::LazyRows>(rows, nonzeros, std::move(reader), end_without_rows);
-  data->train = {.rows = {std::move(lazy), no_rows},
+  data->train = {.rows = {no_rows, rows, nonzeros, std::move(reader), end_without_rows},
                  .labels = constants.labels,
                  .fingerprint = constants.train_fingerprint};
   const auto fits = check_memory(learn.train, *data->train, learn);

@@ -60,14 +60,11 @@ DataResult<NamedSource> open_data(const LearnOptions& learn, sgd::DataPart part,
     if (!recipe) return bad_data(recipe.error());
     raw.recipe = std::move(*recipe);
   }
-  const auto room = room_for_rows(*source);
+  auto room = room_for_rows(*source);
   if (!room) return data_failure(kFailed, room.error());
-  return NamedSource{*source,
-                     {.progress = progress,
-                      .raw = &raw,
-                      .room = *room,
-                      .kind = learn.label_kind(),
-                      .on_damage = end_without_rows}};
+  room->on_damage = end_without_rows;
+  return NamedSource{
+      *source, {.progress = progress, .raw = &raw, .room = *room, .kind = learn.label_kind()}};
 }
 
 DataResult<sgd::Dataset> read_test_as(const LearnOptions& learn, sgd::LoadProgress* progress,
@@ -104,11 +101,12 @@ DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet&
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;
-  auto scoring = sgd::prepare_scoring(std::move(*test), like, threads);
-  if (!scoring) return bad_data(scoring.error());
-  data.unknown_test_entries = scoring->unknown_entries;
-  data.unknown_test_labels = scoring->rows.labels().unseen_count();
-  data.test = std::move(scoring->rows);
+  const std::uint64_t entries = test->rows.nonzero_count();
+  auto rows = sgd::prepare_scoring(std::move(*test), like, threads);
+  if (!rows) return bad_data(rows.error());
+  data.unknown_test_entries = entries - rows->nonzero_count();
+  data.unknown_test_labels = rows->labels().unseen_count();
+  data.test = std::move(*rows);
   return {};
 }
 
@@ -130,8 +128,10 @@ std::unexpected<DataFailure> other_data(std::string_view what) {
                       fmt::format("the {} that came from other members is not the run's", what));
 }
 
-sgd::ChangeRoom room_for_change() {
-  return {available_bytes() / 2, room_for_rows().new_file, end_without_rows};
+sgd::RowRoom room_for_change() {
+  return {.memory = available_bytes() / 2,
+          .new_file = room_for_rows().new_file,
+          .on_damage = end_without_rows};
 }
 
 /// Whether test data of these labels are of a run with those: they may have more.
@@ -201,7 +201,7 @@ sgd::Standardization plan_columns(const sgd::RunSettings& settings, TrainingData
 void apply_columns(sgd::Standardization columns, const sgd::RunSettings& settings, unsigned threads,
                    TrainingData& data) {
   if (data.test) sgd::standardize(*data.test, columns, threads, room_for_change());
-  sgd::ChangeRoom room = room_for_change();
+  sgd::RowRoom room = room_for_change();
   if (settings.is_split) room.memory = 0;  // only this node's share is read
   sgd::standardize(*data.train, columns, threads, room);
   data.columns = std::move(columns);

@@ -3,21 +3,119 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
-#include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
-#include "sgd/data/cache_layout.hpp"
-#include "sgd/data/dataset.hpp"
 #include "sgd/data/loading.hpp"
-#include "sgd/data/row_room.hpp"
 #include "sgd/data/training_rows.hpp"
 
 namespace hogwild::sgd {
+
+/// A cache file (`.hwd`) is a header and some arrays. Numbers lie there as they lie in memory, so
+/// that rows are trained on where they are mapped: little-endian, IEEE 754.
+///
+///   header   CacheHeader, then zeros
+///   section  at the next multiple of 4,096, each followed by 64 zero bytes at least
+///
+/// Where a section lies and how long it is follows from the counts in the header. Hashes are those
+/// of hash_bytes(), but those of ranks and values are by stretches of rows, so that each stretch
+/// can be checked when it is first read. A change of anything here, of the training order, of the
+/// numbering of features or of a hash is a new version.
+enum class CacheSection : std::size_t {
+  kStarts,       ///< u64, rows + 1: where each row begins in the next two
+  kRanks,        ///< u32, nonzeros: in a row by ascending feature
+  kValues,       ///< f32, nonzeros: scaled
+  kFeatures,     ///< u32, ranks: the feature of each rank
+  kMeanSquares,  ///< f64, ranks
+  kLabels,       ///< f32, labels: what the file calls the classes
+  kSigns,        ///< f32, rows if there are two classes, or numbers; else none
+  kLabelStarts,  ///< u64, rows + 1 if there are more, else none
+  kPositives,    ///< u32, positives: columns
+  kWeights,      ///< f32, rows if they do not all count alike, else none
+  kSource,       ///< bytes: how to make the data again, `synth:…`, or nothing
+  kNames,        ///< bytes: TrainingSet::names
+  kRowHashes,    ///< u64, one per stretch: stretch_hash()
+  kCount
+};
+
+inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSection::kCount);
+/// As PNG's: a transfer that changes line ends, or cuts the eighth bit, spoils it.
+inline constexpr std::string_view kCacheMagic = "\x89HWD\r\n\x1a\n";
+inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
+inline constexpr std::uint32_t kCacheVersion = 7;
+inline constexpr std::size_t kCachePage = 4096;
+inline constexpr std::size_t kCachePadding = 64;
+
+/// What stands at the beginning of a cache file.
+struct CacheHeader {
+  std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
+  std::uint32_t byte_order = kCacheByteOrder;
+  std::uint32_t version = kCacheVersion;
+  std::uint64_t file_bytes{};
+  std::uint64_t fingerprint{};
+  std::uint64_t rows{};
+  std::uint64_t nonzeros{};
+  std::uint64_t positives{};
+  std::uint64_t source_bytes{};
+  std::uint64_t names_bytes{};
+  double median_norm{};
+  double largest_norm{};
+  float scale{};
+  std::uint32_t ranks{};
+  std::uint32_t feature_count{};  ///< the largest id
+  std::uint32_t labels{};         ///< 0: they are numbers
+  std::uint32_t is_multilabel{};
+  std::uint32_t has_weights{};
+  std::array<std::uint64_t, kCacheSections> section_hash{};
+  std::uint64_t header_hash{};  ///< of all before it
+};
+static_assert(std::is_trivially_copyable_v<CacheHeader>);
+static_assert(sizeof(CacheHeader) == 112 + 8 * kCacheSections + 8);
+
+/// Whether a section is checked by kRowHashes; its own hash is then 0.
+[[nodiscard]] constexpr bool has_row_hashes(std::size_t section) {
+  return section == static_cast<std::size_t>(CacheSection::kRanks) ||
+         section == static_cast<std::size_t>(CacheSection::kValues);
+}
+
+/// Where a section lies.
+struct CachePlace {
+  std::uint64_t offset = 0;
+  std::uint64_t bytes = 0;
+};
+
+/// The places of all sections, and the size of the file.
+struct CacheLayout {
+  std::array<CachePlace, kCacheSections> place{};
+  std::uint64_t file_bytes = 0;
+
+  /// None if the counts are more than any file can hold.
+  [[nodiscard]] static std::optional<CacheLayout> of(const CacheHeader& header);
+  [[nodiscard]] const CachePlace& operator[](CacheSection section) const {
+    return place[static_cast<std::size_t>(section)];
+  }
+  /// A section of the file that is mapped at `file`.
+  template <class T>
+  [[nodiscard]] std::span<const T> array(const char* file, CacheSection section) const {
+    // Written from an array of T, at a multiple of a page: the objects are there.
+    const auto [offset, bytes] = (*this)[section];
+    return {reinterpret_cast<const T*>(file + offset), bytes / sizeof(T)};
+  }
+  /// The rows of that file. They keep `owner` alive.
+  [[nodiscard]] SparseRows rows_in(const char* file,
+                                   const std::shared_ptr<const void>& owner) const;
+};
+
+/// The hash that belongs into `header`.
+[[nodiscard]] std::uint64_t header_hash_of(const CacheHeader& header);
+
+/// The hash of the entries of stretch `index`: kStretchRows rows. Cost: about 0.1 ns per byte.
+[[nodiscard]] std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index);
 
 /// Maps and checks a cache (`.hwd`), and returns the set that it was made of, to the bit.
 ///
@@ -26,7 +124,7 @@ namespace hogwild::sgd {
 /// that another process cuts short while it is mapped ends this process.
 ///
 /// Every count, hash and index is checked before it is used: what passes is safe to train on,
-/// whoever wrote it (cache_fuzz_test.cpp). A forged file may still name a feature twice in a row.
+/// whoever wrote it (fuzz_test.cpp). A forged file may still name a feature twice in a row.
 /// Errors, with the reason: not a cache, of another version or byte order, cut short, damaged.
 /// Cost: one reading of the file, at about 10 GB/s per thread if it is in memory. With `on_damage`,
 /// entries of rows are read and checked only when they are first used. `progress` may be null.
@@ -34,25 +132,13 @@ namespace hogwild::sgd {
                                              LoadProgress* progress = nullptr,
                                              const OnDamage& on_damage = {});
 
-/// The rows of `set` in the order and the numbers of their source. Labels of a row ascend, and line
-/// numbers are lost. Cost: a copy of all rows. If that exceeds the memory it is made on disk, with
-/// one pass over `set` for each part that fits.
-[[nodiscard]] Dataset dataset_of(const TrainingSet& set, unsigned threads,
-                                 const RowRoom& room = {});
-/// Labels, weights and where each row begins, in the order of `set`. No entry is read.
-[[nodiscard]] Dataset dataset_without_entries(const TrainingSet& set);
-
 /// True if a file that begins with `bytes` is a cache, perhaps a damaged one.
 [[nodiscard]] inline bool looks_like_cache(std::string_view bytes) {
   return bytes.starts_with(kCacheMagic.substr(0, 4));
 }
 
-/// Takes the next bytes of a file; an error stops the writing.
-using ByteSink = std::function<std::expected<void, std::string>(std::string_view)>;
-
 /// Writes a training set as a cache. Errors: those of the sink.
-[[nodiscard]] std::expected<void, std::string> write_cache(const TrainingSet& set, unsigned threads,
-                                                           const ByteSink& sink);
+[[nodiscard]] Written write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink);
 
 /// Makes a whole cache of a file in which the rows of `set` have been laid out, see
 /// TrainingBuilder::finish(). Throws std::system_error.
@@ -75,6 +161,8 @@ class CacheImage {
   [[nodiscard]] std::uint64_t id() const { return header_.header_hash; }
   /// The bytes from `offset` on. REQUIRES: offset + out.size() <= file_bytes().
   void read(std::uint64_t offset, std::span<std::byte> out) const;
+  /// Writes the bytes [first, last) in pieces.
+  [[nodiscard]] Written write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const;
 
  private:
   std::vector<std::uint64_t> row_hashes_;

@@ -6,13 +6,32 @@
 #include <cmath>
 #include <cstddef>
 #include <iterator>
-#include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/text.hpp"
 
 namespace hogwild::sgd {
+
+namespace {
+
+std::expected<void, std::string> add_missing(const auto& features, TrainingSet& set) {
+  std::vector<std::uint32_t> all;
+  std::ranges::copy_if(features, std::back_inserter(all), [&](std::uint32_t feature) {
+    return set.order.rank_of(feature) == FeatureOrder::kNoRank;
+  });
+  if (all.empty()) return {};
+  all.insert(all.begin(), set.order.features().begin(), set.order.features().end());
+  const std::string complaint = size_complaint(all.size(), set.labels.column_count());
+  if (!complaint.empty()) return std::unexpected(complaint);
+  set.order = FeatureOrder::of_features(all);
+  set.mean_square.resize(all.size(), 0.0);
+  set.rows.reshape(set.order.size());
+  return {};
+}
+
+}  // namespace
 
 std::string DeclaredShape::labels_text() const {
   std::string text;
@@ -37,14 +56,10 @@ std::optional<std::vector<float>> DeclaredShape::parse_labels(std::string_view t
 }
 
 std::vector<float> seen_labels(const TrainingSet& set) {
-  const LabelEncoding& labels = set.labels;
-  if (labels.is_numeric()) return {};
-  std::vector<bool> is_seen(labels.labels.size());
-  for (const float sign : set.rows.signs()) is_seen[sign > 0 ? 1 : 0] = true;
-  for (const std::uint32_t column : set.rows.labels().positive()) is_seen[column] = true;
+  const std::vector<std::uint64_t> counts = set.rows.labels().counts();
   std::vector<float> seen;
-  for (std::size_t i = 0; i < is_seen.size(); ++i) {
-    if (is_seen[i]) seen.push_back(labels.labels[i]);
+  for (std::size_t i = 0; i < set.labels.labels.size(); ++i) {
+    if (counts[i] > 0) seen.push_back(set.labels.labels[i]);
   }
   return seen;
 }
@@ -68,25 +83,12 @@ std::expected<void, std::string> declare(const DeclaredShape& shape, TrainingSet
       size_complaint(std::max(shape.features, set.rows.feature_count()), labels.column_count());
   if (!complaint.empty()) return std::unexpected(complaint);
   if (labels != set.labels) set.relabel(std::move(labels));
-  std::vector<std::uint32_t> features(shape.features);
-  std::iota(features.begin(), features.end(), 0U);
-  return add_features(features, set);
+  return add_missing(std::views::iota(0U, shape.features), set);
 }
 
 std::expected<void, std::string> add_features(std::span<const std::uint32_t> features,
                                               TrainingSet& set) {
-  std::vector<std::uint32_t> all;
-  std::ranges::copy_if(features, std::back_inserter(all), [&](std::uint32_t feature) {
-    return set.order.rank_of(feature) == FeatureOrder::kNoRank;
-  });
-  if (all.empty()) return {};
-  all.insert(all.begin(), set.order.features().begin(), set.order.features().end());
-  const std::string complaint = size_complaint(all.size(), set.labels.column_count());
-  if (!complaint.empty()) return std::unexpected(complaint);
-  set.order = FeatureOrder::of_features(all);
-  set.mean_square.resize(all.size(), 0.0);
-  set.rows.reshape(set.order.size());
-  return {};
+  return add_missing(features, set);
 }
 
 }  // namespace hogwild::sgd

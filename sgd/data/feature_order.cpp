@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
-#include <numeric>
+#include <boost/sort/spreadsort/integer_sort.hpp>
 
 #include "sgd/data/parallel.hpp"
 
@@ -16,7 +16,7 @@ constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
 std::vector<std::uint32_t> features_in(std::span<const FeatureOrder::Features> parts) {
   std::vector<std::uint32_t> features;
   const auto keep_each_once = [&features] {
-    std::ranges::sort(features);
+    boost::sort::spreadsort::integer_sort(features.begin(), features.end());
     features.erase(std::unique(features.begin(), features.end()), features.end());
   };
   std::size_t most = std::size_t{1} << 24U;
@@ -28,26 +28,6 @@ std::vector<std::uint32_t> features_in(std::span<const FeatureOrder::Features> p
   }
   keep_each_once();
   return features;
-}
-
-/// A feature, and after it its rank, in the order of features: three passes of eleven bits each.
-std::vector<std::uint64_t> ranks_by_feature(std::span<const std::uint32_t> features) {
-  constexpr unsigned kBits = 11;
-  constexpr std::size_t kDigits = std::size_t{1} << kBits;
-  std::vector<std::uint64_t> keys(features.size());
-  for (std::size_t rank = 0; rank < features.size(); ++rank) {
-    keys[rank] = std::uint64_t{features[rank]} << 32U | rank;
-  }
-  std::vector<std::uint64_t> sorted(features.size());
-  for (unsigned shift = 32; shift < 64; shift += kBits) {
-    std::vector<std::size_t> place(kDigits + 1);
-    const auto digit = [&](std::uint64_t key) { return key >> shift & (kDigits - 1); };
-    for (const std::uint64_t key : keys) ++place[digit(key) + 1];
-    std::inclusive_scan(place.begin(), place.end(), place.begin());
-    for (const std::uint64_t key : keys) sorted[place[digit(key)]++] = key;
-    keys.swap(sorted);
-  }
-  return keys;
 }
 
 }  // namespace
@@ -144,9 +124,13 @@ FeatureOrder FeatureOrder::of_features(std::span<const std::uint32_t> features) 
     for (std::uint32_t rank = 0; rank < order.size(); ++rank) order.rank_[features[rank]] = rank;
     return order;
   }
-  order.rank_.reserve(features.size());
-  order.ids_.reserve(features.size());
-  for (const std::uint64_t key : ranks_by_feature(features)) {
+  std::vector<std::uint64_t> keys;  // a feature, and then its rank
+  keys.reserve(features.size());
+  for (const std::uint64_t feature : features) keys.push_back(feature << 32U | keys.size());
+  boost::sort::spreadsort::integer_sort(keys.begin(), keys.end());
+  order.rank_.reserve(keys.size());
+  order.ids_.reserve(keys.size());
+  for (const std::uint64_t key : keys) {
     order.ids_.push_back(static_cast<std::uint32_t>(key >> 32U));
     order.rank_.push_back(static_cast<std::uint32_t>(key));
   }
@@ -165,6 +149,11 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureOrder::ranks_of(
   }
   ranks.resize(count);
   return ranks;
+}
+
+bool FeatureOrder::has_each_once() const {
+  const auto unused = static_cast<std::size_t>(std::count(rank_.begin(), rank_.end(), kNoRank));
+  return rank_.size() - unused == size() && std::ranges::adjacent_find(ids_) == ids_.end();
 }
 
 std::size_t FeatureOrder::find_slot(std::uint32_t feature) const {

@@ -36,8 +36,10 @@ class FeatureOrder {
   using Features = std::span<const std::uint32_t>;
   class Numbering;
 
-  /// The order that another node found: `features` by rank. REQUIRES: no feature twice.
-  [[nodiscard]] static FeatureOrder of_features(std::span<const std::uint32_t> features);
+  /// The order that another node found: `features` by rank.
+  [[nodiscard]] static FeatureOrder of_features(Features features);
+  /// False if of_features() got a feature twice. The order is then of no use.
+  [[nodiscard]] bool has_each_once() const;
 
   /// Features that have a rank.
   [[nodiscard]] std::uint32_t size() const {

@@ -8,7 +8,6 @@
 #include <cmath>
 #include <expected>
 #include <numeric>
-#include <set>
 #include <string_view>
 
 #include "sgd/data/decimal.hpp"
@@ -173,13 +172,16 @@ std::uint64_t RowLabels::unseen_count() const {
   return static_cast<std::uint64_t>(std::ranges::count_if(positive_, is_unseen));
 }
 
-double RowLabels::largest_share() const {
+std::vector<std::uint64_t> RowLabels::counts() const {
   std::vector<std::uint64_t> rows(std::max<std::size_t>(2, column_count_ + unseen_.size()));
   for (const float sign : sign_) ++rows[sign > 0.0F ? 1 : 0];
   for (const std::uint32_t column : positive_) ++rows[column];
-  return row_count() == 0
-             ? 0.0
-             : static_cast<double>(std::ranges::max(rows)) / static_cast<double>(row_count());
+  return rows;
+}
+
+double RowLabels::largest_share() const {
+  return static_cast<double>(std::ranges::max(counts())) /
+         static_cast<double>(std::max<std::size_t>(row_count(), 1));
 }
 
 void RowLabels::weigh(std::span<const float> weights) {
@@ -211,6 +213,15 @@ RowLabels RowLabels::in_order(std::span<const std::size_t> source) const {
   }
   ordered.weigh(pick(weight_));
   return ordered;
+}
+
+std::set<float> labels_in(const Dataset& dataset) {
+  std::set<float> labels;
+  find_label(dataset, [&](float label) {
+    labels.insert(label + 0.0F);
+    return false;
+  });
+  return labels;
 }
 
 Loaded<LabelEncoding> find_labels(const Dataset& dataset, std::optional<LabelKind> kind) {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -106,7 +107,9 @@ class RowLabels {
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_; }
   [[nodiscard]] std::span<const std::uint32_t> positive() const { return positive_; }
 
-  /// Share of the rows that have the most frequent label; 0 without rows. Cost: reads all labels.
+  /// How many rows have each column; with one column, each sign. Cost: reads all labels.
+  [[nodiscard]] std::vector<std::uint64_t> counts() const;
+  /// Share of the rows that have the most frequent label; 0 without rows.
   [[nodiscard]] double largest_share() const;
   /// The labels of row source[0], source[1], …. REQUIRES: each < row_count().
   [[nodiscard]] RowLabels in_order(std::span<const std::size_t> source) const;
@@ -123,6 +126,9 @@ class RowLabels {
   std::vector<float> weight_;
   double mean_weight_ = 1.0;
 };
+
+/// The different labels of `dataset`, with 0 for −0.
+[[nodiscard]] std::set<float> labels_in(const Dataset& dataset);
 
 /// Finds what the labels of `dataset` mean. Without a `kind` they are numbers only if they cannot
 /// be classes. Any two numbers, or one, are two classes: the class that a set of only one lacks is

@@ -5,6 +5,7 @@
 #include <expected>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -45,6 +46,20 @@ struct TextPlace {
 [[nodiscard]] inline std::unexpected<DataError> bad_place(std::string file, TextPlace place,
                                                           std::string reason) {
   return std::unexpected(DataError{std::move(file), place.line, place.column, std::move(reason)});
+}
+
+/// The outcome of writing. The error is a message for the user.
+using Written = std::expected<void, std::string>;
+
+/// Takes the next bytes of a file. An error ends the writing. Threads: any, one at a time.
+using ByteSink = std::function<Written(std::string_view)>;
+
+/// A sink that never fails. `text` must outlive it.
+[[nodiscard]] inline ByteSink appending_to(std::string& text) {
+  return [&text](std::string_view bytes) {
+    text += bytes;
+    return Written();
+  };
 }
 
 /// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must

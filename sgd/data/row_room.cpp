@@ -4,13 +4,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <memory>
 #include <new>
 #include <string>
 #include <system_error>
+#include <utility>
 
-#include "sgd/data/cache_layout.hpp"
+#include "sgd/data/cache.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -53,6 +56,90 @@ SparseRows new_rows(std::uint64_t rows, std::uint64_t nonzeros, const NewFile& n
   };
   const OwnFile file{new_file()};
   return rows_in_file(file.descriptor, rows, nonzeros);
+}
+
+void GrowingMemory::grow(std::size_t bytes) {
+  constexpr std::size_t kLeast = std::size_t{1} << 20U;
+  constexpr std::size_t kLargestStep = std::size_t{1} << 16U;  // a multiple of any page size
+  if (bytes > static_cast<std::size_t>(-1) / 4) throw std::bad_alloc();
+  const auto page = static_cast<std::size_t>(getpagesize());
+  const std::size_t step = std::min(std::max(std::bit_ceil(bytes), page), kLargestStep);
+  const std::size_t wanted = (bytes + step - 1) / step * step;
+  if (wanted > capacity_) {
+    const std::size_t capacity = std::max({wanted, 2 * capacity_, kLeast});
+    void* const moved = data_ == nullptr ? mmap(nullptr, capacity, PROT_READ | PROT_WRITE,
+                                                MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                                         : mremap(data_, capacity_, capacity, MREMAP_MAYMOVE);
+    if (moved == MAP_FAILED) throw std::bad_alloc();
+    data_ = moved;
+    capacity_ = capacity;
+  }
+  // Advice: if the kernel lacks it (before 5.14), pages come one by one.
+  madvise(static_cast<char*>(data_) + populated_, wanted - populated_, MADV_POPULATE_WRITE);
+  populated_ = wanted;
+}
+
+void GrowingMemory::move_to_file(const NewFile& new_file) {
+  if (held_ == 0) return;
+  if (file_ < 0) file_ = new_file();
+  write_at(file_, filed_, {static_cast<const std::byte*>(data_), held_});
+  filed_ += std::exchange(held_, 0);
+  munmap(data_, std::exchange(capacity_, 0));
+  data_ = nullptr;
+  populated_ = 0;
+}
+
+void GrowingMemory::gather() {
+  if (file_ < 0) return;
+  move_to_file({});
+  void* const mapped = mmap(nullptr, filed_, PROT_READ, MAP_SHARED, file_, 0);
+  if (mapped == MAP_FAILED) throw std::bad_alloc();
+  data_ = mapped;
+  capacity_ = filed_;
+}
+
+void GrowingMemory::bring_back() {
+  if (file_ < 0) return;
+  const int file = std::exchange(file_, -1);
+  const std::size_t bytes = filed_;
+  clear();
+  grow(bytes);
+  while (held_ < bytes) {
+    const ssize_t got =
+        pread(file, static_cast<char*>(data_) + held_, bytes - held_, static_cast<off_t>(held_));
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) {
+      close(file);
+      throw std::system_error(got < 0 ? errno : EIO, std::generic_category(),
+                              "rows that wait on disk cannot be read");
+    }
+    held_ += static_cast<std::size_t>(got);
+  }
+  close(file);
+}
+
+void GrowingMemory::clear() {
+  if (capacity_ > 0) munmap(data_, capacity_);
+  if (file_ >= 0) close(file_);
+  data_ = nullptr;
+  capacity_ = populated_ = held_ = filed_ = 0;
+  file_ = -1;
+}
+
+void GrowingMemory::give_to(std::span<std::byte> room) {
+  const auto page = static_cast<std::uintptr_t>(getpagesize());
+  const auto begin = reinterpret_cast<std::uintptr_t>(room.data());
+  const std::uintptr_t first = (begin + page - 1) / page * page;
+  const std::uintptr_t last = std::min((begin + room.size()) / page * page, first + populated_);
+  if (first < last) {
+    const std::size_t size = last - first;
+    if (mremap(data_, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, first) == MAP_FAILED) {
+      throw std::bad_alloc();
+    }
+    data_ = static_cast<char*>(data_) + size;  // these pages belong to the receiver from now on
+    capacity_ -= size;
+  }
+  clear();
 }
 
 }  // namespace hogwild::sgd

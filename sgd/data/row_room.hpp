@@ -2,9 +2,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <functional>
 #include <span>
+#include <type_traits>
 
+#include "sgd/data/loading.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
@@ -19,6 +22,7 @@ struct RowRoom {
   NewFile new_file{};                                     ///< for all others
   std::uint64_t expected = 0;                             ///< bytes of all rows, if that is known
   std::uint64_t least_written = std::uint64_t{1} << 17U;  ///< bytes that are worth a write
+  OnDamage on_damage{};  ///< for rows that are read only when they are used
 
   /// Returns `new_file` if rows of so many bytes do not fit into the memory, else nothing.
   [[nodiscard]] NewFile file_for(std::uint64_t bytes) const {
@@ -38,5 +42,64 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 /// The same in a `new_file` of their own; in memory if that is empty.
 [[nodiscard]] SparseRows new_rows(std::uint64_t rows, std::uint64_t nonzeros,
                                   const NewFile& new_file);
+
+/// Memory that grows at its end without being copied: pages are moved to another address.
+///
+/// Owns its pages, which it gives back as soon as it is gone. Addresses are doubled freely, memory
+/// comes in steps of up to 64 KiB: a page fault for each page would take longer than filling it.
+/// Its beginning may wait in a file, if memory is short. Throws std::bad_alloc, and
+/// std::system_error for what the disk does not take.
+class GrowingMemory {
+ public:
+  GrowingMemory() = default;
+  GrowingMemory(const GrowingMemory&) = delete;
+  GrowingMemory& operator=(const GrowingMemory&) = delete;
+  ~GrowingMemory() { clear(); }
+
+  /// REQUIRES: `bytes` are not in this memory, and gather() was not called.
+  void append(std::span<const std::byte> bytes) {
+    if (bytes.empty()) return;
+    if (held_ + bytes.size() > populated_) grow(held_ + bytes.size());
+    std::memcpy(static_cast<char*>(data_) + held_, bytes.data(), bytes.size());
+    held_ += bytes.size();
+  }
+  [[nodiscard]] std::size_t byte_count() const { return filed_ + held_; }
+  /// Bytes that are in memory.
+  [[nodiscard]] std::size_t held() const { return held_; }
+  /// Moves all bytes to a file, which is made by `new_file` if there is none yet.
+  void move_to_file(const NewFile& new_file);
+  /// Makes all bytes readable at data(), those of a file by mapping it.
+  void gather();
+  /// Brings what gather() has mapped back into memory: random access would take a seek for each
+  /// page.
+  void bring_back();
+  /// Gives all of it back.
+  void clear();
+  /// Gives its pages to `room`, which has then no contents, and the rest back. Fresh pages would
+  /// have to be zeroed. Throws std::bad_alloc, and `room` must not be used any more.
+  void give_to(std::span<std::byte> room);
+  [[nodiscard]] const void* data() const { return data_; }
+
+ private:
+  void grow(std::size_t bytes);
+
+  void* data_ = nullptr;
+  std::size_t capacity_ = 0;   ///< bytes of addresses
+  std::size_t populated_ = 0;  ///< bytes that have memory, or were to have it
+  std::size_t held_ = 0;
+  std::size_t filed_ = 0;  ///< bytes in the file, before those held
+  int file_ = -1;          ///< owned
+};
+
+/// Plain values in such memory.
+template <class T>
+struct GrowingArray : GrowingMemory {
+  static_assert(std::is_trivially_copyable_v<T>);
+
+  void append(std::span<const T> values) { GrowingMemory::append(std::as_bytes(values)); }
+  [[nodiscard]] std::size_t size() const { return byte_count() / sizeof(T); }
+  /// REQUIRES: if some were moved to a file, they have been gathered.
+  [[nodiscard]] std::span<const T> span() const { return {static_cast<const T*>(data()), size()}; }
+};
 
 }  // namespace hogwild::sgd

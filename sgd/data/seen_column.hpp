@@ -6,7 +6,7 @@
 #include <string>
 #include <unordered_set>
 
-#include "sgd/data/csv.hpp"
+#include "sgd/data/loading.hpp"
 #include "sgd/data/recipe.hpp"
 
 namespace hogwild::sgd {

@@ -21,7 +21,7 @@ struct RawReading {
   std::optional<RecipeOptions> options{};  ///< by which it is learned; nothing: it may not be
   bool needs_labels = false;               ///< rows without a label are left out
   std::vector<std::string> notes{};        ///< what was decided for the user, a line each
-  std::optional<Text> text{};              ///< if it is there: gets what the last raw file had
+  std::optional<Text> text{};              ///< if it is there: load_data() leaves the raw text here
 };
 
 /// How data are loaded. Any number of threads gives the same.
@@ -34,7 +34,6 @@ struct LoadOptions {
   // Of training sets, see TrainingBuilder.
   std::optional<LabelKind> kind = LabelKind::kClasses;
   std::optional<int> file{};  ///< not for caches
-  OnDamage on_damage{};       ///< see open_cache()
 };
 
 /// About how many bytes the rows of text files take, judged by the beginning of the first file. 0

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -81,5 +82,22 @@ class SparseRows {
   Array<std::uint32_t> feature_;
   Array<float> value_;
 };
+
+/// The Euclidean length of a row.
+[[nodiscard]] inline double norm_of(std::span<const float> values) {
+  // Four sums, so that no addition waits for the one before it.
+  double squares[4] = {};
+  std::size_t i = 0;
+  for (; i + 4 <= values.size(); i += 4) {
+    for (std::size_t lane = 0; lane < 4; ++lane) {
+      const auto value = static_cast<double>(values[i + lane]);
+      squares[lane] += value * value;
+    }
+  }
+  for (; i < values.size(); ++i) {
+    squares[0] += static_cast<double>(values[i]) * static_cast<double>(values[i]);
+  }
+  return std::sqrt((squares[0] + squares[1]) + (squares[2] + squares[3]));
+}
 
 }  // namespace hogwild::sgd

@@ -1,7 +1,6 @@
 #include "sgd/data/svmlight.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cmath>
 #include <cstdint>
 #include <expected>
@@ -11,7 +10,7 @@
 #include <vector>
 
 #include "sgd/data/decimal.hpp"
-#include "sgd/data/mix64.hpp"
+#include "sgd/data/parallel.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -259,6 +258,22 @@ class SvmlightParser {
   std::vector<float> unsorted_;
 };
 
+void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
+  constexpr auto kForm = std::chars_format::general;
+  const bool has_label = !std::isnan(dataset.label[row]);
+  if (has_label) append_number(dataset.label[row], out, kForm);
+  for (const FurtherLabel& further : dataset.further_labels_of(row)) {
+    append_number(further.label, out += ',', kForm);
+  }
+  const auto features = dataset.rows.features(row);
+  const auto values = dataset.rows.values(row);
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    append_number(features[i] + 1, out += ' ');
+    append_number(values[i], out += ':', kForm);
+  }
+  out += has_label || !features.empty() ? "\n" : " 1:0\n";  // an empty line is no row
+}
+
 }  // namespace
 
 Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name) {
@@ -267,9 +282,7 @@ Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name) 
 
 Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name) {
   auto rows = parse_svmlight_lines(text, name);
-  if (!rows) return rows;
-  if (rows->row_count() == 0) return std::unexpected(no_rows(name));
-  rows->fingerprint = mix64(rows->row_count()) + fingerprint_terms(*rows, 0);
+  if (rows && rows->row_count() == 0) return std::unexpected(no_rows(name));
   return rows;
 }
 
@@ -277,36 +290,17 @@ DataError no_rows(const std::string& name) {
   return {.file = name, .reason = "no rows; expected svmlight text"};
 }
 
-SvmlightWriter::SvmlightWriter(const Dataset& dataset)
-    : dataset_(dataset),
-      plus_sign_(std::ranges::find(dataset.label, -1.0F) != dataset.label.end()) {}
-
-void SvmlightWriter::append(std::size_t first, std::size_t last, std::string& out) const {
-  assert(first <= last && last <= dataset_.row_count());
-  const auto append = [&out](float number) {
-    append_number(number, out, std::chars_format::general);
+Written write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {
+  const bool has_signs = std::ranges::find(dataset.label, -1.0F) != dataset.label.end();
+  const auto write_rows = [&](std::size_t first, std::size_t last, Turn& turn) {
+    std::string text;
+    for (std::size_t row = first; row < last; ++row) {
+      if (has_signs && dataset.label[row] == 1.0F) text += '+';
+      append_line(dataset, row, text);
+    }
+    return turn.await() ? write(text) : Written();
   };
-  for (std::size_t row = first; row < last; ++row) {
-    const float label = dataset_.label[row];
-    if (!std::isnan(label)) {
-      if (plus_sign_ && label == 1.0F) out += '+';
-      append(label);
-    }
-    for (const FurtherLabel& further : dataset_.further_labels_of(row)) {
-      out += ',';
-      append(further.label);
-    }
-    const auto features = dataset_.rows.features(row);
-    const auto values = dataset_.rows.values(row);
-    for (std::size_t i = 0; i < features.size(); ++i) {
-      out += ' ';
-      append_number(features[i] + 1, out);
-      out += ':';
-      append(values[i]);
-    }
-    if (std::isnan(label) && features.empty()) out += " 1:0";  // an empty line is no row
-    out += '\n';
-  }
+  return for_each_range_in_turn(dataset.row_count(), 1024, threads, write_rows);
 }
 
 }  // namespace hogwild::sgd

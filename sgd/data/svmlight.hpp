@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstddef>
 #include <string>
 
 #include "sgd/data/dataset.hpp"
@@ -27,7 +26,7 @@ namespace hogwild::sgd {
 /// Cost: 7 to 10 ns per entry, 20 if values are of many forms.
 [[nodiscard]] Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name);
 
-/// The same for a whole text, with its fingerprint. Error, too: no row.
+/// The same for a whole text. Error, too: no row.
 [[nodiscard]] Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name);
 
 /// What is wrong with a text that has no row.
@@ -38,17 +37,8 @@ namespace hogwild::sgd {
 /// `label id:value id:value …`, ids ascending, values in the shortest form that is exact
 /// (std::to_chars, general; of `synth:` sets these are their six digits). A label 1 is written +1
 /// if the set has a label -1. A row with neither a label nor a feature, which no text gives,
-/// gets the entry 1:0. Threads: const, any; the data set must outlive it.
-class SvmlightWriter {
- public:
-  explicit SvmlightWriter(const Dataset& dataset);
-
-  /// Appends the lines of rows [first, last) to `out`. REQUIRES: first <= last <= row_count().
-  void append(std::size_t first, std::size_t last, std::string& out) const;
-
- private:
-  const Dataset& dataset_;
-  bool plus_sign_ = false;
-};
+/// gets the entry 1:0.
+[[nodiscard]] Written write_svmlight(const Dataset& dataset, unsigned threads,
+                                     const ByteSink& write);
 
 }  // namespace hogwild::sgd

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/mix64.hpp"
 #include "sgd/data/parallel.hpp"
-#include "sgd/data/rcv1.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,7 +6,6 @@
 #include <bit>
 #include <cmath>
 #include <expected>
-#include <functional>
 #include <limits>
 #include <span>
 #include <utility>
@@ -18,31 +17,6 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kAhead = FeatureOrder::kAhead;
-
-/// Asks for the entries of a row that is read soon: shuffled rows come from all over a bucket.
-void prefetch(std::span<const std::uint32_t> features, std::span<const float> values) {
-  constexpr std::size_t kLine = 64 / sizeof(float);
-  for (std::size_t i = 0; i < features.size(); i += kLine) {
-    __builtin_prefetch(features.data() + i);
-    __builtin_prefetch(values.data() + i);
-  }
-}
-
-double norm_of(std::span<const float> values) {
-  // Four sums, so that no addition waits for the one before it.
-  double squares[4] = {};
-  std::size_t i = 0;
-  for (; i + 4 <= values.size(); i += 4) {
-    for (std::size_t lane = 0; lane < 4; ++lane) {
-      const auto value = static_cast<double>(values[i + lane]);
-      squares[lane] += value * value;
-    }
-  }
-  for (; i < values.size(); ++i) {
-    squares[0] += static_cast<double>(values[i]) * static_cast<double>(values[i]);
-  }
-  return std::sqrt((squares[0] + squares[1]) + (squares[2] + squares[3]));
-}
 
 /// Sums of squares by rank, as integers: they do not depend on the order of the additions.
 class SquareSums {
@@ -93,6 +67,16 @@ class SquareSums {
   std::vector<Lane> sums_;
 };
 
+/// Multiplies `values` by a power of two. Returns false if one is so small that it loses digits.
+bool scale_exactly(std::span<float> values, float factor) {
+  std::uint32_t inexact = 0;
+  for (float& value : values) {
+    inexact |= value * factor / factor != value ? 1U : 0U;
+    value *= factor;
+  }
+  return inexact == 0;
+}
+
 /// 64 buckets, or up to 256, so that the rows of one are little beside the memory.
 unsigned bucket_bits(const RowRoom& room) {
   const std::uint64_t wanted = 4 * (room.expected / std::max<std::uint64_t>(room.memory, 1));
@@ -103,138 +87,43 @@ unsigned bucket_bits(const RowRoom& room) {
 
 }  // namespace
 
-/// The final rows in the making. Threads: each lays out other buckets.
-class TrainingBuilder::Layout {
- public:
-  Layout(std::span<const Bucket> buckets, FeatureOrder::Numbering& numbering, RowScale scale,
-         const std::function<SparseRows(std::uint64_t, std::uint64_t)>& make_rows)
-      : numbering_(numbering), factor_(scale.factor) {
-    places_.resize(buckets.size() + 1);
-    for (std::size_t i = 0; i < buckets.size(); ++i) {
-      places_[i + 1] = {.row = places_[i].row + buckets[i].row.size(),
-                        .entry = places_[i].entry + buckets[i].feature.size()};
-    }
-    rows_ = make_rows(places_.back().row, places_.back().entry);
-    // They get the pages of the buckets, which are small.
-    advise(std::as_bytes(rows_.feature()), MADV_NOHUGEPAGE);
-    advise(std::as_bytes(rows_.value()), MADV_NOHUGEPAGE);
-    source_.resize(places_.back().row);
-  }
-
-  /// Gives the memory of `used`, whose rows were laid out, to those of bucket `index`, unless they
-  /// are in a file.
-  void reuse(Bucket& used, std::size_t index) {
-    if (!rows_.is_own()) return clear(used);
-    const std::size_t first = places_[index].entry;
-    const std::size_t count = places_[index + 1].entry - first;
-    used.feature.give_to(std::as_writable_bytes(rows_.feature().subspan(first, count)));
-    used.value.give_to(std::as_writable_bytes(rows_.value().subspan(first, count)));
-  }
-
-  /// Puts the rows of bucket `index` into their places, and adds up their squares.
-  void lay_out(std::size_t index, Bucket& bucket, SquareSums& squares, Turn& turn) {
-    constexpr std::size_t kRowsAhead = 6;
-    for (GrowingMemory* memory : bucket.memories()) memory->bring_back();
-    const std::vector<Taken> taken = in_order(bucket);
-    const auto features_of = [&](const Taken& row) {
-      return bucket.feature.span().subspan(row.first_entry, row.entries);
-    };
-    const auto values_of = [&](const Taken& row) {
-      return bucket.value.span().subspan(row.first_entry, row.entries);
-    };
-    std::uint32_t* const features = rows_.feature().data();
-    float* const values = rows_.value().data();
-    std::uint64_t entry = places_[index].entry;
-    for (std::size_t i = 0; i < taken.size(); ++i) {
-      if (i + kRowsAhead < taken.size()) {
-        prefetch(features_of(taken[i + kRowsAhead]), values_of(taken[i + kRowsAhead]));
-      }
-      // Not std::ranges::copy: with GCC 12 it copies spans value by value.
-      std::copy_n(features_of(taken[i]).data(), taken[i].entries, features + entry);
-      std::copy_n(values_of(taken[i]).data(), taken[i].entries, values + entry);
-      entry += taken[i].entries;
-      const std::uint64_t row = places_[index].row + i;
-      rows_.starts()[row + 1] = entry;
-      source_[row] = taken[i].index;
-    }
-    const std::size_t first = places_[index].entry;
-    if (factor_ != 1.0F) scale({values + first, entry - first});
-    const std::span ranks(features + first, entry - first);
-    if (const auto rank_count = numbering_.number(ranks, turn)) {
-      squares.add(turn.thread(), ranks, values + first, *rank_count);
-    }
-  }
-
-  [[nodiscard]] std::uint64_t row_count() const { return source_.size(); }
-  [[nodiscard]] std::uint64_t entry_count() const { return places_.back().entry; }
-  /// The index in the source of each row.
-  [[nodiscard]] std::span<const std::size_t> source() const { return source_; }
-  /// Whether scaling has lost no value.
-  [[nodiscard]] bool is_exact() const { return is_exact_; }
-  [[nodiscard]] SparseRows finish() && { return std::move(rows_); }
-
-  static void clear(Bucket& bucket) {
-    for (GrowingMemory* memory : bucket.memories()) memory->clear();
-  }
-
- private:
-  /// Where the rows of a bucket begin among the final ones.
-  struct Place {
-    std::uint64_t row = 0;
-    std::uint64_t entry = 0;
-  };
-  struct Taken {
+void TrainingBuilder::Bucket::copy_in_order(SparseRows& rows, std::span<std::size_t> source) {
+  struct Keyed {
     std::uint64_t key;
     std::uint64_t index;
-    std::uint64_t first_entry;
+    std::uint64_t first;  ///< of its entries in the bucket
     std::uint64_t entries;
   };
-
-  void scale(std::span<float> values) {
-    const float factor = factor_;
-    // The factor is a power of two, so only the smallest numbers can lose digits.
-    std::uint32_t inexact = 0;
-    for (float& value : values) {
-      inexact |= value * factor / factor != value ? 1U : 0U;
-      value *= factor;
-    }
-    if (inexact != 0) is_exact_ = false;
+  for (GrowingMemory* memory : memories()) memory->bring_back();
+  std::vector<Keyed> keyed;
+  keyed.reserve(row.size());
+  for (std::uint64_t first = 0; const auto& [index, norm, entries] : row.span()) {
+    keyed.push_back({row_key(index), index, std::exchange(first, first + entries), entries});
   }
-
-  static std::vector<Taken> in_order(const Bucket& bucket) {
-    std::vector<Taken> taken;
-    taken.reserve(bucket.row.size());
-    std::uint64_t entry = 0;
-    for (const TakenRow& row : bucket.row.span()) {
-      taken.push_back({row_key(row.index), row.index, entry, row.entries});
-      entry += row.entries;
+  std::ranges::sort(keyed, {}, &Keyed::key);
+  const std::uint32_t* const features = feature.span().data();
+  const float* const values = value.span().data();
+  for (std::uint64_t i = 0, entry = first_entry; i < keyed.size(); ++i) {
+    // Shuffled rows come from all over the bucket.
+    const Keyed& soon = keyed[std::min<std::size_t>(i + 6, keyed.size() - 1)];
+    for (std::size_t at = soon.first; at < soon.first + soon.entries; at += 64 / sizeof(float)) {
+      __builtin_prefetch(features + at);
+      __builtin_prefetch(values + at);
     }
-    std::ranges::sort(taken, {}, &Taken::key);
-    return taken;
+    // Not std::ranges::copy: with GCC 12 it copies spans value by value.
+    std::copy_n(features + keyed[i].first, keyed[i].entries, rows.feature().data() + entry);
+    std::copy_n(values + keyed[i].first, keyed[i].entries, rows.value().data() + entry);
+    entry += keyed[i].entries;
+    rows.starts()[first_row + i + 1] = entry;
+    source[first_row + i] = keyed[i].index;
   }
-
-  // Fixed after construction.
-  FeatureOrder::Numbering& numbering_;
-  float factor_;
-  std::vector<Place> places_;
-  // Threads write the rows of their buckets.
-  SparseRows rows_;
-  std::vector<std::size_t> source_;
-  std::atomic<bool> is_exact_{true};
-};
+}
 
 TrainingBuilder::TrainingBuilder(std::optional<LabelKind> kind, RowRoom room)
     : kind_(kind),
       room_(std::move(room)),
       bucket_bits_(bucket_bits(room_)),
       buckets_(std::size_t{1} << bucket_bits_) {}
-
-/// How many buckets, the first ones, stay in memory.
-std::size_t TrainingBuilder::resident_buckets(std::uint64_t taken_bytes) const {
-  if (taken_bytes <= room_.memory) return buckets_.size();
-  // Half of the memory is for them, and half for what gathers before it is written.
-  return buckets_.size() * (room_.memory / 2) / taken_bytes;
-}
 
 void TrainingBuilder::take(Dataset part, std::uint64_t first_row) {
   notes_.note(part, first_row);
@@ -249,11 +138,12 @@ void TrainingBuilder::take(Dataset part, std::uint64_t first_row) {
   for (std::size_t row = 0; row < part.row_count(); ++row) by_bucket[ends[bucket_of(row)]++] = row;
 
   const SparseRows& rows = part.rows;
-  const std::uint64_t bytes = rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
-                              rows.row_count() * sizeof(TakenRow);
-  // Relaxed: which rows wait in files, and when, changes nothing but speed.
+  const std::uint64_t taken = taken_bytes_ +=
+      rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
+      rows.row_count() * sizeof(Bucket::Row);
+  // Half of the memory is for the first buckets, and half for what gathers before it is written.
   const std::size_t resident =
-      resident_buckets(taken_bytes_.fetch_add(bytes, std::memory_order_relaxed) + bytes);
+      taken <= room_.memory ? buckets_.size() : buckets_.size() * (room_.memory / 2) / taken;
   const std::size_t worth_writing =
       std::max(room_.least_written, room_.memory / (4 * buckets_.size()));
   std::size_t next = 0;
@@ -263,10 +153,7 @@ void TrainingBuilder::take(Dataset part, std::uint64_t first_row) {
     const std::lock_guard lock(bucket.mutex);
     for (; next < ends[i]; ++next) {
       const std::size_t row = by_bucket[next];
-      const TakenRow taken{.index = first_row + row,
-                           .norm = norm_of(rows.values(row)),
-                           .entries = rows.features(row).size()};
-      bucket.row.append({&taken, 1});
+      bucket.row.append({{{first_row + row, norm_of(rows.values(row)), rows.values(row).size()}}});
       bucket.feature.append(rows.features(row));
       bucket.value.append(rows.values(row));
     }
@@ -281,7 +168,7 @@ RowScale TrainingBuilder::find_scale() const {
   constexpr double kUnitNorm = 1.001;  // a row printed with few digits is not exactly of length one
   std::vector<double> norms;
   for (const Bucket& bucket : buckets_) {
-    for (const TakenRow& row : bucket.row.span()) {
+    for (const Bucket::Row& row : bucket.row.span()) {
       if (row.norm > 0.0) norms.push_back(row.norm);
     }
   }
@@ -294,10 +181,9 @@ RowScale TrainingBuilder::find_scale() const {
   return scale;
 }
 
-FeatureOrder::Numbering TrainingBuilder::begin_numbering(std::uint32_t feature_count,
+FeatureOrder::Numbering TrainingBuilder::begin_numbering(const Dataset& noted,
                                                          unsigned threads) const {
-  std::uint64_t rows = 0;
-  for (const Bucket& bucket : buckets_) rows += bucket.row.size();
+  const std::uint64_t rows = noted.label.size();
   // Keys are spread evenly over all numbers.
   constexpr auto kLastKey = std::numeric_limits<std::uint64_t>::max();
   const std::uint64_t last_key =
@@ -307,12 +193,12 @@ FeatureOrder::Numbering TrainingBuilder::begin_numbering(std::uint32_t feature_c
   for (std::size_t i = 0; i < buckets_.size(); ++i) {
     FeatureOrder::Features left = all.emplace_back(buckets_[i].feature.span());
     if (i > last_key >> (64U - bucket_bits_)) continue;
-    for (const TakenRow& row : buckets_[i].row.span()) {
+    for (const Bucket::Row& row : buckets_[i].row.span()) {
       if (row_key(row.index) <= last_key) sample.push_back(left.first(row.entries));
       left = left.subspan(row.entries);
     }
   }
-  return {sample, all, feature_count, threads};
+  return {sample, all, noted.feature_count, threads};
 }
 
 Loaded<TrainingSet> TrainingBuilder::finish(std::string name, unsigned threads,
@@ -322,50 +208,64 @@ Loaded<TrainingSet> TrainingBuilder::finish(std::string name, unsigned threads,
   if (!labels) return std::unexpected(labels.error());
   const auto file_labels = encode_labels(noted, *labels);
   if (!file_labels) return std::unexpected(file_labels.error());
-  if (std::ranges::none_of(buckets_, [](const Bucket& bucket) { return bucket.feature.size(); })) {
-    return bad_file(noted.name, "no row has a feature; expected some to learn from");
-  }
+  std::uint64_t row_count = 0;
+  std::uint64_t entries = 0;
   for (Bucket& bucket : buckets_) {
     for (GrowingMemory* memory : bucket.memories()) memory->gather();
+    bucket.first_row = std::exchange(row_count, row_count + bucket.row.size());
+    bucket.first_entry = std::exchange(entries, entries + bucket.feature.size());
+  }
+  if (entries == 0) {
+    return bad_file(noted.name, "no row has a feature; expected some to learn from");
   }
   TrainingSet set{.labels = std::move(*labels),
                   .scale = find_scale(),
                   .fingerprint = noted.fingerprint,
                   .feature_count = noted.feature_count};
-  FeatureOrder::Numbering numbering = begin_numbering(noted.feature_count, threads);
+  FeatureOrder::Numbering numbering = begin_numbering(noted, threads);
+  SparseRows rows = file ? rows_in_file(*file, row_count, entries)
+                         : new_rows(row_count, entries, room_.file_for(taken_bytes_));
+  // They get the pages of the buckets, which are small.
+  advise(std::as_bytes(rows.feature()), MADV_NOHUGEPAGE);
+  advise(std::as_bytes(rows.value()), MADV_NOHUGEPAGE);
+  std::vector<std::size_t> source(row_count);
 
-  const auto make_rows = [&](std::uint64_t rows, std::uint64_t nonzeros) {
-    return file ? rows_in_file(*file, rows, nonzeros)
-                : new_rows(rows, nonzeros, room_.file_for(taken_bytes_));
-  };
-  Layout layout(buckets_, numbering, set.scale, make_rows);
-  // All threads' sums are about the rows at most; their buckets are no more than the memory.
+  // The sums of all threads are no larger than the rows, and their buckets fit into the memory.
   const std::uint64_t bucket_bytes = taken_bytes_ / buckets_.size() + 1;
-  const std::size_t lanes = std::clamp<std::size_t>(
-      std::min<std::uint64_t>(2 * layout.entry_count() / (numbering.expected_size() + 1),
-                              room_.memory / bucket_bytes / 2),
-      1, threads);
-  SquareSums squares(layout.row_count(),
-                     set.scale.largest_norm * static_cast<double>(set.scale.factor), lanes,
-                     numbering.expected_size());
+  const auto lanes = static_cast<unsigned>(std::clamp<std::uint64_t>(
+      std::min(2 * entries / (numbering.expected_size() + 1), room_.memory / bucket_bytes / 2), 1,
+      threads));
+  SquareSums squares(row_count, set.scale.largest_norm * static_cast<double>(set.scale.factor),
+                     lanes, numbering.expected_size());
+  std::atomic<bool> is_exact{true};
   std::vector<Bucket*> used(lanes);  // by each thread, last
   const auto lay_out = [&](std::size_t i, std::size_t /*last*/, Turn& turn) -> Checked {
-    if (Bucket* before = std::exchange(used[turn.thread()], &buckets_[i])) layout.reuse(*before, i);
-    layout.lay_out(i, buckets_[i], squares, turn);
-    if (progress != nullptr) progress->laid_out_rows += buckets_[i].row.size();
-    buckets_[i].row.clear();
+    Bucket& bucket = buckets_[i];
+    const std::span features = rows.feature().subspan(bucket.first_entry, bucket.feature.size());
+    const std::span values = rows.value().subspan(bucket.first_entry, bucket.value.size());
+    if (Bucket* const before = std::exchange(used[turn.thread()], &bucket)) {
+      const std::size_t room = rows.is_own() ? values.size() : 0;  // a file has its own pages
+      before->feature.give_to(std::as_writable_bytes(features.first(room)));
+      before->value.give_to(std::as_writable_bytes(values.first(room)));
+    }
+    bucket.copy_in_order(rows, source);
+    if (set.scale.factor != 1.0F && !scale_exactly(values, set.scale.factor)) is_exact = false;
+    if (const auto ranks = numbering.number(features, turn)) {
+      squares.add(turn.thread(), features, values.data(), *ranks);
+    }
+    if (progress != nullptr) progress->laid_out_rows += bucket.row.size();
+    bucket.row.clear();
     return {};
   };
-  for_each_range_in_turn(buckets_.size(), 1, static_cast<unsigned>(lanes), lay_out).value();
-  for (Bucket& bucket : buckets_) Layout::clear(bucket);
+  for_each_range_in_turn(buckets_.size(), 1, lanes, lay_out).value();
+  buckets_.clear();
   set.order = std::move(numbering).finish();
   const std::string complaint = size_complaint(set.order.size(), set.labels.column_count());
   if (!complaint.empty()) return bad_file(noted.name, complaint);
   if (progress != nullptr) progress->laid_out_rows = 0;  // others may be read now
-  set.scale.is_exact = layout.is_exact();
-  set.mean_square = squares.means(set.order.size(), layout.row_count(), threads);
-  RowLabels row_labels = file_labels->in_order(layout.source());
-  set.rows = TrainingRows(std::move(layout).finish(), std::move(row_labels), set.order.size());
+  set.scale.is_exact = is_exact;
+  set.mean_square = squares.means(set.order.size(), row_count, threads);
+  set.rows = TrainingRows(std::move(rows), file_labels->in_order(source), set.order.size());
   return set;
 }
 

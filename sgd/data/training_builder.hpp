@@ -6,12 +6,12 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
 #include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/growing_array.hpp"
 #include "sgd/data/loading.hpp"
 #include "sgd/data/row_room.hpp"
 #include "sgd/data/training_rows.hpp"
@@ -47,24 +47,28 @@ class TrainingBuilder : public RowSink {
                                            LoadProgress* progress = nullptr) &&;
 
  private:
-  struct TakenRow {
-    std::uint64_t index;  ///< in the source
-    double norm;
-    std::uint64_t entries;
-  };
   struct Bucket {
+    struct Row {
+      std::uint64_t index;  ///< in the source
+      double norm;
+      std::uint64_t entries;
+    };
+
     std::mutex mutex;  ///< of all below, while rows are taken
     GrowingArray<std::uint32_t> feature;
     GrowingArray<float> value;
-    GrowingArray<TakenRow> row;
+    GrowingArray<Row> row;
+    // Where it begins among the final rows.
+    std::uint64_t first_row = 0;
+    std::uint64_t first_entry = 0;
 
     [[nodiscard]] std::array<GrowingMemory*, 3> memories() { return {&feature, &value, &row}; }
+    /// Copies the rows to their places in `rows`, and their indices to the same places in `source`.
+    void copy_in_order(SparseRows& rows, std::span<std::size_t> source);
   };
-  class Layout;
 
-  [[nodiscard]] std::size_t resident_buckets(std::uint64_t taken_bytes) const;
   [[nodiscard]] RowScale find_scale() const;
-  [[nodiscard]] FeatureOrder::Numbering begin_numbering(std::uint32_t feature_count,
+  [[nodiscard]] FeatureOrder::Numbering begin_numbering(const Dataset& noted,
                                                         unsigned threads) const;
 
   // Fixed after construction.

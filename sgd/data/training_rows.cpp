@@ -5,7 +5,9 @@
 #include <cstdlib>
 #include <exception>
 #include <expected>
-#include <numeric>
+#include <iterator>
+#include <mutex>
+#include <tuple>
 
 #include "sgd/data/parallel.hpp"
 #include "sgd/data/training_builder.hpp"
@@ -28,38 +30,88 @@ void drop_unknown(SparseRows& rows) {
   rows.truncate(rows.row_count(), kept);
 }
 
+/// A data set with these labels, and without rows.
+Dataset labelled_as(const TrainingSet& set, const RowLabels& labels) {
+  Dataset whole = decode_labels(labels, set.labels);
+  whole.shared_source = set.shared_source;
+  whole.feature_count = set.feature_count;
+  whole.fingerprint = set.fingerprint;
+  return whole;
+}
+
 }  // namespace
+
+struct TrainingRows::Segments {
+  struct Segment {
+    std::uint64_t first_row = 0;
+    std::mutex making;
+    std::atomic<bool> is_made{false};
+    TrainingRows rows;
+  };
+
+  std::vector<Segment> all;
+  MakeSegment make;
+  OnDamage on_damage;
+
+  Segment& of(std::uint64_t row) {
+    return *std::prev(std::ranges::upper_bound(all, row, {}, &Segment::first_row));
+  }
+};
 
 TrainingRows::TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count,
                            std::shared_ptr<const RowCheck> check)
     : rows_(std::make_shared<SparseRows>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
+      nonzero_count_(rows_->nonzero_count()),
       feature_count_(feature_count),
       check_(std::move(check)) {
   assert(labels_->row_count() == row_count_);
 }
 
-TrainingRows::TrainingRows(std::shared_ptr<const LazyRows> rows, const TrainingRows& like)
-    : lazy_(std::move(rows)),
+TrainingRows::TrainingRows(const TrainingRows& like, std::span<const std::uint64_t> segment_rows,
+                           std::uint64_t nonzeros, MakeSegment make, OnDamage on_damage)
+    : lazy_(std::make_shared<Segments>(std::vector<Segments::Segment>(segment_rows.size()),
+                                       std::move(make), std::move(on_damage))),
       labels_(like.labels_),
-      row_count_(lazy_->row_count()),
-      feature_count_(like.feature_count_) {}
-
-std::uint64_t TrainingRows::nonzero_count() const {
-  return lazy_ ? lazy_->nonzero_count() : rows_->nonzero_count();
+      row_count_(0),
+      nonzero_count_(nonzeros),
+      feature_count_(like.feature_count_) {
+  for (std::size_t i = 0; i < segment_rows.size(); ++i) {
+    lazy_->all[i].first_row = std::exchange(row_count_, row_count_ + segment_rows[i]);
+  }
 }
 
 bool TrainingRows::load(std::uint64_t row, const IsCancelled& is_cancelled) const {
-  return !lazy_ || lazy_->load(row, is_cancelled);
+  if (!lazy_ || has_read(row)) return true;
+  auto& segment = lazy_->of(row);
+  const std::lock_guard lock(segment.making);
+  if (segment.is_made) return true;
+  try {
+    auto rows = lazy_->make(static_cast<std::size_t>(&segment - lazy_->all.data()), is_cancelled);
+    if (rows) {
+      segment.rows = std::move(*rows);
+      segment.is_made = true;
+      return true;
+    }
+    if (is_cancelled && is_cancelled()) return false;
+    lazy_->on_damage(rows.error());
+  } catch (const std::exception& error) {
+    lazy_->on_damage({.file = "the training data", .reason = error.what()});
+  }
+  std::abort();
 }
 
 TrainingRows::Place TrainingRows::find(std::uint64_t row) const {
-  return lazy_ ? lazy_->find(row) : Place{*this, row};
+  if (!lazy_) return {*this, row};
+  const auto& segment = lazy_->of(row);
+  if (!segment.is_made) std::ignore = load(row, {});
+  assert(row - segment.first_row < segment.rows.row_count());
+  return {segment.rows, row - segment.first_row};
 }
 
 bool TrainingRows::has_read(std::uint64_t row) const {
-  return lazy_ ? lazy_->has(row) : !check_ || check_->is_checked[row / kStretchRows];
+  return lazy_ ? lazy_->of(row).is_made.load() : !check_ || check_->is_checked[row / kStretchRows];
 }
 
 std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows) {
@@ -70,52 +122,6 @@ std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_r
   std::vector<std::uint64_t> segments(rows / size, size);
   if (rows % size != 0) segments.push_back(rows % size);
   return segments;
-}
-
-LazyRows::LazyRows(std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros, Make make,
-                   OnDamage on_damage)
-    : first_rows_(segment_rows.size() + 1),
-      nonzeros_(nonzeros),
-      make_(std::move(make)),
-      on_damage_(std::move(on_damage)),
-      segments_(segment_rows.size()) {
-  std::inclusive_scan(segment_rows.begin(), segment_rows.end(), first_rows_.begin() + 1);
-}
-
-std::size_t LazyRows::segment_of(std::uint64_t row) const {
-  assert(row < row_count());
-  const auto next = std::ranges::upper_bound(first_rows_, row);
-  return static_cast<std::size_t>(next - first_rows_.begin()) - 1;
-}
-
-bool LazyRows::has(std::uint64_t row) const { return segments_[segment_of(row)].is_made; }
-
-TrainingRows::Place LazyRows::find(std::uint64_t row) const {
-  const std::size_t index = segment_of(row);
-  if (!segments_[index].is_made) load(row, {});
-  return {segments_[index].rows, row - first_rows_[index]};
-}
-
-bool LazyRows::load(std::uint64_t row, const IsCancelled& is_cancelled) const {
-  const std::size_t index = segment_of(row);
-  Segment& segment = segments_[index];
-  if (segment.is_made) return true;
-  const std::lock_guard lock(segment.making);
-  if (segment.is_made) return true;
-  try {
-    auto rows = make_(index, is_cancelled);
-    if (rows) {
-      assert(rows->row_count() == first_rows_[index + 1] - first_rows_[index]);
-      segment.rows = std::move(*rows);
-      segment.is_made = true;
-      return true;
-    }
-    if (is_cancelled && is_cancelled()) return false;
-    on_damage_(rows.error());
-  } catch (const std::exception& error) {
-    on_damage_({.file = "the training data", .reason = error.what()});
-  }
-  std::abort();
 }
 
 std::vector<std::size_t> training_order(std::size_t rows) {
@@ -135,25 +141,59 @@ Loaded<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads, L
   return set;
 }
 
-Loaded<ScoringSet> prepare_scoring(Dataset dataset, const TrainingSet& like, unsigned threads) {
-  constexpr std::size_t kEntryStep = std::size_t{1} << 17U;
+Dataset dataset_without_entries(const TrainingSet& set) {
+  Dataset whole = labelled_as(set, set.rows.labels());
+  const auto owner = std::make_shared<const TrainingRows>(set.rows);
+  whole.rows = {Array<std::uint64_t>::of(set.rows.unchecked().starts(), owner), {}, {}};
+  return whole;
+}
+
+Dataset dataset_of(const TrainingSet& set, unsigned threads, const RowRoom& room) {
+  constexpr std::size_t kStep = 4096;
+  const SparseRows& from = set.rows.sparse();
+  const std::vector<std::size_t> source = training_order(from.row_count());
+  std::vector<std::size_t> place(source.size());  // in the set, of each row of the source
+  for (std::size_t row = 0; row < source.size(); ++row) place[source[row]] = row;
+  Dataset whole = labelled_as(set, set.rows.labels().in_order(place));
+  const NewFile new_file = room.file_for(from.byte_count());
+  whole.rows = new_rows(from.row_count(), from.nonzero_count(), new_file);
+  const auto starts = whole.rows.starts();
+  for (std::size_t row = 0; row < place.size(); ++row) {
+    starts[row + 1] = starts[row] + from.features(place[row]).size();
+  }
+  // Rows are read in order and written at random, so a pass writes half of the memory at most.
+  const std::size_t halves = 2 * from.byte_count() / (room.memory + 1);
+  const std::size_t passes = new_file ? std::min<std::size_t>(halves + 1, 256) : 1;
+  for (std::size_t pass = 0; pass < passes; ++pass) {
+    for_each_range(source.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
+      for (std::size_t row = first; row < last; ++row) {
+        if (source[row] * passes / source.size() != pass) continue;
+        const std::uint64_t entry = starts[source[row]];
+        // The ranks of a row are in the order of their features.
+        std::ranges::transform(from.features(row), whole.rows.feature().data() + entry,
+                               [&](std::uint32_t rank) { return set.order.feature_of(rank); });
+        std::ranges::transform(from.values(row), whole.rows.value().data() + entry,
+                               [factor = set.scale.factor](float value) { return value / factor; });
+      }
+    });
+  }
+  return whole;
+}
+
+Loaded<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& like, unsigned threads) {
+  constexpr std::size_t kStep = std::size_t{1} << 17U;
   auto labels = encode_labels(dataset, like.labels);
   if (!labels) return std::unexpected(labels.error());
-  SparseRows rows = std::move(dataset.rows);
-  std::atomic<std::uint64_t> unknown{0};
-  const auto translate = [&](std::size_t first, std::size_t last) {
-    std::uint64_t unknown_here = 0;
-    for (std::size_t entry = first; entry < last; ++entry) {
-      const std::uint32_t rank = like.order.rank_of(rows.feature()[entry]);
-      rows.feature()[entry] = rank;
-      rows.value()[entry] *= like.scale.factor;
-      unknown_here += rank == FeatureOrder::kNoRank ? 1U : 0U;
-    }
-    unknown += unknown_here;
-  };
-  for_each_range(rows.nonzero_count(), kEntryStep, threads, translate);
-  if (unknown > 0) drop_unknown(rows);
-  return ScoringSet{{std::move(rows), std::move(*labels), like.order.size()}, unknown};
+  SparseRows& rows = dataset.rows;
+  std::atomic<bool> has_unknown{false};
+  for_each_range(rows.nonzero_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
+    const std::span features = rows.feature().subspan(first, last - first);
+    for (std::uint32_t& feature : features) feature = like.order.rank_of(feature);
+    for (float& value : rows.value().subspan(first, last - first)) value *= like.scale.factor;
+    if (std::ranges::count(features, FeatureOrder::kNoRank) > 0) has_unknown = true;
+  });
+  if (has_unknown) drop_unknown(rows);
+  return TrainingRows(std::move(rows), std::move(*labels), like.order.size());
 }
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string>
 #include <utility>
@@ -17,11 +16,10 @@
 #include "sgd/data/labels.hpp"
 #include "sgd/data/loading.hpp"
 #include "sgd/data/mix64.hpp"
+#include "sgd/data/row_room.hpp"
 #include "sgd/data/sparse_rows.hpp"
 
 namespace hogwild::sgd {
-
-class LazyRows;
 
 /// Rows that are hashed together: what is read from a disk at once, and whole blocks of training.
 inline constexpr std::uint64_t kStretchRows = 256;
@@ -39,10 +37,18 @@ struct RowCheck {
 /// Rows as the learner reads them: features are ranks, in no order; values are scaled; each
 /// row has a sign, or the columns in which it is positive. Labels are not folded into the values.
 ///
-/// The entries are in three arrays, or in the segments of LazyRows. Copies share them, and the
-/// labels. Rows of a cache are checked before they are first returned. Threads: const, any.
+/// The entries are in three arrays, or they are lazy. Copies share them, and the labels. Rows of a
+/// cache are checked before they are first returned. Threads: const, any.
+///
+/// Lazy rows are in segments, so that a node reads and keeps only those that it trains on. The
+/// thread that first reads a segment makes it. Other readers of that segment wait, as they would
+/// for a page on disk.
 class TrainingRows {
  public:
+  /// Returns the rows of a segment in a mapped file, of which the system keeps in memory what fits.
+  /// It may throw, and may fail if it is cancelled.
+  using MakeSegment = std::function<Loaded<TrainingRows>(std::size_t segment, const IsCancelled&)>;
+
   /// No rows.
   TrainingRows() : TrainingRows(SparseRows(), RowLabels(), 0) {}
   /// REQUIRES: labels for each row; every feature < feature_count.
@@ -51,12 +57,13 @@ class TrainingRows {
   /// Two classes: a sign per row.
   TrainingRows(SparseRows rows, std::vector<float> sign, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(sign)), feature_count) {}
-  /// Rows that are made on demand, with the labels and the number of features of `like`. If `like`
-  /// has no rows, only the results of find() have labels.
-  TrainingRows(std::shared_ptr<const LazyRows> rows, const TrainingRows& like);
+  /// Lazy rows, with the labels and the number of features of `like`. If `like` has no rows, only
+  /// the results of find() have labels. `on_damage` gets the reason if a segment cannot be made.
+  TrainingRows(const TrainingRows& like, std::span<const std::uint64_t> segment_rows,
+               std::uint64_t nonzeros, MakeSegment make, OnDamage on_damage);
 
   [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
-  [[nodiscard]] std::uint64_t nonzero_count() const;
+  [[nodiscard]] std::uint64_t nonzero_count() const { return nonzero_count_; }
   /// Ranks, used in these rows or not: the size of a weight vector.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
@@ -131,15 +138,18 @@ class TrainingRows {
   [[nodiscard]] bool has_read(std::uint64_t row) const;
 
  private:
+  struct Segments;
+
   [[nodiscard]] Place find_checked(std::uint64_t row) const {
     check(row, 1);
     return lazy_ ? find(row) : Place{*this, row};
   }
 
-  std::shared_ptr<SparseRows> rows_;      ///< null if the rows are lazy
-  std::shared_ptr<const LazyRows> lazy_;  ///< null if they are not
+  std::shared_ptr<SparseRows> rows_;  ///< null if the rows are lazy
+  std::shared_ptr<Segments> lazy_;    ///< null if they are not
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
+  std::uint64_t nonzero_count_;
   std::uint32_t feature_count_;
   std::shared_ptr<const RowCheck> check_;  ///< null: nothing to check
 };
@@ -147,48 +157,6 @@ class TrainingRows {
 /// Cuts the first `rows` of `all_rows` rows into segments, and returns the rows of each. There are
 /// some hundred segments of equal size, or up to 16,384 for very many rows.
 [[nodiscard]] std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows);
-
-/// Rows in segments, each of which is made when one of its rows is first read.
-///
-/// So a node reads and keeps only the segments that it trains on. They are in mapped files: the
-/// system keeps in memory what is in use and fits. Threads: any. The thread that first reads a
-/// segment makes it, and other readers of that segment wait, as they would for a page on disk.
-class LazyRows {
- public:
-  /// Returns the rows of a segment, in a mapped file. It may throw, and may fail if it is
-  /// cancelled.
-  using Make = std::function<Loaded<TrainingRows>(std::size_t segment, const IsCancelled&)>;
-
-  /// `on_damage` gets the reason if a segment cannot be made.
-  LazyRows(std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros, Make make,
-           OnDamage on_damage);
-
-  [[nodiscard]] std::uint64_t row_count() const { return first_rows_.back(); }
-  [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
-  /// Whether the segment of a row is made. REQUIRES: row < row_count().
-  [[nodiscard]] bool has(std::uint64_t row) const;
-  /// Makes the segment of a row unless it is made. False if that was cancelled.
-  bool load(std::uint64_t row, const IsCancelled& is_cancelled) const;
-  /// Returns the segment of a row, and its index there. REQUIRES: row < row_count().
-  [[nodiscard]] TrainingRows::Place find(std::uint64_t row) const;
-
- private:
-  struct Segment {
-    std::mutex making;
-    std::atomic<bool> is_made{false};
-    TrainingRows rows;
-  };
-
-  [[nodiscard]] std::size_t segment_of(std::uint64_t row) const;
-
-  // Fixed after construction.
-  std::vector<std::uint64_t> first_rows_;  ///< of each segment, and then the number of rows
-  std::uint64_t nonzeros_;
-  Make make_;
-  OnDamage on_damage_;
-
-  mutable std::vector<Segment> segments_;
-};
 
 /// The power of two by which all values of a run are multiplied, so that rows have a norm of about
 /// one at most and integer sums have the range that they need.
@@ -201,11 +169,6 @@ struct RowScale {
   /// Whether the scaled values can give back those of the source. Only a value that is so small
   /// that scaled it is no normal float cannot.
   bool is_exact = true;
-
-  /// λ for the scaled rows.
-  [[nodiscard]] double scaled_lambda(double lambda) const {
-    return lambda * static_cast<double>(factor) * static_cast<double>(factor);
-  }
 };
 
 /// The order in which rows are trained, whatever their data: by ascending keys of their indexes in
@@ -226,7 +189,7 @@ struct TrainingSet {
   std::uint64_t fingerprint = 0;      ///< of the data set
   std::uint32_t feature_count = 0;    ///< of the data set: the largest id
   std::string shared_source{};        ///< of the data set
-  std::string names{};                ///< of features of raw data, see join_names()
+  std::string names{};                ///< of features of raw data, see feature_names()
 
   /// Gives the rows the columns of other labels. REQUIRES: as labels_anew().
   void relabel(LabelEncoding to) {
@@ -243,15 +206,18 @@ struct TrainingSet {
 [[nodiscard]] Loaded<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
                                                    LabelKind kind = LabelKind::kClasses);
 
-/// A set of rows to be scored with a model of a training set.
-struct ScoringSet {
-  TrainingRows rows{};                ///< in the file's order
-  std::uint64_t unknown_entries = 0;  ///< dropped: of features that no training row has
-};
+/// The inverse: the rows of `set` in the order and the numbers of their source. Labels of a row
+/// ascend, and line numbers are lost. Cost: a copy of all rows. If that exceeds the memory it is
+/// made on disk, with one pass over `set` for each part that fits.
+[[nodiscard]] Dataset dataset_of(const TrainingSet& set, unsigned threads,
+                                 const RowRoom& room = {});
+/// Labels, weights and where each row begins, in the order of `set`. No entry is read.
+[[nodiscard]] Dataset dataset_without_entries(const TrainingSet& set);
 
-/// Lays `dataset` out for scoring, in place, with the order, labels and scale of `like`.
+/// Lays `dataset` out for scoring, in place, with the order, labels and scale of `like`. Rows keep
+/// their order, and lose the entries of features that `like` lacks.
 /// Errors: those of encode_labels().
-[[nodiscard]] Loaded<ScoringSet> prepare_scoring(Dataset dataset, const TrainingSet& like,
-                                                 unsigned threads);
+[[nodiscard]] Loaded<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& like,
+                                                   unsigned threads);
 
 }  // namespace hogwild::sgd

@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
-#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,9 +41,6 @@ struct PredictionFailure {
 
 using Predicted = std::expected<PredictionTally, PredictionFailure>;
 
-/// Takes lines of predictions, in the order of the rows. The error is why it cannot.
-using WriteLines = std::function<std::expected<void, std::string>(std::string_view)>;
-
 /// Predicts rows with a model. Any number of threads gives the same. Threads: const, any.
 ///
 /// A row gives a line:
@@ -69,10 +65,10 @@ class Predictor {
 
   /// Cost: for each entry one addition per column, in double, in the order of the row.
   [[nodiscard]] Predicted predict(const Dataset& rows, unsigned threads,
-                                  const WriteLines& write) const;
+                                  const ByteSink& write) const;
   /// The same for svmlight text, of which each thread holds one block. Error, too: a bad line.
   [[nodiscard]] Predicted predict(TextBlocks&& blocks, unsigned threads,
-                                  const WriteLines& write) const;
+                                  const ByteSink& write) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   [[nodiscard]] PredictionForm form() const { return form_; }
@@ -81,8 +77,7 @@ class Predictor {
   [[nodiscard]] const std::string& label_text(std::size_t index) const { return texts_[index]; }
 
  private:
-  class Rows;
-  class Pieces;
+  class Piece;
 
   /// The weights of a feature, one per column; null if it has none.
   [[nodiscard]] const double* weights_of(std::uint32_t feature) const;

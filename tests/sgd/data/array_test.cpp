@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "sgd/data/growing_array.hpp"
+#include "sgd/data/row_room.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {

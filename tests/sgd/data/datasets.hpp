@@ -24,9 +24,11 @@
 
 namespace hogwild::sgd {
 
-/// What parse_svmlight() makes of `text`.
+/// What parse_svmlight() makes of `text`, with its fingerprint.
 inline Loaded<Dataset> parse(std::string_view text) {
-  return parse_svmlight(Text::copy_of(text), "train.svm");
+  auto rows = parse_svmlight(Text::copy_of(text), "train.svm");
+  if (rows) rows->fingerprint = mix64(rows->row_count()) + fingerprint_terms(*rows, 0);
+  return rows;
 }
 
 /// The value of a result that must not be an error.
@@ -74,7 +76,7 @@ inline Loaded<Dataset> parse_in_blocks(const Files& files, std::string_view byte
 
 inline std::string write_all(const Dataset& dataset) {
   std::string text;
-  SvmlightWriter(dataset).append(0, dataset.row_count(), text);
+  write_svmlight(dataset, 2, appending_to(text)).value();
   return text;
 }
 

@@ -100,9 +100,9 @@ BOOST_AUTO_TEST_CASE(reading_that_is_cancelled_is_no_damage_and_can_be_done_agai
       return std::unexpected(fed.error());
     return prepare_training(std::move(builder).finish("t", 1), 1)->rows;
   };
-  const LazyRows rows(std::vector<std::uint64_t>{1}, 1, make, {});
+  const TrainingRows rows({}, std::vector<std::uint64_t>{1}, 1, make, {});
   BOOST_TEST(!rows.load(0, [] { return true; }));
-  BOOST_TEST(!rows.has(0));
+  BOOST_TEST(!rows.has_read(0));
   BOOST_TEST(rows.find(0).rows.nonzero_count() == 1U);
 }
 

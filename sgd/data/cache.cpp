@@ -1,29 +1,26 @@
-// How a cache is checked and read.
+#include "sgd/data/cache.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>
+#include <cassert>
 #include <cmath>
-#include <cstddef>
-#include <cstdint>
 #include <cstdlib>
 #include <cstring>
 #include <expected>
 #include <functional>
 #include <memory>
-#include <span>
-#include <string>
-#include <string_view>
 #include <utility>
-#include <vector>
 
 #include "sgd/data/block_hash.hpp"
-#include "sgd/data/cache.hpp"
 #include "sgd/data/input.hpp"
 #include "sgd/data/parallel.hpp"
 
 namespace hogwild::sgd {
 namespace {
+
+// ── Reading ──
 
 std::unexpected<DataError> damaged(const std::string& path, const std::string& how) {
   return bad_file(path, how + "; expected a whole cache: make it again with data convert");
@@ -51,22 +48,6 @@ bool all_finite(std::span<const float> values) {
 template <class T>
 bool ascend_strictly(std::span<const T> values) {
   return std::ranges::adjacent_find(values, std::greater_equal()) == values.end();
-}
-
-/// REQUIRES: each number < limit.
-bool all_differ(std::span<const std::uint32_t> numbers, std::uint32_t limit) {
-  if (limit > 1U << 26U) {
-    std::vector sorted(numbers.begin(), numbers.end());
-    std::ranges::sort(sorted);
-    return ascend_strictly<std::uint32_t>(sorted);
-  }
-  std::vector<std::uint64_t> seen(limit / 64 + 1);
-  for (const std::uint32_t number : numbers) {
-    const std::uint64_t bit = std::uint64_t{1} << (number % 64);
-    if ((seen[number / 64] & bit) != 0) return false;
-    seen[number / 64] |= bit;
-  }
-  return true;
 }
 
 bool are_starts(std::span<const std::uint64_t> starts, std::uint64_t size) {
@@ -108,8 +89,7 @@ Loaded<CacheHeader> read_header(const std::string& path, std::string_view file) 
   if (!layout || layout->file_bytes != header.file_bytes || !are_counts_possible(header)) {
     return damaged(path, "damaged: its counts do not fit together");
   }
-  if (file.size() == header.file_bytes) return header;
-  return damaged(path, fmt::format("has {} of {} bytes", file.size(), header.file_bytes));
+  return header;
 }
 
 /// A mapped cache whose header is sound.
@@ -137,7 +117,6 @@ struct MappedCache {
     return (names.empty() || names.back() == '\0') &&
            std::ranges::count(names, '\0') <= header.ranks &&
            all_below(features, header.feature_count) &&
-           all_differ(features, header.feature_count) &&
            std::ranges::all_of(array<double>(kMeanSquares), is_square);
   }
 
@@ -191,16 +170,113 @@ struct MappedCache {
   }
 };
 
-/// A data set with these labels, and without rows.
-Dataset labelled_as(const TrainingSet& set, const RowLabels& labels) {
-  Dataset whole = decode_labels(labels, set.labels);
-  whole.shared_source = set.shared_source;
-  whole.feature_count = set.feature_count;
-  whole.fingerprint = set.fingerprint;
-  return whole;
+// ── Writing ──
+
+template <class T>
+std::span<const std::byte> bytes_of(const T& array) {
+  return std::as_bytes(std::span(array));
+}
+
+/// The arrays in the order of CacheSection.
+std::array<std::span<const std::byte>, kCacheSections> sections_of(
+    const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> row_hashes) {
+  const SparseRows& rows = set.rows.unchecked();
+  const RowLabels& labels = set.rows.labels();
+  return {bytes_of(rows.starts()),     bytes_of(rows.feature()),
+          bytes_of(rows.value()),      bytes_of(set.order.features()),
+          bytes_of(set.mean_square),   bytes_of(set.labels.labels),
+          bytes_of(labels.signs()),    bytes_of(labels.starts()),
+          bytes_of(labels.positive()), bytes_of(labels.weights()),
+          bytes_of(set.shared_source), bytes_of(names),
+          bytes_of(row_hashes)};
+}
+
+CacheHeader header_of(const TrainingSet& set, std::uint32_t feature_count, std::string_view names) {
+  return {.fingerprint = set.fingerprint,
+          .rows = set.rows.row_count(),
+          .nonzeros = set.rows.nonzero_count(),
+          .positives = set.rows.labels().positive().size(),
+          .source_bytes = set.shared_source.size(),
+          .names_bytes = names.size(),
+          .median_norm = set.scale.median_norm,
+          .largest_norm = set.scale.largest_norm,
+          .scale = set.scale.factor,
+          .ranks = set.order.size(),
+          .feature_count = feature_count,
+          .labels = static_cast<std::uint32_t>(set.labels.labels.size()),
+          .is_multilabel = set.labels.is_multilabel ? 1U : 0U,
+          .has_weights = set.rows.weights().empty() ? 0U : 1U};
+}
+
+std::uint64_t stretch_count(std::uint64_t rows) { return (rows + kStretchRows - 1) / kStretchRows; }
+
+std::vector<std::uint64_t> stretch_hashes(const TrainingRows& rows, unsigned threads) {
+  if (rows.row_check() != nullptr) return rows.row_check()->hashes;
+  std::vector<std::uint64_t> hashes(stretch_count(rows.row_count()));
+  for_each_part(hashes.size(), threads,
+                [&](std::size_t i) { hashes[i] = stretch_hash(rows.unchecked(), i); });
+  return hashes;
+}
+
+/// Copies the part of `from`, which lies at `place` of a file, that falls into `out`, which begins
+/// at `offset` of it.
+void copy_overlap(std::span<const std::byte> from, std::uint64_t place, std::uint64_t offset,
+                  std::span<std::byte> out) {
+  const std::uint64_t begin = std::max(place, offset);
+  const std::uint64_t end = std::min(place + from.size(), offset + out.size());
+  if (begin >= end) return;
+  std::memcpy(out.data() + (begin - offset), from.data() + (begin - place), end - begin);
 }
 
 }  // namespace
+
+std::optional<CacheLayout> CacheLayout::of(const CacheHeader& header) {
+  // With this no sum or product below leaves 64 bits.
+  constexpr std::uint64_t kMostCount = std::uint64_t{1} << 48U;
+  if (std::max({header.rows, header.nonzeros, header.positives, header.source_bytes,
+                header.names_bytes}) > kMostCount) {
+    return std::nullopt;
+  }
+  const bool has_weights = header.has_weights != 0;
+  const bool has_signs = header.is_multilabel == 0 && (header.labels == 2 || header.labels == 0);
+  const std::array<std::uint64_t, kCacheSections> bytes = {8 * (header.rows + 1),
+                                                           4 * header.nonzeros,
+                                                           4 * header.nonzeros,
+                                                           4 * std::uint64_t{header.ranks},
+                                                           8 * std::uint64_t{header.ranks},
+                                                           4 * std::uint64_t{header.labels},
+                                                           has_signs ? 4 * header.rows : 0,
+                                                           has_signs ? 0 : 8 * (header.rows + 1),
+                                                           4 * header.positives,
+                                                           has_weights ? 4 * header.rows : 0,
+                                                           header.source_bytes,
+                                                           header.names_bytes,
+                                                           8 * stretch_count(header.rows)};
+  CacheLayout layout;
+  std::uint64_t at = kCachePage;
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    layout.place[section] = {.offset = at, .bytes = bytes[section]};
+    at += (bytes[section] + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
+  }
+  layout.file_bytes = at;
+  return layout;
+}
+
+std::uint64_t header_hash_of(const CacheHeader& header) {
+  return hash_block(std::as_bytes(std::span(&header, 1)).first(offsetof(CacheHeader, header_hash)));
+}
+
+SparseRows CacheLayout::rows_in(const char* file, const std::shared_ptr<const void>& owner) const {
+  return {Array<std::uint64_t>::of(array<std::uint64_t>(file, CacheSection::kStarts), owner),
+          Array<std::uint32_t>::of(array<std::uint32_t>(file, CacheSection::kRanks), owner),
+          Array<float>::of(array<float>(file, CacheSection::kValues), owner)};
+}
+
+std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index) {
+  const auto [first, count] = rows.entries_of(index * kStretchRows, kStretchRows);
+  return mix64(hash_block(bytes_of(rows.feature().subspan(first, count)))) +
+         hash_block(bytes_of(rows.value().subspan(first, count)));
+}
 
 Loaded<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadProgress* progress,
                                const OnDamage& on_damage) {
@@ -210,17 +286,23 @@ Loaded<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
   if (!file) return std::unexpected(file.error());
   const auto header = read_header(path, **file);
   if (!header) return std::unexpected(header.error());
+  if (const std::size_t size = (*file)->size(); size != header->file_bytes) {
+    return damaged(path, fmt::format("has {} of {} bytes", size, header->file_bytes));
+  }
   const MappedCache cache{*file, *header};
   for (std::size_t section = 0; section < kCacheSections; ++section) {
     if (has_row_hashes(section)) continue;
     const auto bytes = cache.array<std::byte>(CacheSection{section});
-    if (hash_bytes(bytes, threads, &progress->bytes) == header->section_hash[section]) continue;
+    progress->bytes += bytes.size();
+    if (hash_bytes(bytes, threads) == header->section_hash[section]) continue;
     const auto [offset, size] = cache.layout.place[section];
     return damaged(path, fmt::format("damaged between bytes {} and {}", offset + 1, offset + size));
   }
+  const auto forged =
+      bad_file(path, "whole, but its contents cannot be: it was not written by this program");
   if (!are_starts(cache.rows().starts(), header->nonzeros) || !cache.are_features_sound() ||
       !cache.are_labels_sound()) {
-    return bad_file(path, "whole, but its contents cannot be: it was not written by this program");
+    return forged;
   }
   const auto bad_stretch = [path](std::uint64_t index) {
     return damaged(path, fmt::format("damaged in the {} rows behind row {}", kStretchRows,
@@ -242,46 +324,65 @@ Loaded<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
     progress->bytes += 8 * header->nonzeros;
   }
   progress->rows += header->rows;
-  return cache.training_set(check);
+  TrainingSet set = cache.training_set(check);
+  if (!set.order.has_each_once()) return forged;
+  return set;
 }
 
-Dataset dataset_without_entries(const TrainingSet& set) {
-  Dataset whole = labelled_as(set, set.rows.labels());
-  const auto owner = std::make_shared<const TrainingRows>(set.rows);
-  whole.rows = {Array<std::uint64_t>::of(set.rows.unchecked().starts(), owner), {}, {}};
-  return whole;
+std::optional<std::uint64_t> cache_id(std::span<const std::byte> bytes) {
+  const auto header = read_header({}, {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  return header ? std::optional(header->header_hash) : std::nullopt;
 }
 
-Dataset dataset_of(const TrainingSet& set, unsigned threads, const RowRoom& room) {
-  constexpr std::size_t kStep = 4096;
-  const SparseRows& from = set.rows.sparse();
-  const std::vector<std::size_t> source = training_order(from.row_count());
-  std::vector<std::size_t> place(source.size());  // in the set, of each row of the source
-  for (std::size_t row = 0; row < source.size(); ++row) place[source[row]] = row;
-  Dataset whole = labelled_as(set, set.rows.labels().in_order(place));
-  const NewFile new_file = room.file_for(from.byte_count());
-  whole.rows = new_rows(from.row_count(), from.nonzero_count(), new_file);
-  const auto starts = whole.rows.starts();
-  for (std::size_t row = 0; row < place.size(); ++row) {
-    starts[row + 1] = starts[row] + from.features(place[row]).size();
+CacheImage::CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
+                       unsigned threads)
+    : row_hashes_(stretch_hashes(set.rows, threads)),
+      header_(header_of(set, feature_count, names)),
+      layout_(CacheLayout::of(header_).value()),
+      sections_(sections_of(set, names, row_hashes_)) {
+  header_.file_bytes = layout_.file_bytes;
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    assert(sections_[section].size() == layout_.place[section].bytes);
+    if (has_row_hashes(section)) continue;
+    header_.section_hash[section] = hash_bytes(sections_[section], threads);
   }
-  // Rows are read in order and written at random, so a pass writes half of the memory at most.
-  const std::size_t halves = 2 * from.byte_count() / (room.memory + 1);
-  const std::size_t passes = new_file ? std::min<std::size_t>(halves + 1, 256) : 1;
-  for (std::size_t pass = 0; pass < passes; ++pass) {
-    for_each_range(source.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
-      for (std::size_t row = first; row < last; ++row) {
-        if (source[row] * passes / source.size() != pass) continue;
-        const std::uint64_t entry = starts[source[row]];
-        // The ranks of a row are in the order of their features.
-        std::ranges::transform(from.features(row), whole.rows.feature().data() + entry,
-                               [&](std::uint32_t rank) { return set.order.feature_of(rank); });
-        std::ranges::transform(from.values(row), whole.rows.value().data() + entry,
-                               [factor = set.scale.factor](float value) { return value / factor; });
-      }
-    });
+  header_.header_hash = header_hash_of(header_);
+}
+
+void CacheImage::read(std::uint64_t offset, std::span<std::byte> out) const {
+  assert(offset + out.size() <= layout_.file_bytes);
+  std::fill(out.begin(), out.end(), std::byte{0});  // what is between the sections
+  copy_overlap(std::as_bytes(std::span(&header_, 1)), 0, offset, out);
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    copy_overlap(sections_[section], layout_.place[section].offset, offset, out);
   }
-  return whole;
+}
+
+Written CacheImage::write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const {
+  Written written;
+  for (std::string piece; written && first < last; first += piece.size()) {
+    piece.resize(std::min<std::uint64_t>(1U << 20U, last - first));
+    read(first, std::as_writable_bytes(std::span(piece)));
+    written = sink(piece);
+  }
+  return written;
+}
+
+Written write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink) {
+  const CacheImage image(set, set.feature_count, set.names, threads);
+  return image.write(0, image.file_bytes(), sink);
+}
+
+void complete_cache(const TrainingSet& set, unsigned threads, int file) {
+  const CacheImage image(set, set.feature_count, set.names, threads);
+  std::uint64_t offset = 0;
+  const auto write = [&](std::string_view piece) {
+    write_at(file, std::exchange(offset, offset + piece.size()), bytes_of(piece));
+    return Written();
+  };
+  image.write(0, kCachePage, write).value();
+  offset = image.layout()[CacheSection::kFeatures].offset;
+  image.write(offset, image.file_bytes(), write).value();
 }
 
 }  // namespace hogwild::sgd
