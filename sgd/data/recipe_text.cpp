@@ -137,6 +137,7 @@ class RecipeReader {
         column.order = DateOrder::kDayFirst;
       } else if (take_until(note, '=') == "unit") {
         column.unit = unescaped(note);
+        if (column.unit.empty()) return false;
       } else {
         return false;
       }
