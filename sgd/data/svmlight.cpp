@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::uint32_t kMaxId = 0x7fffffffU;
 constexpr std::string_view kQid = "qid:";
+constexpr const char* kWeightHint = "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
 
 const char* skip_blanks(const char* at) {
   while (*at == ' ' || *at == '\t') ++at;
@@ -122,7 +123,9 @@ class SvmlightParser {
         further.push_back(next);
       }
       at = label.end;
-      if (*at != ',') return ends_token(*at) ? at : expect(at, "a space after the label");
+      if (ends_token(*at)) return at;
+      if (*at == ',') continue;
+      return expect(at, std::string("a space after the label") + (*at == ':' ? kWeightHint : ""));
     }
   }
 
@@ -185,7 +188,8 @@ class SvmlightParser {
     id = parse_number<std::uint32_t>({at, colon}).value_or(kMaxId + 1);
     if (id >= 1 && id <= kMaxId) return colon;
     return fail(at, "feature id " + quote(at) + "; expected an id from 1 to 2147483647" +
-                        (id == 0 ? " (ids start at 1)" : ""));
+                        (id == 0 ? " (ids start at 1)" : "") +
+                        (id == 0 && std::isnan(rows_.label.back()) ? kWeightHint : ""));
   }
 
   [[gnu::noinline]] const char* refuse_value(const char* at, std::uint32_t id) {
