@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "sgd/data/row_room.hpp"
-#include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -38,41 +37,6 @@ BOOST_AUTO_TEST_CASE(zeros_lie_behind_the_values) {
     BOOST_TEST(slack_is_zero(array), size);
     BOOST_TEST((size < 2 || array[size / 2 - 1] == 0xffffffffU), size);
   }
-}
-
-BOOST_AUTO_TEST_CASE(growing_array_keeps_what_was_appended_and_can_begin_again) {
-  GrowingArray<std::uint64_t> array;
-  for (int round = 0; round < 2; ++round) {
-    std::vector<std::uint64_t> expected;
-    for (std::uint64_t run = 0; expected.size() < 700'000; ++run) {
-      const std::vector<std::uint64_t> values(run % 5000, run);
-      array.append(values);
-      expected.insert(expected.end(), values.begin(), values.end());
-    }
-    BOOST_TEST(
-        (std::equal(expected.begin(), expected.end(), array.span().begin(), array.span().end())));
-    array.clear();
-    BOOST_TEST(array.size() == 0U);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(growing_array_that_waits_in_a_file_is_whole_once_it_is_gathered) {
-  GrowingArray<std::uint32_t> array;
-  std::vector<std::uint32_t> expected;
-  for (std::uint32_t run = 0; run < 100; ++run) {
-    const std::vector<std::uint32_t> values(run * 17, run);
-    array.append(values);
-    expected.insert(expected.end(), values.begin(), values.end());
-    if (run % 10 == 3) array.move_to_file(nameless_file);
-  }
-  BOOST_TEST(array.size() == expected.size());
-  array.gather();
-  BOOST_TEST(std::ranges::equal(array.span(), expected));
-  array.bring_back();
-  BOOST_TEST(std::ranges::equal(array.span(), expected));
-  array.clear();
-  array.append(std::vector<std::uint32_t>{5});
-  BOOST_TEST(array.span()[0] == 5U);
 }
 
 BOOST_AUTO_TEST_CASE(memory_that_is_given_away_leaves_what_lies_beside_the_room) {

@@ -4,13 +4,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <span>
-#include <stdexcept>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "sgd/data/block_hash.hpp"
@@ -22,10 +19,7 @@ namespace hogwild::sgd {
 /// The bytes of a cache.
 inline std::string cache_of(const TrainingSet& set) {
   std::string bytes;
-  (void)write_cache(set, 1, [&bytes](std::string_view piece) {
-    bytes += piece;
-    return std::expected<void, std::string>();
-  });
+  write_cache(set, 1, appending_to(bytes)).value();
   return bytes;
 }
 
@@ -72,14 +66,6 @@ inline std::string with_right_hashes(std::string cache) {
           hash_bytes(std::as_bytes(std::span(cache)).subspan(place.offset, place.bytes), 1);
     }
   });
-}
-
-/// A cache in which one element of an array has another value; its hashes agree.
-inline std::string with_element(std::string cache, CacheSection section, std::size_t index,
-                                const void* value, std::size_t size) {
-  const auto layout = CacheLayout::of(header_of(cache));
-  std::memcpy(cache.data() + (*layout)[section].offset + index * size, value, size);
-  return with_right_hashes(std::move(cache));
 }
 
 inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {

@@ -2,10 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <span>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -37,10 +35,7 @@ template <class Rows>
 Outcome predict(const LinearModel& model, PredictionForm form, Rows&& rows, unsigned threads = 1) {
   Outcome outcome;
   outcome.tally = Predictor(model, form)
-                      .predict(std::forward<Rows>(rows), threads, [&](std::string_view lines) {
-                        outcome.lines += lines;
-                        return std::expected<void, std::string>();
-                      });
+                      .predict(std::forward<Rows>(rows), threads, appending_to(outcome.lines));
   return outcome;
 }
 
