@@ -29,7 +29,8 @@ using FoundEndpoints = std::expected<std::vector<boost::asio::ip::tcp::endpoint>
 /// caller nor the end of the process waits for that thread.
 boost::asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds limit);
 
-/// The same, but blocks the caller, for at most 2 seconds.
+/// The same, but blocks the caller, for at most 2 seconds. Both limits are tested in
+/// test_a_silent_name_server_holds_neither_start_nor_end.
 [[nodiscard]] FoundEndpoints look_up_now(const HostPort& at);
 
 }  // namespace hogwild::http

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-/// The parser of hosts, ports, URLs and request targets. Its errors say what was expected.
+/// The parser of hosts, ports, URLs and request targets. Its errors name what was expected.
 namespace hogwild::http {
 
 /// An address or a name, and a port. An IPv6 address is kept without its brackets.

@@ -266,8 +266,12 @@ int save(TrainJob& job, const Trained& trained, const TrainResult& result) {
     if (!written) code = complain("train", written.error(), kFailed);
   };
   if (model) check(write_model(*model, result.model, job.has_binary_model(), job.learn.threads));
+  const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
   if (report) check(report->commit(http::json_text(report_of(job, trained, result)) + "\n"));
+  if (code != kDone && is_continued) {  // A second try with the new model would count rows twice.
+    return complain("train", job.options.model.string() + " has the new model", code);
+  }
   if (code != kDone) return code;
   if (Interruption::is_wanted()) {
     const std::string saved = model ? job.options.model.string() + " has the model so far"

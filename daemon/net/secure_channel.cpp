@@ -37,7 +37,7 @@ bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t num
          add(head, nullptr) && add(request, nullptr) && add(in, out);
 }
 
-std::uint32_t epoch_of(std::uint64_t number) {
+std::uint32_t generation_of(std::uint64_t number) {
   return static_cast<std::uint32_t>(number / SecureChannel::kMessagesAKey);
 }
 
@@ -84,16 +84,16 @@ SecureChannel::RequestMark SecureChannel::mark_of(View request) {
 }
 
 SecureChannel::SealingKey SecureChannel::derive(const ClusterKey& key, std::uint64_t sender,
-                                                Lane lane, std::uint32_t epoch) const {
+                                                Lane lane, std::uint32_t generation) const {
   // Fields of fixed length, then the name: no two sets of values give the same bytes.
   std::vector<std::byte> info(14 + cluster_.size() + 1);
   info[0] = std::byte{protocol_version()};
   info[1] = static_cast<std::byte>(lane);
-  std::memcpy(info.data() + 2, &epoch, sizeof epoch);
+  std::memcpy(info.data() + 2, &generation, sizeof generation);
   std::memcpy(info.data() + 6, &sender, sizeof sender);
   std::memcpy(info.data() + 14, cluster_.data(), cluster_.size());
   info.back() = std::byte{1};  // HKDF-Expand: its first and only block
-  return {key.id, epoch, hmac_sha256(key.root, info)};
+  return {key.id, generation, hmac_sha256(key.root, info)};
 }
 
 bool SecureChannel::seal(Lane lane, Channel channel, std::uint64_t addressee, View payload,
@@ -110,7 +110,7 @@ bool SecureChannel::seal(Lane lane, Channel channel, std::uint64_t addressee, Vi
   }
   const std::uint64_t number = next_number++;
   if (!context || number % kMessagesAKey == 0) {
-    const SealingKey key = derive(keys_.front(), self_, lane, epoch_of(number));
+    const SealingKey key = derive(keys_.front(), self_, lane, generation_of(number));
     context = new_context(/*seals=*/true, &key);
   }
   const std::uint64_t tail = number << 16U | keys_.front().id;
@@ -148,9 +148,9 @@ std::expected<Opened, Refusal> SecureChannel::open(bool is_stream, View message,
     return std::unexpected(Refusal::kReplayed);
   }
   const bool has_key = past && past->key && past->key->cluster_key_id == key->id &&
-                       past->key->epoch == epoch_of(number);
+                       past->key->generation == generation_of(number);
   const SealingKey sealing_key =
-      has_key ? *past->key : derive(*key, envelope->sender, lane, epoch_of(number));
+      has_key ? *past->key : derive(*key, envelope->sender, lane, generation_of(number));
 
   const View body = message.subspan(kSealedHeadBytes, message.size() - overhead());
   if (plain_.capacity() > kBufferKept && body.size() <= kBufferKept) plain_ = Bytes();

@@ -145,7 +145,7 @@ class SecureChannel {
   using Context = std::unique_ptr<evp_cipher_ctx_st, Free>;
   struct SealingKey {
     std::uint16_t cluster_key_id;
-    std::uint32_t epoch;  ///< the upper bits of a message's number
+    std::uint32_t generation;  ///< the upper bits of a message's number
     std::array<std::byte, 32> bytes;
     ~SealingKey() { wipe(bytes); }
   };
@@ -168,7 +168,7 @@ class SecureChannel {
                           View request, Bytes& out);
   [[nodiscard]] std::expected<Opened, Refusal> open(bool is_stream, View message, View request);
   [[nodiscard]] SealingKey derive(const ClusterKey& key, std::uint64_t sender, Lane lane,
-                                  std::uint32_t epoch) const;
+                                  std::uint32_t generation) const;
 
   // Fixed after construction.
   std::string cluster_;

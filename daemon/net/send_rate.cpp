@@ -57,7 +57,7 @@ SendRate::SendRate(double most_bytes_per_second, Instant now)
     : most_(most_bytes_per_second),
       rate_(std::min(most_, kFirst)),
       news_{.kept_seconds = 0.02, .at = now},
-      // Requests come each 50 ms.
+      // Requests come every 50 ms.
       repairs_{.kept_seconds = 0.1, .at = now},
       adapted_at_(now),
       capacity_(most_) {}

@@ -265,7 +265,7 @@ void Node::end_on(int signal) {
                                 : signal == SIGHUP ? "SIGHUP"
                                                    : "SIGTERM";
   base_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
-  // Exit code 143 tells a job that its work is not done.
+  // Exit code 143 marks the work of a Kubernetes Job as not done.
   const bool is_done = base_.is_leaving || base_.options.mode == NodeMode::kIdle ||
                        base_.run().phase() == sgd::Phase::kDone;
   base_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");

@@ -105,11 +105,11 @@ class NodeBackend final : public http::Backend {
 
   Node& node_;
   NodeBase& base_;
-  struct Change {
+  struct Transition {
     std::string name;
     std::string evidence;
   };
-  std::map<std::uint64_t, Change> changes_;  ///< by short id: the last one of a member's state
+  std::map<std::uint64_t, Transition> changes_;  ///< by short id: the last one of a member's state
   /// By short id: whose datagrams a member's are, kept after its death.
   mutable std::map<std::uint64_t, sgd::OriginId> origins_;
   /// Of the test rows with this fingerprint: what status() shows of them.

@@ -42,7 +42,7 @@ class NodeTraining {
   void feed(Instant now);
   void flush(Instant now);
   void work_round(Instant now);
-  void start_segment(Instant now);
+  void start_burst(Instant now);
   void set_pace(Instant now);
   void workers_left();
   void note_waiting(Instant now);

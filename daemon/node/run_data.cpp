@@ -42,7 +42,7 @@ void note_whole_reading(const LearnOptions& learn, const std::string& obstacle,
 void RunData::load(const sgd::RunSettings& settings) {
   LearnOptions learn = node_.options.learn;
   if (learn.train.empty() || node_.options.mode == NodeMode::kIdle) {
-    // Test data alone is laid out once the run has told its feature order.
+    // Test data alone is laid out once the run's feature order is known.
     return node_.call_run(&sgd::Run::data_loaded, sgd::LocalData{});
   }
   begin([learn = std::move(learn), initial = initial_,

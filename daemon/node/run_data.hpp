@@ -16,7 +16,7 @@
 
 namespace hogwild::daemon {
 
-/// Where a node's rows come from: what the user named, what the run says how to make, or members
+/// Where a node's rows come from: what the user named, the run's synthetic source, or members
 /// that have them; and what this node gives to others. Threads: network thread only; loading has a
 /// thread of its own.
 class RunData {
@@ -75,7 +75,7 @@ class RunData {
   std::optional<Instant> loading_since_;
   std::array<std::optional<FetchedPart>, 2> fetched_;  ///< by sgd::DataPart
   std::uint32_t fetched_badly_ = 0;                    ///< times that it was no data of the run
-  LearnOptions learn_of_run_;  ///< the user's, and what the run says where that is silent
+  LearnOptions learn_of_run_;  ///< the user's options, completed by the run's
   sgd::RunId offered_run_ = 0;
   sgd::RunId laid_out_for_ = 0;  ///< run whose features data_ has, of private parts; 0 none
 };

@@ -21,7 +21,7 @@
 #include "sgd/learn/rule.hpp"
 
 /// Readers that turn the text of an option into a value. The type of the member chooses the reader,
-/// unless the option names its own. Errors say what was expected.
+/// unless the option names its own. Errors name what was expected.
 namespace hogwild::daemon {
 
 using http::parse_number;

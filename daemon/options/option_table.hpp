@@ -20,7 +20,7 @@ struct Range {
 };
 
 struct OptionSpec;
-/// Stores `text` as the value of the option. The error says what was expected.
+/// Stores `text` as the value of the option. The error names what was expected.
 using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std::string_view text,
                                                           Options&);
 

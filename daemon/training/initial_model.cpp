@@ -73,8 +73,8 @@ void for_each_known(const sgd::RunConstants& constants, const std::vector<std::u
 }
 
 /// What the first new rows show at the initial weights.
-struct Probe {
-  explicit Probe(const sgd::Weights& weights)
+struct Slopes {
+  explicit Slopes(const sgd::Weights& weights)
       : mean_square(Eigen::ArrayXd::Zero(weights.column_count())),
         sum(mean_square),
         absolute_sum(mean_square),
@@ -109,11 +109,11 @@ Eigen::ArrayXd slopes_of_classes(sgd::Loss loss, Eigen::ArrayXd score, Eigen::In
 }
 
 /// REQUIRES: the loss is one for classes.
-Probe probe_of(const sgd::Weights& weights, const sgd::Rule& rule, const sgd::TrainingRows& rows,
-               bool has_one_class_per_row) {
+Slopes measure_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
+                      const sgd::TrainingRows& rows, bool has_one_class_per_row) {
   const std::uint32_t columns = weights.column_count();
   const std::uint64_t count = std::min(rows.row_count(), kMostProbed);
-  Probe probe(weights);
+  Slopes measured(weights);
   Eigen::ArrayXd score, sign(columns), slopes(columns), class_weight(columns);
   for (std::uint64_t row = 0; row < count; ++row) {
     score = Eigen::ArrayXd::Map(weights.bias.data(), columns);
@@ -122,7 +122,7 @@ Probe probe_of(const sgd::Weights& weights, const sgd::Rule& rule, const sgd::Tr
     for (std::size_t i = 0; i < features.size(); ++i) {
       const auto value = static_cast<double>(values[i]);
       score += value * Eigen::ArrayXd::Map(&weights.w[std::size_t{features[i]} * columns], columns);
-      probe.mean_row[features[i]] += value / static_cast<double>(count);
+      measured.mean_row[features[i]] += value / static_cast<double>(count);
     }
     sign = columns == 1 ? static_cast<double>(rows.sign(row)) : -1.0;
     if (columns > 1) {
@@ -137,47 +137,48 @@ Probe probe_of(const sgd::Weights& weights, const sgd::Rule& rule, const sgd::Tr
     const double row_weight = rows.weights().empty() ? 1.0
                                                      : static_cast<double>(rows.weights()[row]) /
                                                            rows.labels().mean_weight();
-    probe.mean_square += (row_weight * class_weight * slopes).square();
+    measured.mean_square += (row_weight * class_weight * slopes).square();
     if (Eigen::Index own = 0; has_one_class_per_row && sign.maxCoeff(&own) > 0) {
       slopes = slopes_of_classes(rule.loss, score, own, slopes);
       class_weight.setConstant(class_weight[own]);
     }
     const double least = has_one_class_per_row ? score.maxCoeff() : 0.0;
-    probe.predicted += (score >= least).cast<double>() / static_cast<double>(count);
+    measured.predicted += (score >= least).cast<double>() / static_cast<double>(count);
     slopes *= row_weight * class_weight;
-    probe.sum += slopes;
-    probe.absolute_sum += slopes.abs();
-    probe.square_sum += slopes.square();
+    measured.sum += slopes;
+    measured.absolute_sum += slopes.abs();
+    measured.square_sum += slopes.square();
   }
-  probe.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
-                       sgd::unevenness_of(rows.labels());
-  return probe;
+  measured.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
+                          sgd::unevenness_of(rows.labels());
+  return measured;
 }
 
 /// The √A with which old rows resist new rows that all pull the score of `column` in one direction,
 /// as rows of one class do. 0 if the new rows are balanced. See docs/algorithm.md, "Training that
 /// continues".
-double hold_against_shift(const Probe& probe, const sgd::Weights& weights, const sgd::Rule& rule,
-                          std::uint32_t column) {
+double hold_against_shift(const Slopes& measured, const sgd::Weights& weights,
+                          const sgd::Rule& rule, std::uint32_t column) {
   // Found by trial on text and tables (bench/days.py --one-class).
   constexpr double kCurvature = 0.7;
   constexpr double kChance = 4;  // standard deviations
   constexpr double kBalanced = 0.05;
   constexpr double kFewAcross = 0.02;
-  const double pull = std::abs(probe.sum[column]) - kChance * std::sqrt(probe.square_sum[column]);
-  if (!(pull > kBalanced * probe.absolute_sum[column])) return 0;
-  const double one_sidedness = (pull / probe.absolute_sum[column] - kBalanced) / (1 - kBalanced);
+  const double pull =
+      std::abs(measured.sum[column]) - kChance * std::sqrt(measured.square_sum[column]);
+  if (!(pull > kBalanced * measured.absolute_sum[column])) return 0;
+  const double one_sidedness = (pull / measured.absolute_sum[column] - kBalanced) / (1 - kBalanced);
   // Old rows resist only near the border between classes. They do not resist a class that they
   // lack.
-  const double share = probe.predicted[column];
+  const double share = measured.predicted[column];
   const double curvature = kCurvature * std::min(1.0, std::min(share, 1 - share) / kFewAcross);
   double softness = rule.has_bias ? 1 / sgd::kBiasHold : 0;
   double most = 0x1p26;  // A and the sums need room to grow
-  for (std::size_t j = 0; j < probe.mean_row.size(); ++j) {
+  for (std::size_t j = 0; j < measured.mean_row.size(); ++j) {
     const double w = std::abs(weights.w[j * weights.column_count() + column]);
     if (w == 0) continue;  // the old rows do not have this feature
     const auto metric = static_cast<double>(rule.metric[j]);
-    softness += probe.mean_row[j] * probe.mean_row[j] / metric;
+    softness += measured.mean_row[j] * measured.mean_row[j] / metric;
     most = std::min(most, sgd::PublishedSums::kLargestSum / 8 * sgd::kSumUnit / (w * metric));
   }
   return std::min(most, one_sidedness * curvature * rule.initial_examples * softness);
@@ -190,10 +191,10 @@ std::vector<double> squared_slopes(const sgd::Weights& weights, const sgd::RunIn
   if (sgd::is_numeric(info.settings.loss)) return {1.0};
   const sgd::Rule rule = info.rule();
   const bool has_classes = weights.column_count() > 1 && !info.constants.labels.is_multilabel;
-  const Probe probe = probe_of(weights, rule, rows, has_classes);
-  std::vector<double> slopes(probe.mean_square.begin(), probe.mean_square.end());
+  const Slopes measured = measure_slopes(weights, rule, rows, has_classes);
+  std::vector<double> slopes(measured.mean_square.begin(), measured.mean_square.end());
   for (std::uint32_t c = 0; c < slopes.size() && info.settings.rows_before() > 0U; ++c) {
-    const double hold = hold_against_shift(probe, weights, rule, c);
+    const double hold = hold_against_shift(measured, weights, rule, c);
     slopes[c] = std::max(slopes[c], hold * hold / rule.initial_curvature);
   }
   return slopes;

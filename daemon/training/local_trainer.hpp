@@ -33,8 +33,8 @@ struct LocalProgress {
 
 /// Trains on one machine, with the workers of a node, but without a cluster.
 ///
-/// No worker runs between segments, so the state is exact during an evaluation. With one thread and
-/// one instruction path, the same seed gives the same bits.
+/// No worker runs between two calls of train_on(), so the state is exact during an evaluation. With
+/// one thread and one instruction path, the same seed gives the same bits.
 class LocalTrainer {
  public:
   /// Rows of `left_out` are not trained on; an epoch is a pass over the others.

@@ -35,7 +35,7 @@ class TrainingSession {
   sgd::RowQueue queue;
   sgd::Pace pace;
   std::unique_ptr<sgd::RoundBoard> rounds;  ///< of a synchronous run, in place of the queue
-  bool is_by_segments = false;  ///< a single worker without peers, whose run must be repeatable
+  bool is_in_bursts = false;  ///< a single worker without peers, whose run must be repeatable
   bool is_stopping = false;
   WorkerPool pool;  ///< last, so that it ends first
 };

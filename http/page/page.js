@@ -98,7 +98,7 @@ function draw(id, lines, format) {
   chart.update();
 }
 
-// ---- What the node says
+// ---- The node's answers
 
 /// The model that a node predicts with while it has no run.
 const servedBy = (node) => /predictions come from (?:.*\/)?(.*)/.exec(node.waiting_for)?.[1];
@@ -254,7 +254,7 @@ function showMembers(members, startedAt) {
       else if (!row.cells[column].isEqualNode(cell)) row.cells[column].replaceWith(cell);  // a link keeps the focus
     });
   });
-  for (const each of members.filter(({change}) => kChanges[change])) {  // of which a node tells the last one
+  for (const each of members.filter(({change}) => kChanges[change])) {  // a node reports only the last one
     marks.set(each.id + each.since, {x: (Date.parse(each.since) - Date.parse(startedAt)) / 1000, text: `${each.name} ${kChanges[each.change]}`,
                                      colour: each.change === "failed" ? "bad" : "soft"});
   }

@@ -17,7 +17,7 @@ inline constexpr std::size_t kHashBlock = std::size_t{1} << 20U;
 
 /// A hash of `bytes` that detects damage, but not intended changes. It is part of the cache's
 /// format.
-/// Cost: about 0.1 ns per byte from a cache.
+/// Cost: one pass over the bytes.
 [[nodiscard]] inline std::uint64_t hash_block(std::span<const std::byte> bytes) {
   constexpr std::size_t kLanes = 8;
   constexpr std::uint64_t kFactor = 0x9e3779b185ebca87U;

@@ -114,7 +114,7 @@ struct CacheLayout {
 /// The hash that belongs into `header`.
 [[nodiscard]] std::uint64_t header_hash_of(const CacheHeader& header);
 
-/// The hash of the entries of stretch `index`: kStretchRows rows. Cost: about 0.1 ns per byte.
+/// The hash of the entries of stretch `index`: kStretchRows rows.
 [[nodiscard]] std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index);
 
 /// Maps and checks a cache (`.hwd`), and returns the set that it was made of, to the bit.
@@ -126,7 +126,7 @@ struct CacheLayout {
 /// Every count, hash and index is checked before it is used: what passes is safe to train on,
 /// whoever wrote it (fuzz_test.cpp). A forged file may still name a feature twice in a row.
 /// Errors, with the reason: not a cache, of another version or byte order, cut short, damaged.
-/// Cost: one reading of the file, at about 10 GB/s per thread if it is in memory. With `on_damage`,
+/// Cost: one reading of the file. With `on_damage`,
 /// entries of rows are read and checked only when they are first used. `progress` may be null.
 [[nodiscard]] Loaded<TrainingSet> open_cache(const std::string& path, unsigned threads,
                                              LoadProgress* progress = nullptr,
@@ -150,8 +150,8 @@ void complete_cache(const TrainingSet& set, unsigned threads, int file);
 /// Views its set, which outlives it. Threads: const, any.
 class CacheImage {
  public:
-  /// `feature_count` and `names` stand in for those of the set. Cost: a hash of all rows, about
-  /// 0.1 ns per byte and thread, unless they are those of a cache.
+  /// `feature_count` and `names` stand in for those of the set. Cost: a hash of all rows,
+  /// unless they are those of a cache.
   CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
              unsigned threads);
 

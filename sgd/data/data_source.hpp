@@ -83,7 +83,6 @@ struct DataSource {
 ///
 /// A row depends on seed, part and its index alone: any number of threads gives the same rows, and
 /// a larger set begins with the smaller. Equal to what its text parses to.
-/// Cost: about 3 µs per row and thread, after 0.3 s.
 void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink);
 
 }  // namespace hogwild::sgd

@@ -87,7 +87,7 @@ struct Dataset {
   }
 };
 
-/// Returns a hash of the labels and entries of each row, without its weight. Cost: 1 ns per entry.
+/// Returns a hash of the labels and entries of each row, without its weight.
 ///
 ///   mix64(Σ over entries mix64(feature·2³² + bits of value)
 ///         + Σ over labels mix64(~(bits of label)) + entries)

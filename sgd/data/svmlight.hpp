@@ -23,7 +23,7 @@ namespace hogwild::sgd {
 ///
 /// Rows come out with ascending features, and without a fingerprint. Lines count from the beginning
 /// of `text`. Errors: the first bad line.
-/// Cost: 7 to 10 ns per entry, 20 if values are of many forms.
+/// Cost: one pass; bench/start_to_model.py measures it.
 [[nodiscard]] Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name);
 
 /// The same for a whole text. Error, too: no row.

@@ -20,7 +20,7 @@ struct TextBlocks::Packing {
 
 namespace {
 
-using Stepped = std::expected<TextBlocks::Step, std::string>;
+using Stepped = std::expected<TextBlocks::UnpackStep, std::string>;
 
 /// A stream of zlib or bzip2 that is given to `end` before it is freed.
 template <class Stream>
@@ -33,8 +33,8 @@ std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
 
 /// Runs `code` on such a stream. Returns what it returns, and the bytes that it moved.
 template <class Stream, class Code>
-std::pair<int, TextBlocks::Step> run(Stream& stream, std::string_view packed, std::span<char> room,
-                                     Code code) {
+std::pair<int, TextBlocks::UnpackStep> run(Stream& stream, std::string_view packed,
+                                           std::span<char> room, Code code) {
   const auto at_once = [](std::size_t size) {
     return static_cast<unsigned>(std::min<std::size_t>(size, 1U << 30U));
   };
@@ -81,7 +81,7 @@ TextBlocks::Unpack begin_zstd() {
     ZSTD_outBuffer out{room.data(), room.size(), 0};
     const std::size_t result = ZSTD_decompressStream(context.get(), &out, &in);
     if (ZSTD_isError(result) != 0U) return std::unexpected(ZSTD_getErrorName(result));
-    return TextBlocks::Step{in.pos, out.pos, result == 0};
+    return TextBlocks::UnpackStep{in.pos, out.pos, result == 0};
   };
 }
 

@@ -43,7 +43,7 @@ class TextBlocks {
   explicit TextBlocks(const TextSegment& segment, std::size_t block_bytes = kBlockBytes);
 
   /// The next block, or none at the end and after an error. Each ends in a line end, but for the
-  /// last perhaps. Cost: that of unpacking: gzip about 3 ns per byte of text.
+  /// last perhaps. Cost: that of unpacking.
   [[nodiscard]] std::optional<Text> next();
   /// Errors: the file cannot be read; packed data that are corrupt, end early, or are followed by
   /// something else.
@@ -55,14 +55,15 @@ class TextBlocks {
   [[nodiscard]] std::string_view beginning() { return input_.peek(4); }
 
   /// What one step of unpacking did. No progress at all means that more packed bytes are needed.
-  struct Step {
+  struct UnpackStep {
     std::size_t taken;  ///< packed bytes
     std::size_t made;   ///< unpacked bytes
     bool has_ended_member;
   };
   /// Unpacks one member (gzip), stream (bzip2) or frame (zstd), until the input, the room or the
   /// member ends. Error: how the data are corrupt, if the library knows.
-  using Unpack = std::function<std::expected<Step, std::string>(std::string_view, std::span<char>)>;
+  using Unpack =
+      std::function<std::expected<UnpackStep, std::string>(std::string_view, std::span<char>)>;
   struct Packing;
 
  private:

@@ -19,7 +19,7 @@ FAULTS = {"NodeFailed": ('hogwild_training_state{state="failed"}', "1x9"),
           "ForgedTraffic": ('hogwild_messages_refused_total{reason="forged"}', "0+1x9"),
           "Unhealthy": ("hogwild_local_health_score", "4x9"),
           "CoordinatorChanges": ("hogwild_elections_total", "0+1x9"),
-          "UploadFailed": ('hogwild_uploads_total{result="failure"}', "_x5 1x4")}  # absent until the first failure
+          "UploadFailed": ('hogwild_uploads_total{result="failure"}', "0x4 1x4")}
 
 
 def scraped(pod, values):
@@ -53,7 +53,7 @@ class Monitoring(SwarmTest):
         healthy = {name: f"{value}+0x9" for name, value in self.metrics_after_a_restart().items()}
         healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
         healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = "0x9"  # whatever this machine's load
-        self.assertEqual([alert for alert, (name, _) in FAULTS.items() if name not in healthy], ["UploadFailed"])
+        self.assertEqual([alert for alert, (name, _) in FAULTS.items() if name not in healthy], [])
         queries = [target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]") for panel in PANELS for target in panel["targets"]]
         tests = [{"input_series": scraped("a", healthy) + scraped("b", healthy),
                   "promql_expr_test": [finds("absent(ALERTS)"), *(finds(f"group({query})") for query in queries)]}]

@@ -68,7 +68,7 @@ spec:
             summary: '{{ $value }} elections in ten minutes'
             description: 'If no node was lost, the coordinator is too busy. Give the nodes more CPU.'
         - alert: HogwildUploadFailed
-          # The series begins with the first failure, so increase() would never see one.
+          # A run uploads only once, so the alert stays until the node ends.
           expr: hogwild_uploads_total{result="failure"} > 0
           labels: {severity: warning}
           annotations:
