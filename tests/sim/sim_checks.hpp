@@ -5,7 +5,6 @@
 #include <chrono>
 #include <functional>
 #include <map>
-#include <set>
 
 #include "tests/sim/sim_cluster.hpp"
 
@@ -14,6 +13,17 @@ namespace hogwild::sim {
 using namespace std::chrono_literals;
 using sgd::RunEventType;
 using std::chrono::milliseconds;
+
+/// A cluster whose founders have started.
+struct Started : SimCluster {
+  explicit Started(SimOptions options) : SimCluster(std::move(options)) { start_all(); }
+};
+
+inline void check_invariants(SimCluster& cluster) {
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    for (const auto& what : cluster.node(i).violations) BOOST_ERROR("node " << i << ": " << what);
+  }
+}
 
 inline void require_within(SimCluster& cluster, milliseconds at_most,
                            const std::function<bool()>& holds) {
@@ -38,7 +48,7 @@ inline void require_equal_end(SimCluster& cluster, milliseconds at_most,
                               bool may_have_islands = false) {
   require_within(cluster, at_most, [&] { return cluster.all_done(); });
   BOOST_TEST_CONTEXT(cluster.describe()) {
-    for (const std::string& violation : cluster.violations()) BOOST_ERROR(violation);
+    check_invariants(cluster);
     std::map<std::uint64_t, std::size_t> first_with_record;
     std::map<sgd::RunId, std::map<std::uint64_t, bool>> is_partial_by_digest;
     for (const std::size_t node : cluster.up()) {
@@ -55,7 +65,7 @@ inline void require_equal_end(SimCluster& cluster, milliseconds at_most,
       const auto has_missed_it = [&](std::size_t other) {
         return std::ranges::count(cluster.run(other).unreached(), cluster.id_of(node)) > 0;
       };
-      BOOST_TEST((cluster.most_examples(node) <= record.examples * 5 / 4 + 1000 ||
+      BOOST_TEST((cluster.node(node).most_examples <= record.examples * 5 / 4 + 1000 ||
                   cluster.find(has_missed_it)));
     }
     // If a run has several results, each of them is marked as partial.
@@ -72,25 +82,18 @@ inline void in_both_modes(SimOptions options, const std::function<void(SimCluste
   for (const bool is_sync : {false, true}) {
     BOOST_TEST_CONTEXT("seed " << options.seed << (is_sync ? ", sync" : ", async")) {
       options.is_sync = is_sync;
-      SimCluster cluster(options);
-      cluster.start_all();
+      Started cluster(options);
       test(cluster);
     }
   }
 }
 
-/// After random faults, does what an operator would do so that the run can end.
-inline void repair_by_hand(SimCluster& cluster) {
-  cluster.network().drop = std::min(cluster.network().drop, 0.2);
-  cluster.run_for(5s);                          // nodes that are leaving go
-  if (cluster.up().empty()) cluster.start({});  // several may have left at once
-  while (cluster.up().size() < cluster.network().expect) cluster.start({cluster.up().front()});
-  cluster.start({cluster.up().front()});  // possibly no survivor has data
-  // A node may have lost its only seed before it had joined.
-  for (const std::size_t node : cluster.up()) {
-    if (cluster.core(node).swim().members().counts().live() > 1) continue;
-    for (const std::size_t other : cluster.up()) cluster.join(node, other);
-  }
+/// A delta that adds 1 to the number of updates, in the name of an origin that no node has.
+inline Bytes stray_delta(SimCluster& cluster, sgd::OriginId origin) {
+  Bytes bytes;
+  const sgd::CellDelta update{sgd::SumsLayout::kExamples, 1};
+  sgd::encode_delta({cluster.run(0).info()->id, origin, 1}, {&update, 1}, bytes);
+  return bytes;
 }
 
 }  // namespace hogwild::sim

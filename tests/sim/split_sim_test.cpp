@@ -1,4 +1,5 @@
-// --split: each node reads only its share, and no row is missed, whichever nodes come or go.
+// --split and --shard: each node reads only its share, and no row is missed, whichever nodes come
+// or go.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <random>
@@ -22,13 +23,19 @@ void in_each_form(SimOptions options, const std::function<void(SimCluster&)>& te
   }
 }
 
+/// How many different rows a node trained on.
+std::size_t rows_read(SimCluster& cluster, std::size_t node) {
+  const std::vector<std::uint32_t>& counts = cluster.node(node).row_counts;
+  return counts.size() - static_cast<std::size_t>(std::ranges::count(counts, 0U));
+}
+
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(each_node_reads_its_share_and_each_row_counts_once_per_epoch_at_any_speed) {
   in_each_form({.drop = 0.05, .epochs = 3, .slow_nodes = 1}, [](SimCluster& cluster) {
     require_equal_end(cluster, 10s);
     BOOST_TEST(std::ranges::count(cluster.row_counts(), 3U) == 20'000);
-    for (const std::size_t node : cluster.up()) BOOST_TEST(cluster.rows_read(node) < 5'300U);
+    for (const std::size_t node : cluster.up()) BOOST_TEST(rows_read(cluster, node) < 5'300U);
   });
 }
 
@@ -38,7 +45,7 @@ BOOST_AUTO_TEST_CASE(survivors_keep_their_shares_and_divide_that_of_a_dead_node)
     cluster.crash(0);
     require_equal_end(cluster, 20s);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 3U);
-    for (const std::size_t node : cluster.up()) BOOST_TEST(cluster.rows_read(node) < 8'000U);
+    for (const std::size_t node : cluster.up()) BOOST_TEST(rows_read(cluster, node) < 8'000U);
   });
 }
 
@@ -47,37 +54,67 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
     require_within(cluster, 10s, [&] { return cluster.trained(0) > 500U; });
     const std::size_t late = cluster.start({1});
     require_equal_end(cluster, 10s);
-    BOOST_TEST(cluster.rows_read(late) > 2'000U);
-    BOOST_TEST(cluster.rows_read(late) < 4'300U);
+    BOOST_TEST(rows_read(cluster, late) > 2'000U);
+    BOOST_TEST(rows_read(cluster, late) < 4'300U);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 1U);
   });
 }
 
 BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
-  SimCluster cluster({.epochs = 1, .expect = 2, .is_split = true});
-  cluster.start_all();
-  cluster.hang_workers(1);
+  Started cluster({.epochs = 1, .expect = 2, .is_split = true});
+  cluster.node(1).speed = 0;
   require_equal_end(cluster, sgd::SplitPlan::kLongestStandstill + 5s);
-  BOOST_TEST(cluster.rows_read(0) == 20'000U);
+  BOOST_TEST(rows_read(cluster, 0) == 20'000U);
+}
+
+// Each node trains on its own rows alone, and the rows that go with a node are reported.
+BOOST_AUTO_TEST_CASE(private_parts_make_one_run_and_one_may_be_lost) {
+  in_both_modes(
+      {.seed = 29,
+       .drop = 0.1,
+       .rows = 10'000,
+       .features = 301,
+       .epochs = 4,
+       .expect = 3,
+       .is_sharded = true},
+      [](SimCluster& cluster) {
+        const std::size_t spectator = cluster.start({0}, /*has_data=*/false);
+        require_within(cluster, 10s, [&] {
+          return cluster.run(0).info() != nullptr && cluster.run(0).joined()->rows_missing() == 0U;
+        });
+        // The union of the parts, whoever made it.
+        BOOST_TEST(cluster.run(0).info()->constants.rows == 30'000U);
+        BOOST_TEST(cluster.run(0).info()->constants.metric.size() == 301U);
+        cluster.run_for(300ms);
+        cluster.crash(2);
+        require_within(cluster, 10s,
+                       [&] { return cluster.run(1).joined()->rows_missing() == 10'000U; });
+        require_equal_end(cluster, 60s);
+        BOOST_TEST(cluster.events(RunEventType::kPartGone).at(0).detail == "10000");
+        BOOST_TEST(cluster.trained(spectator) == 0U);
+        BOOST_TEST(cluster.examples(0) >= 120'000U);
+        // Each walked through its own rows, more than once since those of the third were missing.
+        for (const std::size_t node : {0U, 1U}) BOOST_TEST(cluster.trained(node) > 40'000U);
+        for (const std::uint32_t count : cluster.row_counts()) BOOST_TEST(count >= 4U);
+      });
 }
 
 BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
   for (const std::uint64_t seed : seeds_to_run(50)) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 draw(seed);
-      SimCluster cluster({.seed = seed,
-                          .drop = static_cast<double>(draw() % 3) / 10,
-                          .duplicate = 0.05,
-                          .reorder = 0.1,
-                          .rows = 8'000,
-                          .features = 50,
-                          .epochs = 4,
-                          .updates_per_second = 5'000,
-                          .expect = static_cast<std::uint32_t>(3 + draw() % 3),
-                          .is_sync = draw() % 2 == 0,
-                          .is_split = true,
-                          .text_segments = std::array{0U, 2U, 100U}[draw() % 3]});
-      cluster.start_all();
+      Started cluster({.seed = seed,
+                       .drop = static_cast<double>(draw() % 3) / 10,
+                       .duplicate = 0.05,
+                       .reorder = 0.1,
+                       .rows = 8'000,
+                       .features = 50,
+                       .epochs = 4,
+                       .updates_per_second = 5'000,
+                       .expect = static_cast<std::uint32_t>(3 + draw() % 3),
+                       .is_sync = draw() % 2 == 0,
+                       .is_split = true,
+                       .text_segments = std::array{0U, 2U, 100U}[draw() % 3]});
       // Some faults come during the survey. A node that goes is replaced, as --expect needs it.
       for (int fault = 0; fault < 2; ++fault) {
         cluster.run_for(std::chrono::milliseconds(100 + draw() % 800));

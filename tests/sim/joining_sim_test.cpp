@@ -1,0 +1,241 @@
+// How a run begins, and how later members get its settings, its state and its data.
+#include <boost/test/unit_test.hpp>
+#include <numeric>
+
+#include "tests/seeds.hpp"
+#include "tests/sim/sim_checks.hpp"
+
+namespace hogwild::sim {
+
+BOOST_AUTO_TEST_SUITE(joining)
+
+namespace {
+
+/// Starts a node whose user gave no flags, and which has loaded its data at once.
+void start_with_defaults(SimCluster& cluster) {
+  SimOptions& options = cluster.options();
+  options.expect = 1;
+  options.epochs = 5;
+  options.given.clear();
+  options.loading = 0s;
+  cluster.start({0});
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(expect_on_the_first_node_holds_back_the_others) {
+  SimCluster cluster(
+      {.seed = 5, .epochs = 4, .expect = 3, .given = {{"expect", "3"}, {"epochs", "4"}}});
+  cluster.start({});
+  start_with_defaults(cluster);
+  cluster.run_for(20s);
+  BOOST_TEST(cluster.events(RunEventType::kCreated).empty());
+  cluster.start({0});
+  require_equal_end(cluster, 60s);
+  BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+  BOOST_TEST(cluster.run(1).info()->settings.epochs == 4.0);
+}
+
+// The first node has the user's settings and reads text, the other has a cache at once. It may be
+// through before the first has loaded.
+BOOST_AUTO_TEST_CASE(the_first_nodes_settings_count_even_if_another_node_loads_sooner) {
+  for (const double speed : {5'000.0, 400'000.0}) {
+    Started cluster({.seed = 6,
+                     .epochs = 4,
+                     .updates_per_second = speed,
+                     .given = {{"epochs", "4"}},
+                     .loading = 3s});
+    start_with_defaults(cluster);
+    require_equal_end(cluster, 60s);
+    BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+    BOOST_TEST(cluster.run(0).info()->settings.epochs == 4.0);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_node_that_contradicts_an_older_one_is_refused_before_it_trains) {
+  Started cluster({.seed = 7, .epochs = 4, .given = {{"epochs", "4"}}, .loading = 3s});
+  cluster.options().given = {{"epochs", "5"}};
+  cluster.options().loading = 0s;
+  cluster.start({0});
+  cluster.run_for(2s);
+  BOOST_TEST(cluster.events(RunEventType::kRefused).size() == 1U);
+  BOOST_TEST(cluster.events(RunEventType::kCreated).empty());
+}
+
+BOOST_AUTO_TEST_CASE(settings_outlive_the_first_node) {
+  for (const auto life : {0ms, 5ms, 50ms, 100ms, 1000ms}) {
+    for (const auto loading : {0ms, 3000ms}) {
+      Started cluster({.seed = 8, .epochs = 40, .given = {{"epochs", "40"}}, .loading = loading});
+      start_with_defaults(cluster);
+      require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
+      cluster.run_for(life);
+      cluster.crash(0);
+      require_equal_end(cluster, 90s);
+      // Killed at once it may not have told them.
+      if (life > 5ms) BOOST_TEST(cluster.run(1).info()->settings.epochs == 40.0);
+    }
+  }
+}
+
+// With private parts no FOUNDING datagram comes, so there is none to wait for.
+BOOST_AUTO_TEST_CASE(a_founder_that_needs_a_snapshot_asks_for_it_at_once) {
+  Started cluster({.expect = 2, .is_sharded = true});
+  require_within(cluster, 2s, [&] { return cluster.run(0).info() || cluster.run(1).info(); });
+  require_within(cluster, 40ms, [&] { return cluster.all_train(); });
+}
+
+BOOST_AUTO_TEST_CASE(an_expected_member_gets_the_result_of_a_run_that_ends_before_it_has_joined) {
+  SimCluster cluster({.delay = 30ms, .rows = 100, .epochs = 1, .expect = 2});
+  cluster.start({});
+  cluster.start({0}, /*has_data=*/false);
+  require_equal_end(cluster, 10s);
+  BOOST_TEST(cluster.run(0).holders() == 2U);
+}
+
+BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
+  in_both_modes({.seed = 4, .drop = 0.05, .epochs = 12, .expect = 2}, [](SimCluster& cluster) {
+    cluster.run_for(500ms);
+    const std::size_t late = cluster.start({1});
+    require_within(cluster, 2s, [&] {
+      return cluster.trained(late) > 0 && cluster.run(late).joined()->divergence() == 0;
+    });
+    require_equal_end(cluster, 30s);
+    BOOST_TEST(cluster.examples(0) == cluster.trained_by_all());
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
+  Started cluster({.seed = 9, .expect = 2});
+  require_equal_end(cluster, 20s);
+  cluster.start({1});
+  cluster.run_for(1s);
+  require_equal_end(cluster, 5s);
+  BOOST_TEST(cluster.run(2).links().has_value());
+}
+
+// Members that know as many origins as they may would refuse its work.
+BOOST_AUTO_TEST_CASE(a_joiner_only_follows_a_run_that_has_hardly_room_for_more_origins) {
+  for (const std::uint64_t origins : {3'800U, 3'900U}) {
+    Started cluster({.seed = 3, .epochs = 3, .expect = 2});
+    require_within(cluster, 10s, [&] { return cluster.all_train(); });
+    for (sgd::OriginId origin = 1; origin.bits <= origins; ++origin.bits) {
+      for (const std::size_t to : {0U, 1U}) cluster.tell(to, 1 - to, stray_delta(cluster, origin));
+    }
+    const std::size_t joiner = cluster.start({0});
+    require_equal_end(cluster, 60s);
+    BOOST_TEST((cluster.trained(joiner) == 0) == (origins == 3'900));
+  }
+}
+
+// What a partition leaves whose sides both ended: the joiner hears of both runs all the time.
+BOOST_AUTO_TEST_CASE(a_joiner_that_hears_of_two_finished_runs_joins_one_of_them_at_once) {
+  Started cluster({.seed = 7, .expect = 3});
+  cluster.start_all();
+  require_equal_end(cluster, 20s, /*may_have_islands=*/true);
+  cluster.join(3, 0);
+  cluster.run_for(3s);
+  BOOST_TEST(cluster.run(0).info()->id != cluster.run(3).info()->id);
+  cluster.start({0});
+  BOOST_TEST(cluster.run_until([&] { return cluster.all_done(); }, 2s));
+}
+
+// A state that takes longer than a request may: it is tried again, and no other run created.
+BOOST_AUTO_TEST_CASE(a_joiner_whose_state_does_not_come_creates_no_other_run) {
+  Started cluster({.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer = 70s});
+  cluster.run_for(3s);
+  cluster.start({0});
+  cluster.run_for(250s);
+  BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+  cluster.options().transfer = 5s;
+  require_within(cluster, 150s, [&] { return cluster.run(1).info() != nullptr; });
+  BOOST_TEST(cluster.run(1).info()->id == cluster.run(0).info()->id);
+}
+
+// `sh tests/run.sh long` sets 3,072 MiB, which takes 16 GB of memory.
+BOOST_AUTO_TEST_CASE(a_large_state_arrives_over_a_link_that_breaks_on_the_way) {
+  constexpr std::uint32_t kFeatures = 1U << 20U;  // 4 MiB per column
+  const std::uint64_t mebibytes = number_in("HOGWILD_STATE_MIB", 16);
+  sgd::Snapshot saved;
+  saved.info.id = 5;
+  saved.info.settings.lambda.assign(mebibytes / 4, 1.0);
+  saved.info.constants = {.rows = 9, .positives = {4}, .metric = {}, .file_index = {}};
+  saved.info.constants.metric.assign(kFeatures, 1.0F);
+  for (std::uint32_t j = 0; j < kFeatures; ++j) saved.info.constants.file_index.push_back(j);
+  sgd::SumsImage& image = saved.state.image.sums;
+  image.scalars.resize(saved.info.layout().scalar_count());
+  image.sums.resize(saved.info.layout().sum_count());
+  std::iota(image.sums.begin(), image.sums.end(), 1);
+  const std::uint64_t digest = sgd::digest_of(image);
+
+  SimCluster cluster({.is_sealed = true});
+  cluster.start({}, /*has_data=*/false, std::move(saved));
+  cluster.start({0}, /*has_data=*/false);
+  std::uint64_t pieces = 0;
+  cluster.on_the_way = [&](std::size_t, Bytes& bytes) { pieces += bytes.size() > 100'000 ? 1 : 0; };
+  require_within(cluster, 60s, [&] { return pieces == mebibytes / 2; });
+  cluster.partition(0b01);
+  cluster.run_for(500ms);
+  cluster.heal();
+  require_within(cluster, 60s, [&] { return cluster.run(1).info() != nullptr; });
+  BOOST_TEST(cluster.run(1).replica()->digest() == digest);
+  BOOST_TEST(pieces == mebibytes + 8);  // with the run's constants, and none twice
+}
+
+// "A node that joins and names none gets the run's settings, and the data, from its peers."
+BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
+  Started cluster({.seed = 25,
+                   .drop = 0.1,
+                   .epochs = 60,
+                   .expect = 3,
+                   .data_bytes = 5'000'000,
+                   .donor_bytes_per_second = 1e6});
+  cluster.run_for(300ms);
+  const std::size_t late = cluster.start({1}, /*has_data=*/false);
+  cluster.run_for(600ms);
+  BOOST_TEST(!cluster.node(late).fetched.empty());
+  BOOST_TEST(!cluster.run(late).is_training());
+  cluster.crash(1);  // perhaps in the middle of a piece
+  require_within(cluster, 6s, [&] { return cluster.run(late).is_training(); });
+  require_equal_end(cluster, 60s);
+  BOOST_TEST(cluster.trained(late) > 0U);
+}
+
+// A donor of wrong data is asked last: three bad donors of four cost three fetches at most.
+BOOST_AUTO_TEST_CASE(a_joiner_that_gets_wrong_data_asks_other_donors) {
+  Started cluster({.seed = 13,
+                   .epochs = 20,
+                   .expect = 4,
+                   .data_bytes = 30'000,
+                   .piece_bytes = 10'000,
+                   .bad_donors = 3});
+  cluster.run_for(300ms);
+  std::vector<std::size_t> joiners;
+  for (int i = 0; i < 8; ++i) joiners.push_back(cluster.start({0}, /*has_data=*/false));
+  require_equal_end(cluster, 60s);
+  std::size_t bad = 0;
+  for (const std::size_t joiner : joiners) {
+    BOOST_TEST(cluster.trained(joiner) > 0U);
+    BOOST_TEST(cluster.node(joiner).fetched_badly <= 3U);
+    bad += cluster.node(joiner).fetched_badly;
+  }
+  BOOST_TEST(bad > 0U);
+}
+
+// The clock stands until a node brings the data again. An untrained model is no result.
+BOOST_AUTO_TEST_CASE(a_run_whose_only_data_died_waits_for_them) {
+  in_both_modes({.seed = 9, .epochs = 10, .updates_per_second = 5'000}, [](SimCluster& cluster) {
+    cluster.start({0}, false);
+    cluster.start({0}, false);
+    cluster.run_for(2s);
+    cluster.crash(0);
+    cluster.run_for(60s);
+    BOOST_TEST(cluster.events(RunEventType::kDataMissing).size() == 2U);
+    BOOST_TEST(cluster.run(1).joined()->elapsed_s(cluster.now()) < 10.0);
+    cluster.start({1});
+    require_equal_end(cluster, 90s);
+  });
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sim

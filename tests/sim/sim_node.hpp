@@ -1,0 +1,144 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "daemon/node/node_core.hpp"
+#include "sgd/learn/own_work.hpp"
+#include "sgd/learn/round_board.hpp"
+#include "sgd/learn/row_queue.hpp"
+
+namespace hogwild::sim {
+
+using daemon::Bytes;
+using daemon::Endpoint;
+using daemon::Instant;
+using daemon::NodeCore;
+using daemon::NodeOutbox;
+
+/// What the network and the processes of a simulated cluster do. Shares are of datagrams.
+struct SimOptions {
+  std::uint64_t seed = 1;
+  double drop = 0;
+  double duplicate = 0;
+  double reorder = 0;                    ///< share that is delayed by up to `reorder_by` more
+  std::chrono::microseconds delay{200};  ///< one way, plus up to as much again
+  std::chrono::milliseconds reorder_by{20};
+  std::uint64_t rows = 20'000;
+  std::uint32_t features = 300;
+  double epochs = 2;
+  double updates_per_second = 40'000;  ///< of each node
+  std::size_t slow_nodes = 0;          ///< of those started first, a quarter as fast
+  std::uint32_t expect = 1;
+  std::size_t retained_bytes = std::size_t{64} << 20U;
+  double best_epoch = 0;  ///< at which the test loss is lowest; 0: it never changes
+  std::uint64_t early_stopping = 0;
+  /// Of the training data, which nodes without any fetch from the others; 0: they go without.
+  std::uint64_t data_bytes = 0;
+  double donor_bytes_per_second = 0;
+  std::size_t piece_bytes = sgd::kPieceBytes;
+  std::size_t bad_donors = 0;  ///< nodes before this one give wrong data
+  bool is_sealed = false;      ///< all nodes have one cluster key
+  bool is_sync = false;
+  bool needs_majority = false;      ///< sync: `--quorum majority`
+  std::uint64_t round_updates = 0;  ///< sync: a round's length in updates; 0: 20 ms
+  std::uint64_t run_seed = 0;       ///< `--seed`
+  bool is_sharded = false;          ///< `rows` are those of each node's private part
+  bool is_split = false;
+  bool has_numbers = false;                    ///< `--loss squared`
+  std::uint32_t text_segments = 0;             ///< of split text, which nodes survey; 0: a cache
+  std::map<std::string, std::string> given{};  ///< what the user gave to nodes that start now
+  std::chrono::milliseconds loading{0};        ///< how long these take to load their data
+  std::chrono::milliseconds loss_interval{200};
+  std::chrono::milliseconds evaluation{3};        ///< how long one takes
+  std::chrono::milliseconds final_evaluation{3};  ///< the same, of all rows
+  std::chrono::milliseconds transfer{0};          ///< how long an answer of 1 kB or more takes
+  std::chrono::milliseconds upload{10};           ///< how long it takes
+  std::size_t tested = 1000;                      ///< nodes from this one on have no test data
+};
+
+inline constexpr std::uint16_t kGossipPort = 7420;
+inline constexpr std::uint16_t kDataPort = 7422;
+inline constexpr std::chrono::milliseconds kFlushInterval{5};
+
+inline Endpoint endpoint_of(std::size_t node, std::uint16_t port = kGossipPort) {
+  return Endpoint::v4(
+      {10, 0, static_cast<std::uint8_t>(node >> 8U), static_cast<std::uint8_t>(node & 0xffU)},
+      port);
+}
+
+/// One simulated process: a production NodeCore, with stand-ins for its data and its workers.
+///
+/// The workers take rows from the production queue at a given rate, and add random integers to the
+/// production OwnWork.
+class SimNode {
+ public:
+  SimNode(const SimOptions& options, std::size_t index, bool must_meet_peer,
+          std::mt19937_64& random, Instant now);
+
+  /// What it has loaded. With `share`, it has surveyed that share of split text.
+  [[nodiscard]] sgd::LocalData data(sgd::SurveyShare share = {}) const;
+  /// Offers its data to the run that it has joined, or begins to fetch them.
+  void share_data(Instant now);
+  /// Stores and checks a piece of fetched data. Loads the data after the last piece.
+  void store(const sgd::Arrival& piece, Instant now, NodeOutbox& out);
+  void start_workers() { workers_.emplace(core.run().info()->layout()); }
+  void stop_workers(Instant now, sgd::RunOutbox& out);
+  /// Trains for one flush interval, publishes the work and releases more rows.
+  void work(Instant now, NodeOutbox& out);
+  /// Checks that phase, round and border never fall within a run. Returns true in a new round.
+  bool check_progress();
+
+  NodeCore core;
+
+  // Set by the cluster and by tests.
+  bool is_up = true;
+  bool has_data = false;
+  double speed = 1;  ///< of its workers; 0: they hang, while the node goes on answering
+  Instant stalled_until{};
+
+  // What happened to it.
+  std::uint64_t trained = 0;              ///< updates of its workers, published or not
+  std::vector<std::uint32_t> row_counts;  ///< how often they trained on each row
+  std::uint64_t most_examples = 0;        ///< by rounds: of its state, before its run stopped
+  Bytes fetched;
+  std::size_t fetched_badly = 0;  ///< how often `fetched` was not the run's data
+  std::vector<std::string> violations;
+
+ private:
+  struct Workers {
+    explicit Workers(const sgd::SumsLayout& layout) : own(layout) {}
+
+    sgd::OwnWork own;
+    sgd::RowQueue queue{1024};
+    sgd::RoundBoard board{1, [] {}};
+    bool has_begun_round = false;
+  };
+  struct Progress {
+    sgd::RunId run = 0;
+    sgd::Phase phase = sgd::Phase::kNoRun;
+    std::uint64_t round = 0;
+    std::uint64_t border = 0;
+  };
+
+  void train();
+  void train_round();
+  void learn(sgd::RowRange rows);
+  void require(bool holds, const char* otherwise) {
+    if (!holds) violations.emplace_back(otherwise);
+  }
+
+  const SimOptions& options_;
+  std::size_t index_;
+  std::mt19937_64& random_;
+  std::optional<Workers> workers_;
+  double allowance_ = 0;  ///< rows that the workers have time for
+  Progress progress_;
+};
+
+}  // namespace hogwild::sim
