@@ -1,5 +1,4 @@
 // The small parts: timers, queues, orders.
-#include <bit>
 #include <boost/test/unit_test.hpp>
 #include <set>
 
@@ -18,18 +17,19 @@ using namespace std::chrono_literals;
 
 namespace {
 
-std::vector<std::uint64_t> subjects(std::span<const std::byte> gossip) {
-  std::vector<std::uint64_t> subjects;
-  const auto packet = decode_packet(gossip);
-  for (const Claim& claim : packet->claims) subjects.push_back(claim.subject);
-  return subjects;
+/// The claims that `queue` puts into a packet of at most `bytes`.
+std::vector<Claim> next_claims(RumorQueue& queue, std::size_t bytes, std::uint32_t sends,
+                               std::uint64_t except = 0) {
+  auto packet = encode(Packet{.type = PacketType::kGossip});
+  queue.fill(packet, bytes, sends, except);
+  return decode_packet(packet)->claims;
 }
-
-std::vector<std::byte> gossip_header() { return encode(Packet{.type = PacketType::kGossip}); }
 
 }  // namespace
 
-BOOST_AUTO_TEST_SUITE(round_trip)
+BOOST_AUTO_TEST_SUITE(parts)
+
+// ── Round trips ──
 
 BOOST_AUTO_TEST_CASE(unmeasured_member_gets_the_longest_timeout) {
   BOOST_CHECK(RoundTrip().timeout(30ms, 300ms) == 300ms);
@@ -47,12 +47,9 @@ BOOST_AUTO_TEST_CASE(timeout_is_smoothed_plus_four_deviations_within_bounds) {
   BOOST_CHECK(*rtt.smoothed() == 41ms);
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(suspicion)
+// ── Suspicion ──
 
 // Lifeguard: max - (max - min) * log(C + 1) / log(K + 1), C confirmations beyond the first accuser.
-// Lifeguard: the more members agree on a suspicion, the sooner it ends.
 BOOST_AUTO_TEST_CASE(deadline_falls_with_the_logarithm_of_confirmations) {
   Suspicion suspicion(kTestStart, {.at_least = 2s, .at_most = 8s, .confirmations = 3});
   BOOST_CHECK(suspicion.deadline() == kTestStart + 8s);
@@ -61,12 +58,6 @@ BOOST_AUTO_TEST_CASE(deadline_falls_with_the_logarithm_of_confirmations) {
   suspicion.set_accusers(4);
   BOOST_CHECK(suspicion.deadline() == kTestStart + 2s);
   suspicion.set_accusers(1);
-  BOOST_CHECK(suspicion.deadline() == kTestStart + 2s);
-}
-
-BOOST_AUTO_TEST_CASE(with_nobody_left_to_confirm_the_minimum_holds) {
-  Suspicion suspicion(kTestStart, {.at_least = 2s, .at_most = 8s, .confirmations = 3});
-  suspicion.limit_confirmations(0);
   BOOST_CHECK(suspicion.deadline() == kTestStart + 2s);
 }
 
@@ -79,9 +70,7 @@ BOOST_AUTO_TEST_CASE(postponing_wins_over_hastening) {
   BOOST_CHECK(suspicion.deadline() == kTestStart + 1s);
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(local_health)
+// ── Local health ──
 
 BOOST_AUTO_TEST_CASE(score_stays_within_its_bounds_and_scales_times) {
   LocalHealth health;
@@ -97,69 +86,34 @@ BOOST_AUTO_TEST_CASE(score_stays_within_its_bounds_and_scales_times) {
   BOOST_TEST(health.score() == LocalHealth::kMaxScore - 1);
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(rumor_queue)
+// ── Rumor queue ──
 
 BOOST_AUTO_TEST_CASE(newer_rumor_about_a_subject_replaces_the_older) {
   RumorQueue queue;
   queue.put(alive_claim(3, 0));
   queue.put(dead_claim(3, 0));
-  BOOST_TEST(queue.size() == 1U);
-  auto packet = gossip_header();
-  BOOST_TEST(queue.fill(packet, 1340, 10) == 1U);
-  BOOST_CHECK(decode_packet(packet)->claims[0] == dead_claim(3, 0));
-}
-
-BOOST_AUTO_TEST_CASE(least_sent_rumors_go_first_and_newest_first_among_them) {
-  RumorQueue queue;
-  queue.put(left_claim(1));
-  auto first = gossip_header();
-  queue.fill(first, 1340, 10);
-  queue.put(left_claim(2));
-  queue.put(left_claim(3));
-  auto packet = gossip_header();
-  queue.fill(packet, 1340, 10);
-  const std::vector<std::uint64_t> expected = {3, 2, 1};
-  BOOST_TEST(subjects(packet) == expected, boost::test_tools::per_element());
+  BOOST_CHECK(next_claims(queue, 1340, 10) == std::vector{dead_claim(3, 0)});
 }
 
 // "... propagated via piggybacking on ping messages and acknowledgments" (SWIM, abstract).
-BOOST_AUTO_TEST_CASE(packet_is_filled_to_its_bound_and_no_further) {
+BOOST_AUTO_TEST_CASE(packet_is_filled_with_the_least_sent_rumors_and_the_newest_among_them) {
   RumorQueue queue;
-  for (std::uint64_t i = 1; i <= 10; ++i) queue.put(left_claim(i));  // 13 bytes each
-  auto packet = gossip_header();
-  BOOST_TEST(queue.fill(packet, 1 + 4 * 13 + 12, 10) == 4U);
-  BOOST_TEST(packet.size() == 1U + 4 * 13);
-  auto next = gossip_header();
-  queue.fill(next, 1 + 6 * 13, 10);
-  for (const std::uint64_t subject : subjects(next)) {
-    for (const std::uint64_t before : subjects(packet)) BOOST_TEST(subject != before);
-  }
+  for (std::uint64_t i = 1; i <= 3; ++i) queue.put(left_claim(i));  // 13 bytes each
+  BOOST_CHECK(
+      (next_claims(queue, 1 + 2 * 13 + 12, 10) == std::vector{left_claim(3), left_claim(2)}));
+  queue.put(left_claim(4));
+  BOOST_CHECK((next_claims(queue, 1 + 2 * 13, 10) == std::vector{left_claim(4), left_claim(1)}));
 }
 
-BOOST_AUTO_TEST_CASE(rumor_leaves_after_its_last_sending) {
+BOOST_AUTO_TEST_CASE(rumor_leaves_after_its_last_sending_and_an_excepted_one_waits) {
   RumorQueue queue;
   queue.put(left_claim(1));
-  for (int i = 0; i < 3; ++i) {
-    BOOST_TEST(!queue.empty());
-    auto packet = gossip_header();
-    queue.fill(packet, 1340, 3);
-  }
+  BOOST_TEST(next_claims(queue, 1340, 3, /*except=*/1).empty());
+  for (int i = 0; i < 3; ++i) BOOST_TEST(next_claims(queue, 1340, 3, /*except=*/2).size() == 1U);
   BOOST_TEST(queue.empty());
 }
 
-BOOST_AUTO_TEST_CASE(excepted_subject_is_left_for_later) {
-  RumorQueue queue;
-  queue.put(left_claim(1));
-  auto packet = gossip_header();
-  BOOST_TEST(queue.fill(packet, 1340, 1, 1) == 0U);
-  BOOST_TEST(queue.fill(packet, 1340, 1, 2) == 1U);
-}
-
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(burials)
+// ── Burials ──
 
 BOOST_AUTO_TEST_CASE(oldest_makes_room_and_pruned_ones_are_gone) {
   Burials burials;
@@ -176,20 +130,13 @@ BOOST_AUTO_TEST_CASE(oldest_makes_room_and_pruned_ones_are_gone) {
   BOOST_TEST(burials.find(10) != nullptr);
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(probe_order)
+// ── Probe order ──
 
 namespace {
 
 MemberTable table_of(std::uint64_t members) {
   MemberTable table(test_profile(100), kTestStart);
-  for (std::uint64_t i = 1; i <= members; ++i) {
-    Member member;
-    member.profile = test_profile(i);
-    member.probe_turn = kTestStart;
-    table.add(std::move(member));
-  }
+  for (std::uint64_t i = 1; i <= members; ++i) table.add(test_member(i));
   return table;
 }
 
@@ -221,16 +168,10 @@ BOOST_AUTO_TEST_CASE(who_was_heard_waits_and_who_is_over_is_not_asked) {
   BOOST_TEST(next_to_probe(table, random) == 4U);
   table.find(4)->probe_turn = kTestStart + 3s;
   BOOST_TEST(next_to_probe(table, random) == 1U);
-}
-
-BOOST_AUTO_TEST_CASE(node_alone_probes_nobody) {
-  RandomEngine random(1);
   BOOST_TEST(next_to_probe(table_of(0), random) == 0U);
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(relays)
+// ── Relays ──
 
 BOOST_AUTO_TEST_CASE(silent_target_gets_a_second_ping_and_the_asker_a_nack) {
   Relays relays;
@@ -264,9 +205,7 @@ BOOST_AUTO_TEST_CASE(requests_beyond_the_bound_are_refused) {
   BOOST_TEST(!relays.add({.sequence = 1000}));
 }
 
-BOOST_AUTO_TEST_SUITE_END()
-
-BOOST_AUTO_TEST_SUITE(counters)
+// ── Counters ──
 
 BOOST_AUTO_TEST_CASE(round_trips_fall_into_the_bucket_whose_bound_is_not_below) {
   RttHistogram histogram;

@@ -5,6 +5,8 @@
 #include <set>
 #include <sstream>
 
+#include "tests/membership/test_members.hpp"
+
 namespace hogwild::membership::sim {
 
 namespace {
@@ -13,14 +15,10 @@ std::uint64_t mix(std::uint64_t trace, std::uint64_t value) {
   return (trace ^ value) * 0x9e3779b97f4a7c15U + (trace >> 29U);
 }
 
-/// Since the start of the simulation, which is an hour after the clock's epoch.
-double seconds(Instant time) {
-  return std::chrono::duration<double>(time.time_since_epoch()).count() - 3600;
-}
+double seconds(Instant time) { return std::chrono::duration<double>(time - kTestStart).count(); }
 
-/// With the daemon's envelope around it, sealed.
-constexpr std::size_t kEnvelopeBytes = 48;
-constexpr std::size_t kMostPacketBytes = 1232;
+// With the daemon's sealed envelope of 48 bytes, a packet fits into what every IPv6 path takes.
+static_assert(kMaxPayloadBytes + 48 <= 1232);
 /// A live process that can be reached is held dead no longer: the dead are asked in turns, four
 /// each 7.5 to 12.5 s, and under loss some questions are in vain.
 constexpr Duration kBuriedAtMost = std::chrono::seconds(60);
@@ -36,10 +34,7 @@ Endpoint endpoint_of(std::uint16_t address) {
 }  // namespace
 
 SimCluster::SimCluster(SimOptions options)
-    : options_(options),
-      random_(options.seed),
-      now_(Instant{} + std::chrono::hours(1)),
-      next_burial_check_(now_) {}
+    : options_(options), random_(options.seed), now_(kTestStart), next_burial_check_(now_) {}
 
 SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t address) {
   Node node;
@@ -70,11 +65,6 @@ void SimCluster::start_many(std::size_t count) {
   }
 }
 
-void SimCluster::join(NodeIndex node, NodeIndex peer) {
-  const Endpoint seed = nodes_[peer].endpoint;
-  step(node, [this, node, seed](Swim& swim, Outbox& out) { swim.join(seed, local(node), out); });
-}
-
 void SimCluster::kill(NodeIndex node) {
   nodes_[node].life = Life::kGone;
   nodes_[node].waiting.clear();
@@ -97,25 +87,14 @@ void SimCluster::resume(NodeIndex node) {
   const bool notices = woken.life == Life::kSuspended && notices_sleep_;
   woken.life = Life::kRunning;
   woken.timer = kNever;
-  if (notices) step(node, [this, node](Swim& swim, Outbox& out) { swim.woke(local(node), out); });
-  if (woken.swim->next_deadline() <= local(node)) {
-    step(node, [this, node](Swim& swim, Outbox& out) { swim.on_tick(local(node), out); });
-  }
+  if (notices) call(node, &Swim::woke);
+  if (woken.swim->next_deadline() <= local(node)) call(node, &Swim::on_tick);
   while (!woken.waiting.empty()) {
     const auto what = std::move(woken.waiting.front());
     woken.waiting.pop_front();
     what();
   }
   arm(node);
-}
-
-void SimCluster::leave(NodeIndex node) {
-  step(node, [this, node](Swim& swim, Outbox& out) { swim.leave(local(node), out); });
-}
-
-void SimCluster::set_meta(NodeIndex node, std::vector<std::byte> meta) {
-  step(node,
-       [this, node, meta](Swim& swim, Outbox& out) { swim.set_meta(meta, local(node), out); });
 }
 
 void SimCluster::split(NodeIndex first_of_other_side) {
@@ -149,19 +128,14 @@ bool SimCluster::run_until(const std::function<bool()>& holds, Duration at_most)
   const Instant end = now_ + at_most;
   while (violation_.empty()) {
     if (holds()) return true;
-    if (queue_.empty() || queue_.top().at > end) break;
-    const Happening next = queue_.top();
-    queue_.pop();
-    now_ = next.at;
-    next.what();
+    if (agenda_.empty() || agenda_.begin()->first > end) break;
+    const auto next = agenda_.extract(agenda_.begin());
+    now_ = next.key();
+    next.mapped()();
     if (next_burial_check_ <= now_) check_burials();
   }
   if (violation_.empty()) now_ = end;
   return false;
-}
-
-void SimCluster::at(Instant time, std::function<void()> what) {
-  queue_.push({time, ++order_, std::move(what)});
 }
 
 void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step) {
@@ -180,14 +154,8 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>&
 
 void SimCluster::carry_out(NodeIndex node, Outbox& out) {
   for (const MemberEvent& event : out.events) note(node, event);
-  for (const Datagram& datagram : out.datagrams) {
-    if (datagram.bytes.size() > kMaxPayloadBytes ||
-        datagram.bytes.size() + kEnvelopeBytes > kMostPacketBytes) {
-      fail(node, "packet too long");
-    }
-    if (datagram.to_id == 0) fail(node, "a packet for nobody in particular");
-    send(node, datagram);
-  }
+  if (const auto what = broken_invariant(*nodes_[node].swim, out); !what.empty()) fail(node, what);
+  for (const Datagram& datagram : out.datagrams) send(node, datagram);
   for (const StreamRequest& request : out.streams) open_stream(node, request);
 }
 
@@ -202,10 +170,7 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
         const bool is_for_it = datagram.to_id == nodes_[*to].id;  // the envelope says so
         if (is_for_it && !is_cut(from, *to)) deliver(from, *to, datagram.bytes);
       } else if (options_.has_icmp) {
-        const Endpoint unreachable = datagram.to;
-        step(from, [this, from, unreachable](Swim& swim, Outbox& out) {
-          swim.on_port_unreachable(unreachable, local(from), out);
-        });
+        call(from, &Swim::on_port_unreachable, datagram.to);
       }
     });
   }
@@ -254,11 +219,8 @@ void SimCluster::serve_stream(NodeIndex from, NodeIndex to, const StreamRequest&
     }
     if (is_cut(to, from) || is_cut(from, to)) return;
     at(now_ + draw_stream_delay(), [this, from, request, reply] {
-      if (reply.empty()) {
-        end_stream(from, request.token, std::unexpected(StreamFailure::kClosed));
-      } else {
-        end_stream(from, request.token, reply);
-      }
+      if (!reply.empty()) return end_stream(from, request.token, reply);
+      end_stream(from, request.token, std::unexpected(StreamFailure::kClosed));
     });
   });
 }
@@ -266,13 +228,7 @@ void SimCluster::serve_stream(NodeIndex from, NodeIndex to, const StreamRequest&
 void SimCluster::end_stream(NodeIndex client, StreamToken token,
                             std::expected<std::vector<std::byte>, StreamFailure> reply) {
   if (open_streams_.erase({client, token}) == 0) return;
-  step(client, [this, client, token, reply](Swim& swim, Outbox& out) {
-    if (reply) {
-      swim.on_stream_reply(token, std::span<const std::byte>(*reply), local(client), out);
-    } else {
-      swim.on_stream_reply(token, std::unexpected(reply.error()), local(client), out);
-    }
-  });
+  call(client, &Swim::on_stream_reply, token, reply);
 }
 
 void SimCluster::arm(NodeIndex index) {
@@ -287,7 +243,7 @@ void SimCluster::arm(NodeIndex index) {
       return;
     }
     nodes_[index].timer = kNever;
-    step(index, [this, index](Swim& swim, Outbox& out) { swim.on_tick(local(index), out); });
+    call(index, &Swim::on_tick);
     if (nodes_[index].swim->next_deadline() <= local(index))
       fail(index, "a tick left something due");
   });
@@ -306,7 +262,7 @@ void SimCluster::note(NodeIndex node, const MemberEvent& event) {
 
 void SimCluster::note_claims(NodeIndex node, std::uint64_t sender,
                              const std::vector<Claim>& claims) {
-  // Who has left believes nothing any more, and nobody believes doubt of a suspect's.
+  // A node that has left believes nothing any more. No node believes the accusations of a suspect.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
   if (has_left || sender == nodes_[node].id) return;
   const Member* source = nodes_[node].swim->members().find(sender);
@@ -327,7 +283,6 @@ void SimCluster::note_claims(NodeIndex node, std::uint64_t sender,
 void SimCluster::check(NodeIndex index) {
   Node& node = nodes_[index];
   const MemberTable& table = node.swim->members();
-  MemberCounts counts;
   for (const Member& member : table.all()) {
     const std::uint64_t id = member.short_id();
     const std::uint64_t now_believed = strength(member.state, member.incarnation);
@@ -340,23 +295,16 @@ void SimCluster::check(NodeIndex index) {
       fail(index, "a stronger claim was not believed" + about + ": " +
                       std::to_string(now_believed) + " < " + std::to_string(seen->second));
     }
-    const bool is_suspect = member.state == MemberState::kSuspect;
-    if (is_suspect == member.suspected_by.empty()) fail(index, "accusers do not fit state" + about);
     if (member.is_self != (id == node.id)) fail(index, "self is somebody else");
     const auto owner = process_with(id);
     if (owner && member.incarnation > nodes_[*owner].swim->members().self().incarnation) {
       fail(index, "an incarnation that its owner never had" + about);
     }
-    counts.alive += member.state == MemberState::kAlive ? 1 : 0;
-    counts.suspect += is_suspect ? 1 : 0;
-  }
-  if (counts.alive != table.counts().alive || counts.suspect != table.counts().suspect) {
-    fail(index, "counts do not fit rows");
   }
   const Swim::Load load = node.swim->load();
-  const bool is_bounded =
-      load.rumors <= table.size() + load.burials + 1 && load.streams <= 4 * table.size() + 64 &&
-      load.burials <= Burials::kMaxBurials && table.size() <= options_.config.max_members;
+  const bool is_bounded = load.rumors <= table.size() + load.burials + 1 &&
+                          load.streams <= 4 * table.size() + 64 &&
+                          load.burials <= Burials::kMaxBurials;
   if (!is_bounded) fail(index, "more is kept than is allowed");
 }
 

@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <queue>
 #include <random>
 #include <set>
 #include <string>
@@ -35,7 +34,7 @@ struct SimOptions {
   bool has_icmp = false;      // ... and UDP with port unreachable
 };
 
-/// N production Swims in one thread on a seeded network: a priority queue of (time, what happens).
+/// N production Swims in one thread on a seeded network, under simulated time.
 ///
 /// Invariants are checked after every step of a node: nobody believes less than it has seen,
 /// incarnations are their owners', packets fit, memory is bounded; and each second that nobody
@@ -53,7 +52,7 @@ class SimCluster {
   NodeIndex start(const std::string& name, std::uint16_t address);
   /// start("n<i>", i) for `count` new addresses, each joining the first, all at once.
   void start_many(std::size_t count);
-  void join(NodeIndex node, NodeIndex peer);
+  void join(NodeIndex node, NodeIndex peer) { call(node, &Swim::join, nodes_[peer].endpoint); }
   void kill(NodeIndex node);
   /// SIGSTOP: packets wait in its sockets, timers do not run.
   void stall(NodeIndex node);
@@ -66,10 +65,17 @@ class SimCluster {
   void set_notices_sleep(bool notices) { notices_sleep_ = notices; }
   /// What start() takes for the time of day is so far off, from now on.
   void set_wall_clock_error(Duration error) { wall_clock_error_ = error; }
-  void leave(NodeIndex node);
-  void set_meta(NodeIndex node, std::vector<std::byte> meta);
+  void leave(NodeIndex node) { call(node, &Swim::leave); }
+  void set_meta(NodeIndex node, std::vector<std::byte> meta) { call(node, &Swim::set_meta, meta); }
   /// Drops what goes from one to the other, UDP and TCP.
   void cut(NodeIndex from, NodeIndex to) { cuts_.insert({from, to}); }
+  /// Drops what all others send to `node` (deaf), or what it sends to them (mute).
+  void make_deaf(NodeIndex node) {
+    for (NodeIndex other = 0; other < size(); ++other) cut(other, node);
+  }
+  void make_mute(NodeIndex node) {
+    for (NodeIndex other = 0; other < size(); ++other) cut(node, other);
+  }
   /// Cuts off both ways those below `first_of_other_side` from the others.
   void split(NodeIndex first_of_other_side);
   /// Cuts the link both ways and mends it again, in turns, until healed.
@@ -109,14 +115,6 @@ class SimCluster {
   [[nodiscard]] std::string describe() const;
 
  private:
-  struct Happening {
-    Instant at;
-    std::uint64_t order = 0;
-    std::function<void()> what;
-    bool operator>(const Happening& other) const {
-      return std::pair(at, order) > std::pair(other.at, other.order);
-    }
-  };
   struct Node {
     std::unique_ptr<Swim> swim;
     std::string name;
@@ -134,9 +132,14 @@ class SimCluster {
     std::map<NodeIndex, Instant> buried;  // since when it holds a reachable process dead
   };
 
-  void at(Instant time, std::function<void()> what);
+  void at(Instant time, std::function<void()> what) { agenda_.emplace(time, std::move(what)); }
   /// Runs `step` on a node now, or once it is resumed, and then carries out its outbox.
   void step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step);
+  /// A step that calls `swim.function(arguments..., now, outbox)`.
+  void call(NodeIndex node, auto function, auto... arguments) {
+    step(node,
+         [=, this](Swim& swim, Outbox& out) { (swim.*function)(arguments..., local(node), out); });
+  }
   void carry_out(NodeIndex node, Outbox& out);
   void send(NodeIndex from, const Datagram& datagram);
   void deliver(NodeIndex from, NodeIndex to, const std::vector<std::byte>& bytes);
@@ -165,8 +168,7 @@ class SimCluster {
   SimOptions options_;
   std::mt19937_64 random_;
   Instant now_;
-  std::uint64_t order_ = 0;
-  std::priority_queue<Happening, std::vector<Happening>, std::greater<>> queue_;
+  std::multimap<Instant, std::function<void()>> agenda_;  ///< equal times in the order of arrival
   std::vector<Node> nodes_;
   std::set<std::pair<NodeIndex, NodeIndex>> cuts_;
   std::uint64_t heals_ = 0;

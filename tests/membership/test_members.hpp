@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "membership/member.hpp"
+#include "membership/swim.hpp"
 
 namespace hogwild::membership {
 
@@ -58,5 +58,32 @@ inline Claim left_claim(std::uint64_t number, std::uint32_t incarnation = 0) {
 }
 
 inline constexpr Instant kTestStart = Instant{} + std::chrono::hours(1);
+
+inline Member test_member(std::uint64_t number) {
+  Member member;
+  member.profile = test_profile(number);
+  member.since = member.probe_turn = kTestStart;
+  return member;
+}
+
+/// Returns the first broken invariant of a node's table and of what it sends, or an empty text.
+inline std::string broken_invariant(const Swim& swim, const Outbox& out) {
+  for (const Datagram& datagram : out.datagrams) {
+    if (datagram.bytes.size() > kMaxPayloadBytes) return "a packet is too long";
+    if (datagram.to_id == 0) return "a packet has no receiver";
+  }
+  const MemberTable& table = swim.members();
+  if (table.size() > swim.config().max_members) return "too many members";
+  MemberCounts counts;
+  for (const Member& member : table.all()) {
+    const bool is_suspect = member.state == MemberState::kSuspect;
+    if (is_suspect == member.suspected_by.empty()) return "accusers do not fit the state";
+    if (member.suspected_by.size() > kMaxAccusations) return "too many accusers";
+    counts.alive += member.state == MemberState::kAlive ? 1 : 0;
+    counts.suspect += is_suspect ? 1 : 0;
+  }
+  const bool fit = counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
+  return fit ? "" : "counts do not fit rows";
+}
 
 }  // namespace hogwild::membership

@@ -1,0 +1,124 @@
+#pragma once
+
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <utility>
+#include <vector>
+
+#include "tests/membership/test_members.hpp"
+
+namespace hogwild::membership {
+
+using namespace std::chrono_literals;
+
+/// Node 1, whose network is the test.
+struct OneNode {
+  Outbox out;
+  Instant now = kTestStart;
+  Swim swim;
+
+  /// With the members 2 to `last`, and nothing left to tell.
+  explicit OneNode(std::uint64_t last = 1, std::uint64_t seed = 1)
+      : swim(SwimConfig{}, test_profile(1), seed, kTestStart) {
+    for (std::uint64_t i = 2; i <= last; ++i) gossip(i, {alive_claim(i)});
+    if (last > 1) settle();
+  }
+
+  void receive(std::uint64_t sender, const Packet& packet) {
+    swim.on_packet(test_profile(sender).gossip, sender, encode(packet), now, out);
+  }
+  void gossip(std::uint64_t sender, std::vector<Claim> claims) {
+    receive(sender, {.type = PacketType::kGossip, .claims = std::move(claims)});
+  }
+
+  void settle() {
+    for (int i = 0; i < 40; ++i) {
+      now += 50ms;
+      swim.on_tick(now, out);
+      answer_pings();
+    }
+    out.clear();
+  }
+  /// Acks whatever pings are in the outbox, with the same digest.
+  void answer_pings() {
+    const Outbox sent = std::exchange(out, {});
+    for (const Datagram& datagram : sent.datagrams) {
+      const auto packet = decode_packet(datagram.bytes);
+      if (packet->type != PacketType::kPing) continue;
+      receive(datagram.to_id, {.type = PacketType::kAck,
+                               .sequence = packet->sequence,
+                               .digest = swim.members().view_digest()});
+    }
+  }
+  void tick_to_deadline() {
+    now = std::max(now, swim.next_deadline());
+    swim.on_tick(now, out);
+  }
+  std::vector<Packet> sent(PacketType type) const {
+    std::vector<Packet> packets;
+    for (const Datagram& datagram : out.datagrams) {
+      auto packet = decode_packet(datagram.bytes);
+      if (packet->type == PacketType::kPing) packet->target = datagram.to_id;
+      if (packet->type == type) packets.push_back(*packet);
+    }
+    return packets;
+  }
+  /// Lets time pass until a packet of this type is in the outbox. Returns the first one.
+  Packet await(PacketType type) {
+    while (sent(type).empty()) tick_to_deadline();
+    return sent(type)[0];
+  }
+  /// The one packet of this type that was sent.
+  Packet only(PacketType type) const {
+    BOOST_TEST_REQUIRE(sent(type).size() == 1U);
+    return sent(type)[0];
+  }
+
+  /// The one stream that was opened.
+  StreamRequest only_stream() const {
+    BOOST_TEST_REQUIRE(out.streams.size() == 1U);
+    return out.streams[0];
+  }
+
+  /// Lets a probe go unanswered until it tries TCP. Returns that stream.
+  StreamRequest tcp_probe() {
+    while (out.streams.empty()) tick_to_deadline();
+    return out.streams[0];
+  }
+
+  void fail(const StreamRequest& request, StreamFailure failure) {
+    swim.on_stream_reply(request.token, std::unexpected(failure), now, out);
+  }
+
+  void reply(const StreamRequest& request, const StreamMessage& message) {
+    const auto bytes = encode(message);
+    swim.on_stream_reply(request.token, std::span<const std::byte>(bytes), now, out);
+  }
+  /// Joins a member that says who it is. Returns the request that compares views with it.
+  StreamRequest join(std::uint64_t member) {
+    swim.join(test_profile(member).gossip, now, out);
+    const StreamRequest question = out.streams.back();
+    BOOST_TEST_REQUIRE((decode_stream(question.bytes, 1000)->type == StreamType::kProbe));
+    BOOST_TEST(question.to_id == 0U);
+    reply(question, {.type = StreamType::kProbeReply, .member = member});
+    BOOST_TEST(out.streams.back().to_id == member);
+    return out.streams.back();
+  }
+  /// All members answer that the target of `request` did not answer them.
+  void nack_from_all(const Packet& request) {
+    for (std::uint64_t helper = 2; helper <= swim.members().size(); ++helper) {
+      receive(helper, {.type = PacketType::kNack, .sequence = request.sequence});
+    }
+  }
+  MemberState state(std::uint64_t id) const { return swim.members().find(id)->state; }
+
+  std::size_t events(MemberEventType type) const {
+    return static_cast<std::size_t>(std::ranges::count(out.events, type, &MemberEvent::type));
+  }
+};
+
+inline Packet ping(std::vector<Claim> claims = {}) {
+  return {.type = PacketType::kPing, .sequence = 77, .claims = std::move(claims)};
+}
+
+}  // namespace hogwild::membership
