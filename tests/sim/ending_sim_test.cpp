@@ -156,7 +156,8 @@ BOOST_AUTO_TEST_CASE(a_final_record_whose_state_died_with_its_maker_is_made_anew
   require_within(cluster, 20s, [&] {
     return cluster.run(0).phase() == sgd::Phase::kStopped && cluster.run(0).replica()->is_frozen();
   });
-  for (const std::size_t to : {1, 2}) cluster.tell(to, 0, stray_delta(cluster, 1234));
+  const Bytes stray = sgd::delta_of({cluster.run(0).info()->id, 1234, 1}, 1);
+  for (const std::size_t to : {1, 2}) cluster.tell(to, 0, stray);
   require_within(cluster, 20s,
                  [&] { return cluster.run(1).final_record() && cluster.run(2).final_record(); });
   BOOST_TEST((cluster.run(1).phase() == sgd::Phase::kStopped));

@@ -119,7 +119,8 @@ BOOST_AUTO_TEST_CASE(a_joiner_only_follows_a_run_that_has_hardly_room_for_more_o
     Started cluster({.seed = 3, .epochs = 3, .expect = 2});
     require_within(cluster, 10s, [&] { return cluster.all_train(); });
     for (sgd::OriginId origin = 1; origin.bits <= origins; ++origin.bits) {
-      for (const std::size_t to : {0U, 1U}) cluster.tell(to, 1 - to, stray_delta(cluster, origin));
+      const Bytes stray = sgd::delta_of({cluster.run(0).info()->id, origin, 1}, 1);
+      for (const std::size_t to : {0U, 1U}) cluster.tell(to, 1 - to, stray);
     }
     const std::size_t joiner = cluster.start({0});
     require_equal_end(cluster, 60s);

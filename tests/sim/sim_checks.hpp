@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 
+#include "tests/sgd/replica/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
 
 namespace hogwild::sim {
@@ -86,14 +87,6 @@ inline void in_both_modes(SimOptions options, const std::function<void(SimCluste
       test(cluster);
     }
   }
-}
-
-/// A delta that adds 1 to the number of updates, in the name of an origin that no node has.
-inline Bytes stray_delta(SimCluster& cluster, sgd::OriginId origin) {
-  Bytes bytes;
-  const sgd::CellDelta update{sgd::SumsLayout::kExamples, 1};
-  sgd::encode_delta({cluster.run(0).info()->id, origin, 1}, {&update, 1}, bytes);
-  return bytes;
 }
 
 }  // namespace hogwild::sim

@@ -6,6 +6,8 @@
 #include <map>
 #include <vector>
 
+#include "tests/sgd/replica/toy_run.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(admission)
@@ -19,15 +21,10 @@ constexpr PeerId kEarlier = 3;
 constexpr PeerId kSelf = 10;
 constexpr PeerId kLater = 12;
 
-Status loaded() {
-  Status status;
-  status.is_loaded = status.has_train = true;
-  return status;
-}
+Status loaded() { return status_in(0); }
 
 Status in_run(RunId run, std::uint64_t examples, Phase phase = Phase::kTraining) {
-  Status status = loaded();
-  status.run = run;
+  Status status = status_in(run);
   status.examples = examples;
   status.phase = phase;
   return status;
@@ -37,9 +34,7 @@ Status in_run(RunId run, std::uint64_t examples, Phase phase = Phase::kTraining)
 struct Newcomer {
   explicit Newcomer(const RunSettings& settings = {})
       : own{.id = kSelf, .start_time = 10, .options = {.settings = settings, .given = {}}} {
-    const RunConstants constants{
-        .rows = 1'000, .positives = {500}, .metric = {1.0F, 1.0F}, .file_index = {0, 1}};
-    own.data = LocalData{.has_train = true, .constants = constants, .nonzeros = 500'000};
+    own.data = LocalData{.has_train = true, .constants = toy_constants(), .nonzeros = 500'000};
     admission.data_loaded(now);
   }
   /// Lets time pass until this member creates a run, or for an hour. Returns that time.

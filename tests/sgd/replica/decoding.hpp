@@ -1,11 +1,12 @@
 #pragma once
 
+#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <random>
 #include <span>
 
-#include "sgd/replica/wire.hpp"
+#include "sgd/replica/codec.hpp"
 
 namespace hogwild::sgd {
 
@@ -30,6 +31,14 @@ std::size_t count_accepted_truncations(const Bytes& message, Accepts accepts) {
     static_cast<void>(accepts(std::span<const std::byte>(noise)));
   }
   return accepted;
+}
+
+/// Returns the record in `message`. No truncation of it may be one, and no other bytes may do harm.
+template <typename Record>
+Record checked_decode(const Bytes& message, const auto&... context) {
+  const auto accepts = [&](auto bytes) { return decode<Record>(bytes, context...).has_value(); };
+  BOOST_TEST(count_accepted_truncations(message, accepts) == 0U);
+  return decode<Record>(message, context...).value();
 }
 
 }  // namespace hogwild::sgd

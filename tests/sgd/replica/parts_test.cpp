@@ -1,12 +1,13 @@
 // The parts of a run, each alone: what it says of members and states that the test makes up.
 #include <boost/test/unit_test.hpp>
 #include <chrono>
+#include <functional>
 #include <utility>
 #include <vector>
 
 #include "sgd/replica/ending.hpp"
 #include "sgd/replica/round_work.hpp"
-#include "tests/print_ids.hpp"
+#include "tests/sgd/replica/toy_run.hpp"
 
 namespace hogwild::sgd {
 
@@ -19,47 +20,33 @@ using namespace std::chrono_literals;
 constexpr PeerId kSelf = 10;
 constexpr RunId kRun = 5;
 
-RunInfo run_info(const RunSettings& settings = {}) {
-  RunInfo info;
-  info.id = kRun;
-  info.settings = settings;
-  info.constants.rows = 1'000;
-  info.constants.train_fingerprint = 77;
-  info.constants.metric = {1.0F, 1.0F};
-  info.constants.positives = {500};
-  info.founders = {kSelf};
-  return info;
-}
-
 /// This member in a run with others, which say what the test lets them say.
 struct Cluster {
-  explicit Cluster(const RunSettings& settings = {}) : run(own, run_info(settings), 0.0, now) {
-    own.data = LocalData{.has_train = true, .has_test = true, .constants = run_info().constants};
+  explicit Cluster(const RunSettings& settings = {})
+      : run(own,
+            {.id = kRun, .settings = settings, .constants = toy_constants(), .founders = {kSelf}},
+            0.0, now) {
+    own.data = LocalData{.has_train = true, .has_test = true, .constants = toy_constants()};
     own.peers.enter(kRun, {kSelf});
   }
   void meet(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
     for (const PeerId id : others) members.push_back({.id = id, .start_time = id.bits});
     own.peers.set(members, now);
-    for (const PeerId id : others) say(id, [](Status&) {});
+    for (const PeerId id : others) say(id);
   }
   /// A member of the run that has all data, but for what `change` says.
-  void say(PeerId from, auto&& change) {
-    Status status;
-    status.run = kRun;
-    status.origin = OriginId(10 * from.bits);
+  void say(
+      PeerId from, const std::function<void(Status&)>& change = [](Status&) {}) {
+    Status status = status_in(kRun, OriginId(10 * from.bits));
     status.number = ++number;
-    status.phase = Phase::kTraining;
-    status.has_train = status.has_test = status.is_loaded = true;
     change(status);
     own.peers.hear(from, status, now);
   }
   /// Applies a delta of so many updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
-    Bytes bytes;
-    const std::vector<CellDelta> entries = {{SumsLayout::kExamples, updates}};
-    static_cast<void>(encode_delta({kRun, origin, seq}, entries, bytes));
-    BOOST_TEST_REQUIRE(run.replica.apply(bytes, now).value() == origin);
+    BOOST_TEST_REQUIRE(run.replica.apply(delta_of({kRun, origin, seq}, updates), now).value() ==
+                       origin);
   }
   /// Calls `tick` every 100 ms until an event of this type, or for a minute. Returns that time.
   std::chrono::nanoseconds time_until(RunEventType type, auto&& tick) {
@@ -88,8 +75,8 @@ BOOST_FIXTURE_TEST_CASE(members_that_answer_and_are_heard_are_asked_first, Clust
   meet({1, 2, 3});
   std::mt19937_64 random(1);
   now += 10s;
-  say(1, [](Status&) {});
-  say(2, [](Status&) {});
+  say(1);
+  say(2);
   own.peers.note_answer(1, false, now);
   for (int i = 0; i < 20; ++i) BOOST_TEST(own.peers.choose({1, 2, 3}, random) == 2);
   BOOST_TEST(own.peers.choose({1, 3}, random) == 3);  // not heard lately, but not failing
@@ -307,7 +294,7 @@ BOOST_FIXTURE_TEST_CASE(little_is_under_way_that_the_others_do_not_know, Cluster
     return expected <= updates && updates < expected + 3 * 128;  // to whole blocks
   };
   const auto say_all = [&] {
-    for (const PeerId id : {3, 7, 12}) say(id, [](Status&) {});
+    for (const PeerId id : {3, 7, 12}) say(id);
   };
   BOOST_TEST(is_about(train_all(now), 1'000));
   BOOST_TEST(train_all(now + 100ms) == 0);

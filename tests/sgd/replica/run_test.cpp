@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "tests/print_ids.hpp"
+#include "tests/sgd/replica/toy_run.hpp"
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(run)
+BOOST_AUTO_TEST_SUITE(runs)
 
 namespace {
 
@@ -24,26 +24,17 @@ constexpr PeerId kLiar = 2;
 constexpr OriginId kLiarsOrigin = 22;
 constexpr std::chrono::milliseconds kTick = 20ms;
 
-RunConstants constants() {
-  RunConstants constants;
-  constants.rows = 1'000;
-  constants.positives = {500};
-  constants.train_fingerprint = 77;
-  constants.metric = {1.0F, 1.0F};
-  constants.file_index = {0, 1};
-  return constants;
-}
-
-/// The same data, with a column that is centred and scaled.
+/// Data with a column that is centred and scaled.
 RunConstants changed() {
-  RunConstants changed = constants();
+  RunConstants changed = toy_constants();
   changed.column_factor = {1.0F, 0.5F};
   changed.column_mean = {0.0F, 293.0F};
   return changed;
 }
 
 LocalData local_data() {
-  return {.has_train = true, .constants = constants(), .changed = changed(), .nonzeros = 500'000};
+  return {
+      .has_train = true, .constants = toy_constants(), .changed = changed(), .nonzeros = 500'000};
 }
 
 Founding founding_of(const RunConstants& constants) {
@@ -52,13 +43,6 @@ Founding founding_of(const RunConstants& constants) {
   founding.info.founders = {kSelf, kLiar};
   founding.constants_hash = hash_of(constants);
   return founding;
-}
-
-RunSettings settings(std::uint64_t updates) {
-  RunSettings settings;
-  settings.epochs = 0;
-  settings.updates = updates;
-  return settings;
 }
 
 /// One node whose workers do nothing, and a liar that was there before it.
@@ -100,22 +84,13 @@ struct Lone {
   }
   void say(Status status) {
     status.number = ++number;
-    for (const Bytes& bytes : encode_status(status)) run.on_datagram(kLiar, bytes, now, out);
+    for (const Bytes& bytes : encode_status(status)) receive(bytes);
   }
   /// As one that trains in the run that there is.
-  [[nodiscard]] Status in_run() const {
-    Status status;
-    status.run = run.info()->id;
-    status.origin = kLiarsOrigin;
-    status.phase = Phase::kTraining;
-    status.has_train = status.has_test = status.is_loaded = true;
-    return status;
-  }
-  void publish(OriginId origin, std::uint64_t seq, std::int64_t examples) {
-    Bytes bytes;
-    const std::vector<CellDelta> entries = {{SumsLayout::kExamples, examples}};
-    static_cast<void>(encode_delta({run.info()->id, origin, seq}, entries, bytes));
-    run.on_datagram(kLiar, bytes, now, out);
+  [[nodiscard]] Status in_run() const { return status_in(run.info()->id, kLiarsOrigin); }
+  void receive(const Bytes& bytes, PeerId from = kLiar) { run.on_datagram(from, bytes, now, out); }
+  void publish(std::uint64_t seq, std::int64_t updates) {
+    receive(delta_of({run.info()->id, kLiarsOrigin, seq}, updates));
   }
   void carry_out() {
     while (!out.events.empty() || !out.requests.empty()) {
@@ -168,28 +143,30 @@ struct Lone {
   std::size_t sent = 0;
 };
 
+/// The same node, once it has created a run.
+struct Creator : Lone {
+  explicit Creator(const RunSettings& wanted = {}) : Lone(wanted) { begin(); }
+};
+
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(a_run_has_the_changed_columns_of_its_creator) {
-  Lone node;
-  node.begin();
-  BOOST_CHECK(node.run.info()->constants == changed());
+BOOST_FIXTURE_TEST_CASE(a_run_has_the_changed_columns_of_its_creator, Creator) {
+  BOOST_CHECK(run.info()->constants == changed());
 }
 
 // The creator may have left them as they are, with --l1 for instance.
 BOOST_AUTO_TEST_CASE(a_founder_has_the_columns_of_the_creator) {
-  for (const RunConstants& creators : {constants(), changed()}) {
+  for (const RunConstants& creators : {toy_constants(), changed()}) {
     Lone node;
     node.load();
-    node.run.on_datagram(kLiar, encode(founding_of(creators)), node.now, node.out);
+    node.receive(encode(founding_of(creators)));
     BOOST_CHECK(node.run.info() != nullptr && node.run.info()->constants == creators);
   }
 }
 
 // The nominee's row may have come before the deltas that it was measured on.
 BOOST_AUTO_TEST_CASE(rows_of_states_that_a_checkpoint_does_not_have_are_forgotten) {
-  Lone before;
-  before.begin();
+  Creator before;
   Snapshot saved{*before.run.info(), before.run.state(before.now)};
   saved.state.history = {{.updates = 0, .test_loss = 0.3}, {.updates = 65, .test_loss = 0.2}};
   saved.state.kept = KeptState{1, saved.state.image.sums};
@@ -202,39 +179,33 @@ BOOST_AUTO_TEST_CASE(rows_of_states_that_a_checkpoint_does_not_have_are_forgotte
 
 BOOST_AUTO_TEST_CASE(a_long_reason_to_stop_is_cut_between_two_letters) {
   for (const auto& [letter, kept] : {std::pair{"\u00fc", 39U}, {"\u20ac", 39U}, {"x", 40U}}) {
-    Lone node;
-    node.begin();
+    Creator node;
     node.run.request_stop(std::string(39, 'a') + letter + "more", node.now, node.out);
     BOOST_TEST(node.run.stop_order()->reason.size() == kept);
   }
 }
 
-BOOST_AUTO_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_sender) {
-  Lone node;
-  node.begin();
-  node.publish(kLiarsOrigin, 0, 1);
-  node.publish(kLiarsOrigin, 1, -1);
+BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_sender, Creator) {
+  publish(0, 1);
+  publish(1, -1);
   for (const int type : {2, 3, 5, 200}) {
-    node.run.on_datagram(kLiar, Bytes{static_cast<std::byte>(type), std::byte{1}}, node.now,
-                         node.out);
+    receive(Bytes{static_cast<std::byte>(type), std::byte{1}});
   }
-  Status status = node.in_run();
+  Status status = in_run();
   status.history_size = 1;
   status.points = {{.candidate = 999}};  // the run has one
-  node.say(status);
-  BOOST_TEST(node.rejected(Rejection::kBadHeader) == 1U);
-  BOOST_TEST(node.rejected(Rejection::kValueOutOfRange) == 1U);
-  BOOST_TEST(node.rejected(Rejection::kMessage) == 5U);
-  BOOST_CHECK(node.run.peers().rejections() == node.run.peers().rejections_of(kLiar));
-  BOOST_TEST(node.run.replica()->digest() == 0U);
-  BOOST_TEST(node.run.history().empty());
+  say(status);
+  BOOST_TEST(rejected(Rejection::kBadHeader) == 1U);
+  BOOST_TEST(rejected(Rejection::kValueOutOfRange) == 1U);
+  BOOST_TEST(rejected(Rejection::kMessage) == 5U);
+  BOOST_CHECK(run.peers().rejections() == run.peers().rejections_of(kLiar));
+  BOOST_TEST(run.replica()->digest() == 0U);
+  BOOST_TEST(run.history().empty());
 }
 
 BOOST_AUTO_TEST_CASE(a_part_that_is_not_given_or_cannot_be_is_left_out) {
   for (const bool is_given : {false, true}) {
-    RunSettings sharded;
-    sharded.is_sharded = true;
-    Lone node(sharded);
+    Lone node({.is_sharded = true});
     PartSummary own{.rows = 10,
                     .fingerprint = 3,
                     .labels = {-1, 1},
@@ -262,13 +233,12 @@ BOOST_AUTO_TEST_CASE(a_part_that_is_not_given_or_cannot_be_is_left_out) {
 }
 
 BOOST_AUTO_TEST_CASE(the_next_member_stops_and_ends_a_run_whose_nominee_does_nothing) {
-  Lone node(settings(500));
-  node.begin();
+  Creator node({.updates = 500});
   node.word = node.in_run();
   node.word->has_test = false;
   node.step(200ms);
   BOOST_TEST(node.run.nominee() == kLiar);
-  node.publish(kLiarsOrigin, 1, 600);
+  node.publish(1, 600);
   const auto add_row_until_done = [&] {  // rows are no sign of work on the end
     node.word->points.resize(1);
     node.word->first_point = node.run.history().size();
@@ -283,28 +253,25 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_ends_a_run_whose_nominee_does_not
 
 // It would be the end of what its checkpoint has. A snapshot of such a run is refused and says why.
 BOOST_AUTO_TEST_CASE(a_member_with_a_checkpoint_does_not_begin_in_another_line) {
-  const Founding founding = founding_of(constants());
+  const Founding founding = founding_of(toy_constants());
   for (const bool has_checkpoint : {false, true}) {
     Lone node;
     if (has_checkpoint) {
       Snapshot checkpoint;
       checkpoint.info.id = 5;
-      checkpoint.info.constants = constants();
+      checkpoint.info.constants = toy_constants();
       checkpoint.state.image.sums = PublishedSums(checkpoint.info.layout()).image();
       node.run.offer_checkpoint(std::move(checkpoint));
     }
     node.load();
-    node.run.on_datagram(kLiar, encode(founding), node.now, node.out);
+    node.receive(encode(founding));
     const bool is_in_it = node.run.info() != nullptr && node.run.info()->id == founding.info.id;
     BOOST_TEST(is_in_it == !has_checkpoint);
   }
 }
 
 BOOST_AUTO_TEST_CASE(an_overflow_in_any_column_names_its_feature) {
-  RunSettings three_columns;
-  three_columns.lambda = {1e-4, 1e-3, 1e-2};
-  Lone node(three_columns);
-  node.begin();
+  Creator node({.lambda = {1e-4, 1e-3, 1e-2}});
   const SumsLayout layout = node.run.info()->layout();
   PublishedSums& sums = node.run.replica()->sums();
   while (sums.overflowed() < 0) sums.add({layout.cell_count() - 1, kLargestSumDelta});
@@ -314,33 +281,30 @@ BOOST_AUTO_TEST_CASE(an_overflow_in_any_column_names_its_feature) {
   BOOST_TEST(node.out.events.at(0).detail.contains("feature 2 "));
 }
 
-BOOST_AUTO_TEST_CASE(a_report_that_no_member_has_does_not_hold_up_the_best_state) {
-  Lone node;
-  node.begin();
-  Status status = node.in_run();
+BOOST_FIXTURE_TEST_CASE(a_report_that_no_member_has_does_not_hold_up_the_best_state, Creator) {
+  Status status = in_run();
   status.final_id = 9;
-  node.say(status);
+  say(status);
   status.final_id = 0;  // it gave up that record
   status.points = {{.updates = 1}};
   status.history_size = status.kept_rows = 1;
-  node.say(status);
-  node.run.on_tick(node.now, node.out);
-  BOOST_CHECK(decode<PieceRequest>(node.out.requests.at(0).bytes)->content == Content::kBestState);
+  say(status);
+  run.on_tick(now, out);
+  BOOST_CHECK(decode<PieceRequest>(out.requests.at(0).bytes)->content == Content::kBestState);
 }
 
 BOOST_AUTO_TEST_CASE(a_founding_with_a_loss_for_numbers_is_refused_by_a_member_with_classes) {
-  Founding founding = founding_of(constants());
+  Founding founding = founding_of(toy_constants());
   founding.info.settings.loss = Loss::kSquared;
   Lone node;
   node.load();
-  node.run.on_datagram(kLiar, encode(founding), node.now, node.out);
+  node.receive(encode(founding));
   BOOST_TEST(node.run.info() == nullptr);
 }
 
 // Near the limit a node waits for news of what the others did; not of one that is not heard.
 BOOST_AUTO_TEST_CASE(one_that_says_that_it_trains_and_is_silent_holds_no_rows_back) {
-  Lone node(settings(20'000));
-  node.begin();
+  Creator node({.updates = 20'000});
   Status forged = node.in_run();
   forged.has_test = false;
   forged.rate = std::uint64_t{1} << 47U;
@@ -364,85 +328,75 @@ BOOST_AUTO_TEST_CASE(one_that_says_that_it_trains_and_is_silent_holds_no_rows_ba
   BOOST_TEST(node.run.replica()->sums().examples() >= 20'000U);
 }
 
-BOOST_AUTO_TEST_CASE(a_forged_status_number_hides_the_real_member_only_briefly) {
-  Lone node;
-  node.begin();
-  node.say(node.in_run());
-  Status forged = node.in_run();
+BOOST_FIXTURE_TEST_CASE(a_forged_status_number_hides_the_real_member_only_briefly, Creator) {
+  say(in_run());
+  Status forged = in_run();
   forged.number = ByteReader::kMostCounted;
   forged.rate = 1;
-  node.run.on_datagram(kLiar, encode_status(forged)[0], node.now, node.out);
-  BOOST_TEST_REQUIRE(node.run.peers().status_of(kLiar) != nullptr);
-  BOOST_TEST(node.run.peers().status_of(kLiar)->rate == 1U);
-  node.say(node.in_run());  // overtaken, as far as can be told
-  BOOST_TEST(node.run.peers().status_of(kLiar)->rate == 1U);
-  node.word = node.in_run();
-  node.step(3s);
-  BOOST_TEST(node.run.peers().status_of(kLiar)->rate == 0U);
+  receive(encode_status(forged)[0]);
+  BOOST_TEST_REQUIRE(run.peers().status_of(kLiar) != nullptr);
+  BOOST_TEST(run.peers().status_of(kLiar)->rate == 1U);
+  say(in_run());  // overtaken, as far as can be told
+  BOOST_TEST(run.peers().status_of(kLiar)->rate == 1U);
+  word = in_run();
+  step(3s);
+  BOOST_TEST(run.peers().status_of(kLiar)->rate == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(what_a_member_says_of_origins_that_are_not_is_forgotten) {
-  Lone node;
-  node.begin();
-  node.publish(kLiarsOrigin, 1, 1);
-  Status status = node.in_run();
+BOOST_FIXTURE_TEST_CASE(what_a_member_says_of_origins_that_are_not_is_forgotten, Creator) {
+  publish(1, 1);
+  Status status = in_run();
   for (OriginId origin = 1'000; origin < 9'000; ++origin.bits)
     status.coverage.push_back({origin, 1, {}});
-  node.say(status);
-  BOOST_TEST(node.origins() == Replica::kMostOrigins);
-  node.word.reset();
-  node.run.set_members({}, node.now, node.out);
-  node.step(200ms);
-  BOOST_TEST(node.origins() == 1U);  // what came stays
+  say(status);
+  BOOST_TEST(origins() == Replica::kMostOrigins);
+  run.set_members({}, now, out);
+  step(200ms);
+  BOOST_TEST(origins() == 1U);  // what came stays
 }
 
-BOOST_AUTO_TEST_CASE(numbers_that_never_come_cost_few_snapshots) {
-  Lone node;
-  node.begin();
-  node.publish(kLiarsOrigin, 1, 1);
-  node.word = node.in_run();
-  node.word->last_seq = std::uint64_t{1} << 47U;
-  node.word->coverage = {{kLiarsOrigin, node.word->last_seq, {}}};
-  node.answer = Lone::Answer::kOwnState;
-  node.step(120s);
-  BOOST_TEST(node.requests > 0U);
-  BOOST_TEST(node.requests < 10U);
+BOOST_FIXTURE_TEST_CASE(numbers_that_never_come_cost_few_snapshots, Creator) {
+  publish(1, 1);
+  word = in_run();
+  word->last_seq = std::uint64_t{1} << 47U;
+  word->coverage = {{kLiarsOrigin, word->last_seq, {}}};
+  answer = Answer::kOwnState;
+  step(120s);
+  BOOST_TEST(requests > 0U);
+  BOOST_TEST(requests < 10U);
 }
 
 // A member that wants another run does not give the state of its own.
-BOOST_AUTO_TEST_CASE(a_larger_run_that_is_claimed_and_not_given_lets_members_give_theirs) {
-  Lone node;
-  node.begin();
-  const Bytes request = encode(PieceRequest{Content::kState, node.run.info()->id, 0, 0});
-  node.word = node.in_run();
-  node.word->run = 99;
-  node.word->examples = 1'000'000;
-  node.answer = Lone::Answer::kNothing;
+BOOST_FIXTURE_TEST_CASE(a_larger_run_that_is_claimed_and_not_given_lets_members_give_theirs,
+                        Creator) {
+  const Bytes request = encode(PieceRequest{Content::kState, run.info()->id, 0, 0});
+  word = in_run();
+  word->run = 99;
+  word->examples = 1'000'000;
+  answer = Lone::Answer::kNothing;
   int given = 0;
   for (int second = 0; second < 300; ++second) {
-    node.step(1s);
-    given += node.run.on_request(3, request, node.now).size() > 1 ? 1 : 0;
+    step(1s);
+    given += run.on_request(3, request, now).size() > 1 ? 1 : 0;
   }
-  BOOST_TEST(node.requests > 2U);
+  BOOST_TEST(requests > 2U);
   BOOST_TEST(given > 180);
 }
 
 // That a request failed an hour ago says nothing of one that fails now.
-BOOST_AUTO_TEST_CASE(what_failed_long_ago_is_forgotten) {
-  Lone node;
-  node.begin();
-  node.word = node.in_run();
-  node.word->history_size = 10;
-  node.word->first_point = 9;
-  node.word->points.resize(1);
-  node.until([&] { return node.requests == 1; });
-  node.word = node.in_run();
-  node.step(20min);
-  node.requests = 0;
-  node.word->run = 99;  // it comes from another island, whose run is the larger one
-  node.word->examples = 1'000'000;
-  node.step(60s);
-  BOOST_TEST(node.requests > 5U);
+BOOST_FIXTURE_TEST_CASE(what_failed_long_ago_is_forgotten, Creator) {
+  word = in_run();
+  word->history_size = 10;
+  word->first_point = 9;
+  word->points.resize(1);
+  until([&] { return requests == 1; });
+  word = in_run();
+  step(20min);
+  requests = 0;
+  word->run = 99;  // it comes from another island, whose run is the larger one
+  word->examples = 1'000'000;
+  step(60s);
+  BOOST_TEST(requests > 5U);
 }
 
 BOOST_AUTO_TEST_CASE(nobody_speaks_for_an_origin_that_is_heard) {
@@ -452,7 +406,7 @@ BOOST_AUTO_TEST_CASE(nobody_speaks_for_an_origin_that_is_heard) {
   Status honest = node.in_run();
   honest.origin = 33;
   honest.number = 1;
-  node.run.on_datagram(3, encode_status(honest)[0], node.now, node.out);
+  node.receive(encode_status(honest)[0], 3);
   Status lie = node.in_run();
   lie.coverage = {{33, std::uint64_t{1} << 47U, {}}};
   node.say(lie);
@@ -467,15 +421,15 @@ BOOST_AUTO_TEST_CASE(requests_for_more_than_can_be_lost_are_not_served) {
   node.run.set_members({{kLiar, 5, 0, false}, {3, 6, 0, false}}, node.now, node.out);
   node.begin();
   node.say(node.in_run());
-  for (std::uint64_t seq = 1; seq <= 200; ++seq) node.publish(kLiarsOrigin, seq, 1);
+  for (std::uint64_t seq = 1; seq <= 200; ++seq) node.publish(seq, 1);
   node.carry_out();
   const Bytes nack = encode(Nack{node.run.info()->id, kLiarsOrigin, {{1, 200}}});
   node.sent = 0;
-  for (int i = 0; i < 200; ++i) node.run.on_datagram(kLiar, nack, node.now, node.out);
+  for (int i = 0; i < 200; ++i) node.receive(nack);
   node.carry_out();
   BOOST_TEST(node.sent == 2'000U);
   node.now += 100ms;
-  for (int i = 0; i < 200; ++i) node.run.on_datagram(kLiar, nack, node.now, node.out);
+  for (int i = 0; i < 200; ++i) node.receive(nack);
   node.carry_out();
   BOOST_TEST(node.sent == 3'000U);
 }
