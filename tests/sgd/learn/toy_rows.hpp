@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sgd/data/training_rows.hpp"
+#include "sgd/learn/model.hpp"
 
 namespace hogwild::sgd {
 
@@ -71,6 +72,25 @@ inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double no
     signs.push_back((score >= 0) == !is_flipped ? 1.0F : -1.0F);
   }
   return rows_of(entries, RowLabels(std::move(signs)), features);
+}
+
+/// Weights of both signs without a pattern, for `columns` columns.
+inline Weights toy_weights(std::uint32_t features, std::uint32_t columns = 1) {
+  Weights weights{.w = {}, .bias = {}};
+  for (std::uint32_t i = 0; i < features * columns; ++i) weights.w.push_back(std::sin(i));
+  for (std::uint32_t c = 0; c < columns; ++c) weights.bias.push_back(std::cos(c + 2));
+  return weights;
+}
+
+/// The score of a row in a column, by its definition.
+inline double naive_score(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
+                          std::uint32_t column = 0) {
+  double score = 0;
+  for (std::size_t i = 0; i < rows.features(row).size(); ++i) {
+    score += static_cast<double>(rows.values(row)[i]) *
+             weights.w[rows.features(row)[i] * weights.column_count() + column];
+  }
+  return score + weights.bias[column];
 }
 
 }  // namespace hogwild::sgd
