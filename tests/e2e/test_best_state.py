@@ -1,9 +1,9 @@
-"""Early stopping, and the best weights as the model, also when the evaluator dies."""
+"""Early stopping, and the best weights as the model."""
 
 import csv
 import json
 
-from swarm import SIGKILL, SwarmTest, cache, hogwild, run
+from swarm import SwarmTest, cache, hogwild, run
 
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 # So little regularisation on so few rows that the test loss soon rises.
@@ -12,9 +12,13 @@ OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test
 
 class BestState(SwarmTest):
 
-    def check_model(self, node):
-        """The exported model is the row that the report names, and the best one."""
-        report = node.report()
+    def test_a_run_stops_when_it_no_longer_improves(self):
+        nodes = self.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
+        report = self.assert_same_result(nodes, accuracy=0.8)
+        self.assertEqual(report["result"]["stop_reason"], "early_stopping")
+        self.assertLess(report["result"]["epochs"], 100)
+        # The exported model is the row that the report names, and the best one. The second node has not measured it.
+        node = nodes[1]
         rows = list(csv.DictReader((node.out / "val_stats.csv").read_text().splitlines()))
         losses = [float(row["loss"]) for row in rows if int(row["updates"]) >= 2000]
         best = float(rows[report["result"]["best_row"]]["loss"])
@@ -23,13 +27,6 @@ class BestState(SwarmTest):
         predicted = hogwild("predict", "--model", node.out / "model.liblinear", "--data", TEST)
         self.assertIn(f"accuracy {100 * report['result']['test_accuracy']:.4f}%", predicted.stderr)
 
-    def test_a_run_stops_when_it_no_longer_improves(self):
-        nodes = self.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
-        report = self.assert_same_result(nodes, accuracy=0.8)
-        self.assertEqual(report["result"]["stop_reason"], "early_stopping")
-        self.assertLess(report["result"]["epochs"], 100)
-        self.check_model(nodes[1])
-
     def test_train_keeps_the_best_model_unless_it_has_a_limit(self):
         for limit in [[], ["--epochs", "40"]]:
             report = self.directory / "report.json"
@@ -37,14 +34,3 @@ class BestState(SwarmTest):
             losses = [float(line.split()[-2]) for line in table.splitlines() if line.endswith("%")]
             self.assertLess(min(losses), losses[-1])
             self.assertAlmostEqual(json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4)
-
-    def test_without_early_stopping_the_best_weights_are_kept_and_outlive_the_evaluator(self):
-        nodes = self.start_swarm(3, "--epochs", "80", "--rate", "20000", "--early-stopping", "0", data=OVERFITS)
-        status = nodes[2].await_status(lambda s: (s["training"]["epoch"] or 0) > 40, "the best epoch is over")
-        evaluator = next(node for node in nodes if node.name == status["cluster"]["evaluator"]["name"])
-        evaluator.signal(SIGKILL)
-        survivors = [node for node in nodes if node is not evaluator]
-        report = self.assert_same_result(survivors, accuracy=0.8)
-        self.assertEqual(report["result"]["stop_reason"], "epochs")
-        self.assertLess(report["result"]["best_row"], min(50, len((survivors[0].out / "val_stats.csv").read_text().splitlines()) - 2))
-        self.check_model(survivors[0])

@@ -1,17 +1,17 @@
 """What people do about members, and how soon the others notice what happens to one."""
 
-import time
-
 from swarm import IDLE, SIGKILL, SwarmTest, hogwild, wait_until
 
 
 class Membership(SwarmTest):
-    def test_a_dead_member_can_be_removed_and_only_a_dead_one(self):
+    def test_a_killed_member_is_soon_dead_by_its_refused_port_and_only_then_can_be_removed(self):
         first, second, victim = self.start_idle(3)
         full_id = victim.status()["node"]["id"]
         self.assertIn("node-3 is alive", first.text(f"/v1/members/{full_id}", "DELETE", status=409))
         victim.signal(SIGKILL)
-        first.await_alive(2)
+        for node in [first, second]:
+            node.await_members(dead=1, limit=5)
+        self.assertRegex(first.log + second.log, "event=member_(suspect|failed) name=node-3 .*(refused|nobody listens|reset)")
         first.text(f"/v1/members/{full_id[:7]}", "DELETE", status=404)  # too few digits
         first.text(f"/v1/members/{full_id[:8]}", "DELETE")
         for node in [first, second]:
@@ -52,12 +52,3 @@ class Membership(SwarmTest):
             node.end()
         again = self.start("lonely", *IDLE, "--state", state)
         again.await_status(lambda s: s["cluster"]["members"]["alive"] >= 2, "found the other", limit=10)
-
-    def test_a_killed_process_is_known_to_be_dead_soon_and_by_its_refused_port(self):
-        *survivors, victim = self.start_idle(5)
-        start = time.monotonic()
-        victim.signal(SIGKILL)
-        for node in survivors:
-            node.await_members(dead=1)
-        self.assertLess(time.monotonic() - start, 5)
-        self.assertRegex("".join(node.log for node in survivors), "event=member_(suspect|failed) name=node-5 .*(refused|nobody listens|reset)")

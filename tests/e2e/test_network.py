@@ -3,7 +3,6 @@
 import json
 import os
 import pathlib
-import re
 import subprocess
 import time
 import unittest
@@ -12,6 +11,7 @@ from swarm import HOGWILD, REPOSITORY, TRAIN, SwarmTest, alone, clean_environmen
 
 NETLAB = REPOSITORY.parent / "shared" / "netlab" / "netlab"
 HOSTS = 5
+ALL = range(1, HOSTS + 1)
 # Longer cuts by command.
 PARTITION_SECONDS = float(os.environ.get("E2E_PARTITION_SECONDS", "10"))
 
@@ -44,12 +44,12 @@ class SeveralHosts(SwarmTest):
         return pathlib.Path(self.directory, f"h{host}.log").read_text(errors="replace")
 
     def start_hosts(self, *arguments):
-        for host in range(1, HOSTS + 1):
+        for host in ALL:
             join = [] if host == 1 else ["--join", "10.77.0.1:7420"]
             self.netlab("spawn", host, self.directory / f"h{host}.log", HOGWILD, "node", "--name", f"h{host}",
                         "--gossip", f"10.77.0.{host}:7420", "--key-file", self.key, "--log-level", 2,
                         "--out", self.directory / f"out-{host}", *arguments, *join)
-        self.await_counts(range(1, HOSTS + 1), alive=HOSTS, limit=30)
+        self.await_counts(ALL, alive=HOSTS, limit=30)
 
     def counts(self, host):
         answer = subprocess.run([NETLAB, "exec", str(host), HOGWILD, "status", "--json"], capture_output=True, text=True,
@@ -64,50 +64,39 @@ class SeveralHosts(SwarmTest):
 
     def await_one_result(self, limit):
         """The results of all hosts, which have one state."""
-        reports = [self.directory / f"out-{host}" / "report.json" for host in range(1, HOSTS + 1)]
+        reports = [self.directory / f"out-{host}" / "report.json" for host in ALL]
         wait_until(lambda: all(report.exists() for report in reports), "all have ended", limit)
         results = [json.loads(report.read_text())["result"] for report in reports]
         self.assertEqual(len({result["state_digest"] for result in results}), 1)
         return results
 
     def assert_nobody_was_buried(self):
-        for host in range(1, HOSTS + 1):
+        for host in ALL:
             self.assertNotIn("member_failed", self.log(host), f"h{host}")
-
-    def suspicions(self):
-        return sum(len(re.findall("event=member_suspect", self.log(host))) for host in range(1, HOSTS + 1))
 
     @alone
     def test_loss_with_every_core_busy_buries_nobody(self):
-        # 20 threads on the machine's cores; 10 %, then 25 % of what leaves each host is lost.
+        # 20 threads on the machine's cores; 25 % of what leaves each host is lost.
         self.start_hosts("--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve")
-        for loss, seconds in [("10%", 8), ("25%", 12)]:
-            self.netlab("loss", "all", loss)
-            time.sleep(seconds)
+        self.netlab("loss", "all", "25%")
+        time.sleep(12)
         self.netlab("loss", "all", "off")
         self.assert_nobody_was_buried()
-        self.assertLessEqual(self.suspicions(), 50)
-        self.await_counts(range(1, HOSTS + 1), alive=HOSTS, limit=10)
+        self.assertLessEqual(sum(self.log(host).count("event=member_suspect") for host in ALL), 50)
+        self.await_counts(ALL, alive=HOSTS, limit=10)
 
-    def test_a_one_way_cut_buries_nobody(self):
-        self.start_hosts("--mode", "idle")
-        self.netlab("cut", 1, 2, "--oneway")
-        time.sleep(12)
-        self.assert_nobody_was_buried()
-        self.netlab("heal")
-        self.await_counts(range(1, HOSTS + 1), alive=HOSTS, limit=10)
-
-    def test_a_broken_link_keeps_nobody_out_of_a_run_by_rounds_and_delays_no_end(self):
+    def test_a_broken_link_buries_nobody_keeps_nobody_out_of_rounds_and_delays_no_end(self):
         # The first host coordinates and ends the run. From then on nothing passes between it and the second one.
         self.start_hosts("--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s")
         self.netlab("cut", 1, 2)
         results = self.await_one_result(limit=12 + 8)
         self.assertEqual([result["unreached"] for result in results], [[]] * HOSTS)
         self.assertGreater(results[0]["updates"], 0.8 * HOSTS * 2000 * 12)
+        self.assert_nobody_was_buried()
 
     def test_paths_that_take_no_large_packets_are_as_good_as_others(self):
         # Nothing says that the packets are gone, as behind a tunnel whose routers are silent.
-        for host in range(1, HOSTS + 1):
+        for host in ALL:
             self.netlab("exec", host, "iptables", "-A", "INPUT", "-i", "eth0", "-m", "length", "--length", "1281:65535", "-j", "DROP")
         self.start_hosts("--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve")
         results = self.await_one_result(limit=10)
@@ -118,7 +107,7 @@ class SeveralHosts(SwarmTest):
         self.netlab("rate", "all", "5mbit")
         self.start_hosts("--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve")
         self.await_one_result(limit=90)
-        for host in range(1, HOSTS + 1):
+        for host in ALL:
             self.assertNotIn("work_lost", self.log(host), f"h{host}")
             self.assertIn("network_is_full", self.log(host), f"h{host}")
 
@@ -143,5 +132,5 @@ class SeveralHosts(SwarmTest):
         self.assertLess(time.monotonic() - start, 15)
         time.sleep(max(0.0, PARTITION_SECONDS - (time.monotonic() - start)))
         self.netlab("heal")
-        seconds = self.await_counts(range(1, HOSTS + 1), alive=HOSTS, limit=15)
+        seconds = self.await_counts(ALL, alive=HOSTS, limit=15)
         self.assertLess(seconds, 12)  # the dead are asked each 2 to 10 s

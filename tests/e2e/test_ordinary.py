@@ -5,6 +5,7 @@ Here a few splits of each set are trained on, in 12 CPU seconds. All of them, af
     python3 tests/e2e/test_ordinary.py
 """
 
+import functools
 import json
 import re
 import sys
@@ -18,6 +19,12 @@ import sets  # noqa: E402
 
 PEERS = json.loads((REPOSITORY / "tests" / "ordinary" / "peers.json").read_text(encoding="ascii"))
 LOSSES = ["hinge", "logistic"]
+MAKERS = sets.SETS | {f"{name}, numbers": make for name, make in sets.NUMBERS.items()}
+
+
+@functools.cache
+def rows_of(name):
+    return MAKERS[name]()
 
 
 class Ordinary(SwarmTest):
@@ -28,13 +35,9 @@ class Ordinary(SwarmTest):
     # In points of accuracy. A mean of few splits moves by more than one point when one row changes sides.
     shortfall = 2.0
 
-    def setUp(self):
-        super().setUp()
-        self.rows = {name: make() for name, make in (sets.SETS | {f"{name}, numbers": make for name, make in sets.NUMBERS.items()}).items()}
-
     def split(self, name, seed):
         """The files of one split: rows to train on, and rows to test on."""
-        x, y = self.rows[name]
+        x, y = rows_of(name)
         files = [self.directory / f"{name}-{seed}.{part}.svm" for part in ("train", "test")]
         for file, rows in zip(files, sets.split(len(x), seed)):
             if not file.exists():
@@ -69,8 +72,8 @@ class Ordinary(SwarmTest):
         self.assertLess(ours, factor * theirs, f"{name}, {count} nodes")
 
     def test_the_stored_figures_are_of_these_sets(self):
-        for name, (x, y) in self.rows.items():
-            self.assertEqual(sets.fingerprint(x, y), PEERS[name]["fingerprint"], f"{name}: see tests/ordinary/peers.py")
+        for name in MAKERS:
+            self.assertEqual(sets.fingerprint(*rows_of(name)), PEERS[name]["fingerprint"], f"{name}: see tests/ordinary/peers.py")
 
     def test_one_node(self):
         for name in sets.SETS:

@@ -13,7 +13,7 @@ def new_key():
     return re.fullmatch(r"# .*key ([0-9a-f]{4}).*\n([A-Za-z0-9+/]{43}=)\n", hogwild("keygen").stdout).group(2, 1)
 
 
-class SealedTest(SwarmTest):
+class Sealed(SwarmTest):
 
     def key_file(self, name, *keys):
         return self.write(f"{name}.key", "# a cluster's key\n" + "\n".join(keys) + "\n")
@@ -29,33 +29,36 @@ class SealedTest(SwarmTest):
         """{name: keys} of the live members as `node` sees them."""
         return {member["name"]: member["keys"] for member in node.json("/v1/members?state=alive")["members"]}
 
-
-class Sealed(SealedTest):
-
-    def test_a_sealed_run_ends_with_one_model(self):
+    def test_a_sealed_run_on_a_bad_network_ends_with_one_model(self):
         key, key_id = new_key()
-        nodes = self.start_swarm(4, "--key-file", self.key_file("all", key), "--epochs", "3",
-                                 "--fault", "drop=0.05,dup=0.1,reorder=0.1")
+        nodes = self.start_swarm(4, "--key-file", self.key_file("all", key), *ENDLESS, "--fault", "drop=0.3,dup=0.1,reorder=0.1,seed=5")
         nodes[0].await_log(f"sealed_with={key_id}")
         nodes[3].await_alive(4)
         self.assertEqual(self.keys_seen(nodes[3]), {f"node-{i}": [key_id] for i in range(1, 5)})
         nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "doubles are dropped")
+        nodes[0].await_status(lambda s: s["network"]["datagrams_repaired_total"] > 0, "something was lost and repaired")
         self.assertIn('hogwild_messages_refused_total{reason="forged"} 0\n', nodes[0].request("/metrics")[2])
+        nodes[0].await_status(lambda s: (s["training"]["epoch"] or 0) > 1, "an epoch is done")
+        nodes[0].stop_run()
         self.assert_same_result(nodes)
 
     def test_keys_change_while_a_run_goes_on_and_nobody_is_missed(self):
-        (old, old_id), (new, new_id) = new_key(), new_key()
-        nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", self.key_file("all", old))
+        old, old_id = new_key()
+        file = self.key_file("all", old)
+        nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", file)
         nodes[0].await_training()
-        for keys, ids in [([old, new], [old_id, new_id]), ([new, old], [new_id, old_id]), ([new], [new_id])]:
-            self.key_file("all", *keys)
-            for node in nodes:
+        # The first key of a list seals. Nodes also notice a changed file without a signal.
+        for step, is_old, signalled in [("--add-to", [True, False], []), ("--promote-in", [False, True], nodes), ("--retire-in", [False], nodes)]:
+            ids = re.search(r"decrypts with (.*)", hogwild("keygen", step, file).stdout)[1].split(", ")
+            self.assertEqual([each == old_id for each in ids], is_old)
+            for node in signalled:
                 node.signal(SIGHUP)
             expected = {node.name: ids for node in nodes}
-            wait_until(lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 10)
-        nodes.append(self.start("late", "--key-file", self.key_file("late", new), "--join", nodes[1].gossip))
+            wait_until(lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 20)
+        # It has no data, and joins through a node that is not the first.
+        nodes.append(self.start("late", "--key-file", file, "--join", nodes[1].gossip))
         nodes[-1].await_own_updates()
-        nodes[0].stop_run()
+        nodes[-1].stop_run()
         self.assert_same_result(nodes, accuracy=0.5)
         self.assertNotRegex("".join(node.log for node in nodes), "event=(member_suspect|traffic_refused)")
 
@@ -71,49 +74,26 @@ class Sealed(SealedTest):
         second.await_log("event=keys_kept .*pipe", limit=2)
         self.assertEqual(self.keys_seen(first), {"node-1": [key_id], "node-2": [key_id]})
 
-
-class KeptOut(SealedTest):
-    """Two members, and one that is none of them."""
-
-    def assert_kept_out(self, members, stranger, reason, words):
-        """It ends with 4 and knows why; the members counted it and did not notice it otherwise."""
-        stranger.assert_ends(4, f"event=refused_by_peer .*reason={reason}", limit=20)
-        stranger.await_log(f"event=join_fails .*{words}")
-        members[0].await_log(f"reason={reason}")
-        self.assertNotRegex(members[0].request("/metrics")[2],
-                            rf'hogwild_messages_refused_total{{reason="{reason}"}} 0\n')
-        for member in members:
-            member.await_members(alive=2, suspect=0, dead=0, left=0, limit=0)
-
-    def test_another_key(self):
-        members = self.start_two(new_key()[0])
-        stranger = self.start("stranger", *IDLE, "--key-file", self.key_file("stranger", new_key()[0]),
-                              "--join", members[0].gossip, "--join-timeout", "3s")
-        shown = wait_until(lambda: stranger.json("/v1/members")["refused_by"], "the stranger shows who refuses it")
-        metrics = stranger.request("/metrics")[2]
+    def test_strangers_end_with_4_and_know_why_and_members_only_count_them(self):
+        key, other = (["--key-file", self.key_file(name, new_key()[0])] for name in ["all", "other"])
+        sealed, unsealed = self.start_idle(2, *key), self.start_idle(2)
+        cases = [(sealed, other, "other_key", "does not have the key"), (sealed, [], "not_sealed", "this node has none"),
+                 (unsealed, other, "sealed", "has no key"),
+                 (sealed, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster")]
+        strangers = [self.start(reason, *IDLE, *flags, "--join", members[0].gossip, "--join-timeout", "5s") for members, flags, reason, _ in cases]
+        shown = wait_until(lambda: strangers[0].json("/v1/members")["refused_by"], "the stranger shows who refuses it")
+        self.assertEqual([shown[0]["gossip"], shown[0]["reason"]], [sealed[0].gossip, "other_key"])
+        self.assertIn("refuse messages from this one", strangers[0].text("/v1/members?format=text"))
+        metrics = strangers[0].text("/metrics")
         self.assertRegex(metrics, r'hogwild_messages_refused_by_peers_total\{reason="other_key"\} [1-9]')
         self.assertIn("\nhogwild_messages_unsealable_total 0\n", metrics)
-        self.assertEqual([shown[0]["gossip"], shown[0]["reason"]], [members[0].gossip, "other_key"])
-        self.assertIn("refuse messages from this one", stranger.request("/v1/members?format=text")[2])
-        self.assert_kept_out(members, stranger, "other_key", "does not have the key")
-
-    def test_no_key(self):
-        members = self.start_two(new_key()[0])
-        stranger = self.start("stranger", *IDLE, "--join", members[0].gossip, "--join-timeout", "2s")
-        self.assert_kept_out(members, stranger, "not_sealed", "this node has none")
-
-    def test_a_key_where_there_is_none(self):
-        members = self.start_idle(2)
-        stranger = self.start("stranger", *IDLE, "--key-file", self.key_file("stranger", new_key()[0]),
-                              "--join", members[0].gossip, "--join-timeout", "2s")
-        self.assert_kept_out(members, stranger, "sealed", "has no key")
-
-    def test_another_cluster_with_the_same_key(self):
-        key = self.key_file("all", new_key()[0])
-        members = self.start_idle(2, "--key-file", key)
-        stranger = self.start("stranger", *IDLE, "--key-file", key, "--cluster", "other",
-                              "--join", members[0].gossip, "--join-timeout", "2s")
-        self.assert_kept_out(members, stranger, "other_cluster", "another cluster, so set --cluster")
+        for stranger, (members, _, reason, words) in zip(strangers, cases):
+            stranger.assert_ends(4, f"event=refused_by_peer .*reason={reason}", limit=20)
+            stranger.await_log(f"event=join_fails .*{words}")
+            members[0].await_log(f"reason={reason}")
+            self.assertRegex(members[0].text("/metrics"), rf'hogwild_messages_refused_total{{reason="{reason}"}} [1-9]')
+        for member in sealed + unsealed:
+            member.await_members(alive=2, suspect=0, dead=0, left=0, limit=0)
 
     def test_a_request_of_another_version_gets_a_hint_but_only_so_often(self):
         node = self.start("node", *IDLE)

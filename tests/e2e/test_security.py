@@ -114,26 +114,6 @@ class Security(SwarmTest):
         nodes = [self.start("node", *IDLE, *more, program=program) for more in [["--key-file", key], []]]
         self.assertEqual([os.stat(f"/proc/{node.process.pid}/mem").st_uid for node in nodes], [0, NOBODY])
 
-    def test_keys_change_by_command_without_a_signal(self):
-        first = self.sealed("first", *IDLE)
-        second = self.sealed("second", *IDLE, "--join", first.gossip)
-        second.await_alive(2)
-
-        def keys():
-            return [member["keys"] for member in first.json("/v1/members?state=alive")["members"]]
-
-        old = keys()[0]
-        for step, count in [("--add-to", 2), ("--promote-in", 2), ("--retire-in", 1)]:
-            told = hogwild("keygen", step, self.directory / "key")
-            # In this order: the first one seals.
-            expected = re.search(r"decrypts with (.*)", told.stdout).group(1).split(", ")
-            self.assertEqual(len(expected), count)
-            if step == "--promote-in":
-                second.signal(SIGHUP)  # a signal does it at once
-            wait_until(lambda ids=expected: keys() == [ids, ids], f"both have {expected}", 20)
-        self.assertNotEqual(keys()[0], old)
-        self.assertNotRegex(first.log + second.log, "event=(member_suspect|traffic_refused)")
-
     @needs_root
     def test_retired_keys_are_gone_from_memory(self):
         first = self.sealed("first", *IDLE)

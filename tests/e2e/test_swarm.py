@@ -36,6 +36,9 @@ class Undisturbed(SwarmTest):
             result = node.report()["result"]
             self.assertAlmostEqual(float(validation[1 + result["best_row"]].split(",")[3]), result["test_accuracy"], places=6)
             self.assertNotRegex(pathlib.Path(f"{node.out}.log").read_bytes(), b"[\r\x1b]", "a file got a live line")
+            page = (node.out / "report.html").read_text()
+            self.assertGreaterEqual(page.count("<svg "), 2)
+            self.assertIn(node.digest(), page)
 
     def test_one_thread_with_a_seed_repeats_bit_for_bit_under_any_name(self):
         for more in [], ["--epochs", 7, "--broadcast-interval", "200i"], ["--epochs", 3, "--split"]:
@@ -112,16 +115,6 @@ class Undisturbed(SwarmTest):
 
 
 class Disturbed(SwarmTest):
-    def test_a_late_node_without_data_joins_through_one_that_is_not_the_first(self):
-        nodes = self.start_swarm(3, *ENDLESS)
-        nodes[0].await_training()
-        late = self.start("late", "--join", nodes[1].gossip)
-        late.await_alive(4)
-        late.await_own_updates()
-        late.await_status(lambda s: s["training"]["epoch"] > 2, "two epochs")
-        late.stop_run()
-        self.assert_same_result([*nodes, late])
-
     def test_half_of_the_nodes_with_the_first_one_can_be_killed(self):
         first, *survivors, last = self.start_swarm(4, *SLOW)
         survivors[0].await_training()
@@ -143,11 +136,6 @@ class Disturbed(SwarmTest):
         for node in nodes[:2]:
             node.await_members(left=2, limit=5)
         self.assert_same_result(nodes[:2])
-
-    def test_lost_doubled_and_reordered_datagrams_change_nothing(self):
-        nodes = self.start_swarm(4, *SLOW, "--fault", "drop=0.3,dup=0.05,reorder=0.1,seed=5")
-        nodes[3].await_status(lambda s: s["network"]["datagrams_repaired_total"] > 0, "something was lost and repaired")
-        self.assert_same_result(nodes)
 
     def test_joiners_with_other_flags_a_name_in_use_or_of_another_cluster_are_refused(self):
         first = self.start("first", *DATA, *ENDLESS)

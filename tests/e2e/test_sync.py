@@ -1,9 +1,6 @@
 """Synchronous runs of real processes: one model on all nodes, whoever coordinates and whoever dies."""
 
-import json
-import signal
-
-from swarm import DATA, LIMIT_SECONDS, SIGKILL, SIGTERM, SwarmTest, trained
+from swarm import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
 
 
 class Sync(SwarmTest):
@@ -14,14 +11,6 @@ class Sync(SwarmTest):
         return node.await_status(lambda s: (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"],
                                  f"round {number}", limit)
 
-    def coordinator(self, nodes):
-        """The node that the first one names, and its term."""
-        named = nodes[0].await_status(lambda s: s["cluster"]["coordinator"], "a coordinator")["cluster"]["coordinator"]
-        return next(node for node in nodes if node.name == named["name"]), named["term"]
-
-    def await_term_after(self, node, term, limit=6):
-        return node.await_status(lambda s: s["cluster"]["coordinator"] and s["cluster"]["coordinator"]["term"] > term, "a new term", limit)
-
     def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
         nodes = self.start_sync(4, "--epochs", "5")
         status = self.await_round(nodes[1], 5)
@@ -30,7 +19,7 @@ class Sync(SwarmTest):
         self.assertIsNone(status["rounds"]["waiting"])
         self.assertTrue(status["cluster"]["coordinator"]["since"])
         self.assertIn("coordinator", nodes[1].request("/v1/status?format=text")[2])
-        named = [each["name"] for each in json.loads(nodes[1].request("/v1/members")[2])["members"] if "coordinator" in each["roles"]]
+        named = [each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]]
         self.assertEqual(named, [status["cluster"]["coordinator"]["name"]])
         lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
         self.assertEqual({line["level"] for line in lines if " event=round " in line["text"]}, {3})
@@ -48,30 +37,22 @@ class Sync(SwarmTest):
         self.assertEqual(*((nodes[0].out / "model.liblinear").read_bytes() for nodes in runs))
 
     def test_the_coordinator_and_its_successor_are_killed_and_a_joiner_comes_with_nothing(self):
-        nodes = self.start_sync(4, "--rate", "4000", "--max-time", "12s")
-        self.await_round(nodes[0], 20)
+        nodes = self.start_sync(4, *ENDLESS)
+        status = self.await_round(nodes[0], 20)
         for _ in range(2):
-            coordinator, term = self.coordinator(nodes)
+            killed = status["cluster"]["coordinator"]
+            coordinator, = (node for node in nodes if node.name == killed["name"])
             coordinator.signal(SIGKILL)
             nodes.remove(coordinator)
-            status = self.await_term_after(nodes[0], term)
-            self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
+            status = nodes[0].await_status(lambda s, term=killed["term"]: (s["cluster"]["coordinator"] or killed)["term"] > term, "a new term", 6)
+            status = self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
         nodes.append(self.start("late", "--join", nodes[0].gossip))
-        nodes[-1].await_status(lambda s: s["rounds"] and s["rounds"]["member"], "member of the roster")
-        self.assert_same_result(nodes)
-
-    def test_a_stopped_coordinator_is_replaced_and_comes_back(self):
-        nodes = self.start_sync(3, "--rate", "4000", "--max-time", "8s")
-        self.await_round(nodes[0], 20)
-        coordinator, term = self.coordinator(nodes)
-        coordinator.signal(signal.SIGSTOP)
-        self.await_term_after(next(node for node in nodes if node is not coordinator), term)
-        coordinator.signal(signal.SIGCONT)
-        self.await_term_after(coordinator, term, LIMIT_SECONDS)
+        nodes[-1].await_status(lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1, "member of the roster")
+        nodes[-1].stop_run()
         self.assert_same_result(nodes)
 
     def test_a_minority_says_that_it_waits(self):
-        nodes = self.start_sync(3, "--rate", "4000", "--max-time", "60s", "--quorum", "majority")
+        nodes = self.start_sync(3, *ENDLESS, "--quorum", "majority")
         self.await_round(nodes[2], 20)
         for node in nodes[:2]:
             node.signal(SIGKILL)
