@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Members start in the order of their ids.
+/// Members start in the order of their ids, except that member 1 starts last.
 constexpr PeerId kEarlier = 3;
 constexpr PeerId kSelf = 10;
 constexpr PeerId kLater = 12;
@@ -32,8 +32,8 @@ Status in_run(RunId run, std::uint64_t examples, Phase phase = Phase::kTraining)
 
 /// A member that has loaded its data, and others that repeat their `statuses`.
 struct Newcomer {
-  explicit Newcomer(const RunSettings& settings = {})
-      : own{.id = kSelf, .start_time = 10, .options = {.settings = settings, .given = {}}} {
+  explicit Newcomer(const RunSettings& settings = {}, const SettingTexts& given = {})
+      : own{.id = kSelf, .start_time = 10, .options = {.settings = settings, .given = given}} {
     own.data = LocalData{.has_train = true, .constants = toy_constants(), .nonzeros = 500'000};
     admission.data_loaded(now);
   }
@@ -50,7 +50,8 @@ struct Newcomer {
   }
   void hear_all() {
     std::vector<MemberView> members;
-    for (const auto& [id, status] : statuses) members.push_back({.id = id, .start_time = id.bits});
+    for (const auto& [id, status] : statuses)
+      members.push_back({.id = id, .start_time = id == 1 ? 99 : id.bits});
     own.peers.set(members, now);
     for (const auto& [id, status] : statuses) {
       if (status) own.peers.hear(id, *status, now);
@@ -78,15 +79,33 @@ BOOST_AUTO_TEST_CASE(the_member_with_data_that_started_first_creates_the_run) {
   Status without_data = loaded();
   without_data.has_train = false;
   BOOST_CHECK(creation_beside(kEarlier, without_data) == 0s);
+  Newcomer idle;
+  idle.own.options.trains = false;
+  BOOST_CHECK(idle.create() == 1h);
 }
 
-BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_those_with_data) {
-  Newcomer member({.expect = 3});
-  member.statuses = {{kLater, loaded()}, {13, Status{}}};
+BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_those_with_the_same_data) {
+  Newcomer member({.expect = 5});
+  member.statuses = {
+      {1, loaded()}, {kLater, loaded()}, {13, Status{}}, {14, loaded()}, {15, loaded()}};
+  member.statuses[14]->is_part = true;
+  member.statuses[15]->text_id = 7;  // it started later with other text, so it leaves
   BOOST_CHECK(member.create() == 1h);
   member.statuses[13]->is_loaded = true;
   BOOST_CHECK(member.create() == 0s);
-  BOOST_CHECK((member.created.value().founders == std::vector{kSelf, kLater}));
+  BOOST_CHECK((member.created.value().founders == std::vector<PeerId>{1, kSelf, kLater}));
+}
+
+BOOST_AUTO_TEST_CASE(data_contradict_a_run_by_their_content_and_not_by_their_name) {
+  Newcomer member({}, {{"train", "here.svm"}});
+  member.own.data->has_test = true;
+  member.own.data->test_fingerprint = 5;
+  RunInfo info{.id = 7, .settings = {}, .constants = toy_constants(), .founders = {}};
+  BOOST_TEST(contradiction(member.own, info) == "");
+  info.constants.test_fingerprint = 6;
+  BOOST_TEST(contradiction(member.own, info).starts_with("the test data has fingerprint"));
+  info.constants.train_fingerprint += 1;
+  BOOST_TEST(contradiction(member.own, info).starts_with("the training data has fingerprint"));
 }
 
 BOOST_AUTO_TEST_CASE(a_run_without_a_limit_has_the_epochs_that_are_enough) {
@@ -139,6 +158,44 @@ BOOST_AUTO_TEST_CASE(a_finished_run_is_wanted_first_then_clearly_more_work_then_
     BOOST_CHECK(wanted_of(winner, loser) == winner.run);
     BOOST_CHECK(wanted_of(loser, winner) == winner.run);
   }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_run_is_not_wanted_before_it_trains_after_a_failure_or_beside_a_larger_one,
+                        Newcomer) {
+  const auto wants = [&](const Status& status, const JoinedRun* beside = nullptr) {
+    statuses[kLater] = status;
+    hear_all();
+    admission.want_no_run();
+    return admission.consider(*own.peers.find(kLater), beside, now);
+  };
+  BOOST_TEST(wants(in_run(8, 0)));
+  BOOST_TEST(!wants(in_run(8, 0, Phase::kJoining)));
+  const JoinedRun joined(
+      own, {.id = 7, .settings = {}, .constants = toy_constants(), .founders = {}}, 0.0, now);
+  BOOST_TEST(!wants(in_run(8, 0), &joined));
+  BOOST_TEST(wants(in_run(8, 90'000), &joined));
+  own.peers.find(kLater)->ask_again = now + 1s;
+  BOOST_TEST(!wants(in_run(8, 0)));
+}
+
+BOOST_AUTO_TEST_CASE(a_checkpoint_is_kept_if_it_has_more_and_its_stop_unless_limits_changed) {
+  Snapshot saved;
+  saved.info.id = 7;
+  saved.state.image.coverage = {{20, 5, {}}};
+  saved.state.stop = StopOrder{100, kSelf, "epochs"};
+  Newcomer member;
+  member.admission.offer(saved);
+  for (const std::uint64_t has : {4U, 5U}) {
+    member.statuses[kLater] = in_run(7, 100);
+    member.statuses[kLater]->coverage = {{20, has, {}}};
+    member.hear_all();
+    BOOST_TEST(member.admission.keeps_checkpoint_beside(*member.own.peers.find(kLater)) ==
+               (has < 5));
+  }
+  BOOST_TEST(member.admission.take_checkpoint().state.stop.has_value());
+  Newcomer longer({.epochs = 9}, {{"epochs", "9"}});
+  longer.admission.offer(saved);
+  BOOST_TEST(!longer.admission.take_checkpoint().state.stop);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

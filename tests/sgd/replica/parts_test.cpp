@@ -138,6 +138,18 @@ BOOST_FIXTURE_TEST_CASE(a_row_is_dropped_if_another_one_arrived_while_it_was_mea
   BOOST_TEST(run.evaluator.history().size() == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(a_row_that_reaches_the_wanted_loss_stops_the_run) {
+  for (const double loss : {0.31, 0.3}) {
+    Cluster alone({.min_loss = 0.3});
+    alone.train(30, 1, 500);
+    alone.monitor.on_tick(alone.now, alone.out);
+    const EvaluationReport report{.number = alone.out.events.at(0).evaluation->number,
+                                  .test_loss = loss};
+    alone.monitor.row_measured(alone.run.evaluator.complete(report).value(), alone.now, alone.out);
+    BOOST_TEST((alone.run.stop && alone.run.stop->reason == "min_loss") == (loss == 0.3));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(the_finisher_uploads_and_the_next_member_only_if_no_links_are_known) {
   const auto upload_after = [](PeerId finisher, bool knows_links, bool uploads = true) {
     Cluster cluster;
@@ -238,7 +250,24 @@ BOOST_FIXTURE_TEST_CASE(the_end_waits_for_members_that_train_and_names_those_tha
   BOOST_TEST(ending.unreached() == std::vector<PeerId>{17});
 }
 
-BOOST_FIXTURE_TEST_CASE(a_record_replaces_no_state_with_clearly_more_work, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_member_with_other_deltas_holds_up_the_end_for_ten_seconds, Cluster) {
+  meet({12});
+  run.request_stop("user", now, out);
+  say(12, [](Status& status) {
+    status.phase = Phase::kStopped;
+    status.applied_hash = 1;
+  });
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, [&] { ending.on_tick(false, now, out); }) ==
+              10'100ms);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_finished_member_waits_a_minute_for_the_links_of_the_upload, Cluster) {
+  run.set_phase(Phase::kDone, now);
+  BOOST_TEST(!ending.may_exit(now + 60s));
+  BOOST_TEST(ending.may_exit(now + 61s));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_record_with_clearly_less_work_or_another_best_state_is_refused, Cluster) {
   meet({3});
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .finisher = 3, .examples = 50'000, .stop = {}, .result = {}};
@@ -249,7 +278,12 @@ BOOST_FIXTURE_TEST_CASE(a_record_replaces_no_state_with_clearly_more_work, Clust
   BOOST_TEST(!ending.wants_report_of(status));
   record.examples = 90'000;
   record.digest = 1;
-  ending.adopt(record, {}, now, out);
+  record.kept_row = 0;
+  const KeptState best{0, run.replica.sums().image()};
+  ending.adopt(record, best, now, out);
+  BOOST_TEST(!run.final_record);
+  record.kept_digest = digest_of(best.image);
+  ending.adopt(record, best, now, out);
   BOOST_TEST(run.final_record.has_value());
 }
 

@@ -51,12 +51,28 @@ BOOST_AUTO_TEST_CASE(a_member_that_is_not_able_waits_as_if_the_others_worked) {
   BOOST_CHECK(wait_behind(1, {}, {}, /*is_able=*/false) == kLongestTask + kPatience);
 }
 
-BOOST_AUTO_TEST_CASE(time_in_which_this_process_was_suspended_does_not_count) {
+BOOST_AUTO_TEST_CASE(time_before_a_suspension_or_of_an_earlier_task_does_not_count) {
   Ranking ranking(kOwn);
   ranking.add({}, {});
   TaskTimer timer;
-  BOOST_TEST(!timer.take_turn(ranking, true, kDue));
-  BOOST_TEST(!timer.take_turn(ranking, true, kDue + 60s));
+  BOOST_TEST(!timer.take_turn(ranking, true, kDue - 60s));
+  for (Instant now = kDue; now < kDue + 2 * kPatience; now += 100ms) {
+    if (now == kDue + 1s) timer.restart(now);
+    BOOST_TEST(timer.take_turn(ranking, true, now) == (now >= kDue + 1s + kPatience));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_nominee_is_the_first_by_its_data_and_then_by_its_start) {
+  for (bool Rank::*lacks : {&Rank::lacks_test, &Rank::lacks_train}) {
+    Rank own = kOwn;
+    own.*lacks = true;
+    Ranking ranking(own);
+    BOOST_TEST(ranking.has_equal_data());
+    for (const std::uint64_t start : {300U, 200U, 400U})
+      ranking.add({.start_time = start, .id = PeerId(start)}, {});
+    BOOST_TEST(ranking.nominee().bits == 200U);
+    BOOST_TEST(!ranking.has_equal_data());
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

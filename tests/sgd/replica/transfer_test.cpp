@@ -32,6 +32,15 @@ Donor donor_of(std::uint64_t id, double rate = 0) {
   return donor;
 }
 
+/// A reply with `size` bytes of content 9, whatever its other numbers are.
+Bytes piece_of(std::uint64_t total, std::uint64_t offset, std::size_t size) {
+  Bytes reply{std::byte{2}};
+  ByteWriter writer(reply);
+  for (const std::uint64_t field : {std::uint64_t{9}, total, offset}) writer.u64(field);
+  reply.resize(reply.size() + size);
+  return reply;
+}
+
 /// A member that fetches from two peers, which answer as the test says.
 struct Asking {
   Asking() { peers.set({{.id = 1}, {.id = 2}}, now); }
@@ -187,25 +196,27 @@ BOOST_AUTO_TEST_CASE(an_image_that_took_long_to_make_is_not_made_again) {
   BOOST_TEST((ask(1, start + 35s) == first));  // its first request has timed out
 }
 
-BOOST_FIXTURE_TEST_CASE(any_bytes_are_taken_without_harm, Asking) {
+BOOST_FIXTURE_TEST_CASE(only_pieces_that_fit_are_taken_and_no_bytes_do_harm, Asking) {
   BOOST_TEST(checked_decode<PieceRequest>(encode(PieceRequest{Content::kTrain, 5, 1, 12})).offset ==
              12U);
-  Donor donor(1, 0, /*piece_bytes=*/200);
-  donor.offer(5, Content::kTrain, offer_of(9, kBytes));
   fetcher.begin({Content::kTrain, 5});
-  for (int round = 0; round < 300; ++round) {
-    const PieceRequest before = ask();
-    Bytes reply = donor.on_request(kReader, before, {}, now);
-    reply.resize(random() % std::min<std::size_t>(reply.size() + 1, 200));
-    for (int i = 0; i < 3 && !reply.empty(); ++i) {
-      reply[random() % reply.size()] = static_cast<std::byte>(random());
-    }
-    if (const auto piece = answer(reply)) {
-      BOOST_TEST((piece->begins_anew || piece->offset == before.offset));
-      BOOST_TEST(piece->bytes.size() <= reply.size());
-      if (piece->is_last) fetcher.begin({Content::kTrain, 5});
-    }
-  }
+  const auto takes = [&](const Bytes& reply) {
+    ask();
+    return answer(reply).has_value();
+  };
+  BOOST_TEST(!takes(piece_of(300, 0, 0)));
+  BOOST_TEST(!takes(piece_of(300, 0, 301)));
+  BOOST_TEST(!takes(piece_of(300, 50, 10)));
+  BOOST_TEST(!takes(piece_of(std::uint64_t{1} << 51U, 0, 10)));
+  BOOST_TEST(takes(piece_of(300, 0, 100)));
+  BOOST_TEST(!takes(piece_of(400, 100, 10)));
+  BOOST_TEST(!takes(piece_of(300, 100, 201)));
+  BOOST_TEST(takes(piece_of(300, 100, 200)));
+  // Cut within its head of 25 bytes, or just after it, a reply is no piece.
+  BOOST_TEST(count_accepted_truncations(piece_of(300, 0, 10), [&](auto bytes) {
+               fetcher.begin({Content::kTrain, 5});
+               return takes({bytes.begin(), bytes.end()});
+             }) == 9U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_state_that_broke_off_goes_on_at_its_donor, Asking) {
@@ -219,6 +230,41 @@ BOOST_FIXTURE_TEST_CASE(a_state_that_broke_off_goes_on_at_its_donor, Asking) {
   BOOST_TEST(!exchange(donor, Content::kState, make));
   BOOST_TEST((exchange(donor, Content::kState, make).value().bytes == *make()));
   BOOST_TEST(asked.to == from);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_busy_donor_is_asked_again_and_one_that_fails_three_times_is_not, Asking) {
+  fetcher.begin({Content::kState, 5});
+  for (const auto& reply :
+       std::vector<std::optional<Bytes>>{Bytes{std::byte{1}}, piece_of(300, 0, 100), {}, {}}) {
+    ask(Content::kState);
+    BOOST_TEST(!answer(reply));
+  }
+  ask(Content::kState);
+  BOOST_TEST(answer(std::nullopt).value().bytes.empty());
+  BOOST_TEST(!fetcher.is_fetching(Content::kState));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_pause_follows_each_refusal, Asking) {
+  for (const auto& [content, pause] :
+       {std::pair(Content::kTrain, 30ms), {Content::kState, 100ms}}) {
+    if (content == Content::kTrain) fetcher.begin({content, 5});
+    RunOutbox out;
+    for (const Instant end = now + 300ms; now < end; now += 10ms) {
+      const std::size_t before = out.requests.size();
+      BOOST_TEST(fetcher.pursue(Lack{content, 5, {1}}, now, out));
+      if (out.requests.size() == before) continue;
+      static_cast<void>(fetcher.on_reply(out.requests.back().token, Donor::refusal(), now));
+    }
+    BOOST_TEST(std::ssize(out.requests) == 300ms / pause);
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(the_reply_of_a_member_that_is_gone_is_not_waited_for, Asking) {
+  fetcher.begin({Content::kTrain, 5});
+  ask();
+  peers.set({}, now);
+  fetcher.members_changed(now);
+  BOOST_CHECK(fetcher.next_deadline(now) == now);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_state_is_given_up_when_its_last_donor_is_gone, Asking) {
