@@ -373,7 +373,7 @@ BOOST_FIXTURE_TEST_CASE(a_larger_run_that_is_claimed_and_not_given_lets_members_
   word = in_run();
   word->run = 99;
   word->examples = 1'000'000;
-  answer = Lone::Answer::kNothing;
+  answer = Answer::kNothing;
   int given = 0;
   for (int second = 0; second < 300; ++second) {
     step(1s);
