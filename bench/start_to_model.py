@@ -66,6 +66,8 @@ def peak_of(command):
     while process.poll() is None:
         peak = max([peak, *map(int, re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()))])
         time.sleep(0.001)
+    if process.returncode:
+        sys.exit(f"{command[0]} ended with {process.returncode}")
     return peak / 1024
 
 

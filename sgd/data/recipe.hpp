@@ -4,13 +4,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "sgd/data/dataset.hpp"
-#include "sgd/data/feature_order.hpp"
 #include "sgd/data/loading.hpp"
 #include "sgd/data/raw_values.hpp"
 #include "sgd/data/text.hpp"
@@ -139,15 +140,23 @@ struct Recipe {
 /// Reads the file. Errors: it cannot be read, or is no recipe.
 [[nodiscard]] Loaded<Recipe> load_recipe(const std::string& path);
 
-/// Returns the name of each feature of `order`, with a zero byte after it: `COLUMN`,
-/// `COLUMN=VALUE`, `COLUMN:term` or `term`. REQUIRES: `recipe` has read `text`.
+/// The names of the features of raw data: `COLUMN`, `COLUMN=VALUE`, `COLUMN:term` or `term`.
 ///
-/// If the hash gives several names one feature, it gets the name that most of its values come from.
-/// Only the first 2²⁰ ranks get names, and long names are cut. Training sets have names. Models and
-/// logs do not, because they are sent to others.
-[[nodiscard]] std::string feature_names(const Recipe& recipe, const Text& text,
-                                        const FeatureOrder& order);
-/// A view into the result of feature_names() for each rank.
+/// Training sets have them. Models and logs do not, because they are sent to others.
+using FeatureNames = std::unordered_map<std::uint32_t, std::string>;
+
+/// Finds the names of the features that `recipe` makes of `text`, which it has read before.
+///
+/// If the hash gives several names one feature, that feature gets the name that most of its values
+/// come from (Boyer and Moore's vote, so that one pass is enough). At most 2^20 features get names,
+/// the first ones in the text; long names are cut.
+[[nodiscard]] FeatureNames name_features(const Recipe& recipe, const Text& text);
+
+/// The names of `features`, with a zero byte after each: TrainingSet::names. Ranks
+/// that are added later have none.
+[[nodiscard]] std::string join_names(const FeatureNames& names,
+                                     std::span<const std::uint32_t> features);
+/// The inverse: a view into `joined` for each rank.
 [[nodiscard]] std::vector<std::string_view> split_names(std::string_view joined);
 
 }  // namespace hogwild::sgd

@@ -304,7 +304,11 @@ Written write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink&
     }
     return turn.await() ? write(text) : Written();
   };
-  return for_each_range_in_turn(dataset.row_count(), 1024, threads, write_rows);
+  // Each thread holds the text of one range, so wide rows get short ranges.
+  constexpr std::size_t kEntriesPerRange = 1 << 17;
+  const std::size_t row_entries = 1 + dataset.rows.feature().size() / (1 + dataset.row_count());
+  const auto rows = std::clamp<std::size_t>(kEntriesPerRange / row_entries, 1, 1024);
+  return for_each_range_in_turn(dataset.row_count(), rows, threads, write_rows);
 }
 
 }  // namespace hogwild::sgd

@@ -189,7 +189,7 @@ struct TrainingSet {
   std::uint64_t fingerprint = 0;      ///< of the data set
   std::uint32_t feature_count = 0;    ///< of the data set: the largest id
   std::string shared_source{};        ///< of the data set
-  std::string names{};                ///< of features of raw data, see feature_names()
+  std::string names{};                ///< of features of raw data, see join_names()
 
   /// Gives the rows the columns of other labels. REQUIRES: as labels_anew().
   void relabel(LabelEncoding to) {
