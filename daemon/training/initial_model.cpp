@@ -72,37 +72,56 @@ void for_each_known(const sgd::RunConstants& constants, const std::vector<std::u
   }
 }
 
+/// New rows may move all scores by this much. Many rows can lie just inside the margin of a hinge,
+/// and their pull ends at once.
+constexpr double kHarmlessShift = 0.25;
+
 /// What the first new rows show at the initial weights.
 struct Slopes {
   explicit Slopes(const sgd::Weights& weights)
       : mean_square(Eigen::ArrayXd::Zero(weights.column_count())),
-        sum(mean_square),
         absolute_sum(mean_square),
         square_sum(mean_square),
+        upward(mean_square),
+        downward(mean_square),
         predicted(mean_square),
         mean_row(weights.w.size() / weights.column_count()) {}
 
   /// Of weight·ℓ′, with each column against the rest, scaled as in training.
   Eigen::ArrayXd mean_square;
   /// Of the slopes of the loss by the score of each column.
-  Eigen::ArrayXd sum, absolute_sum, square_sum;
+  Eigen::ArrayXd absolute_sum, square_sum;
+  /// Their sum in one direction that is left after the score has moved by kHarmlessShift.
+  Eigen::ArrayXd upward, downward;
   Eigen::ArrayXd predicted;  ///< the share of the rows that each column is predicted for
   std::vector<double> mean_row;
 };
 
-/// −∂L/∂s of a row of one of several classes. `alone` has the slopes against the rest.
-Eigen::ArrayXd slopes_of_classes(sgd::Loss loss, Eigen::ArrayXd score, Eigen::Index own,
-                                 const Eigen::ArrayXd& alone) {
+/// −∂ℓ/∂s of each column against the rest, if all margins were larger by `shift`.
+Eigen::ArrayXd slopes_alone(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
+                            double shift) {
+  return sign * (sign * score + shift).unaryExpr([loss](double margin) {
+    return static_cast<double>(sgd::negative_derivative(loss, static_cast<float>(margin)));
+  });
+}
+
+/// The same for the loss that several classes share.
+Eigen::ArrayXd slopes_of_classes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
+                                 double shift) {
+  Eigen::ArrayXd slopes =
+      static_cast<double>(sgd::kAgainstTheRest) * slopes_alone(loss, score, sign, shift);
+  Eigen::Index own = 0;
+  sign.maxCoeff(&own);
+  score[own] += shift;
   if (loss == sgd::Loss::kLogistic) {
     const Eigen::ArrayXd odds = (score - score.maxCoeff()).exp();
-    Eigen::ArrayXd slopes = -odds / odds.sum();
+    slopes = -odds / odds.sum();
     slopes[own] += 1;
     return slopes;
   }
   const double own_score = std::exchange(score[own], -std::numeric_limits<double>::infinity());
   Eigen::Index rival = 0;
   const auto margin = static_cast<float>(own_score - score.maxCoeff(&rival));
-  Eigen::ArrayXd slopes = static_cast<double>(sgd::kAgainstTheRest) * alone;
   slopes[own] += static_cast<double>(sgd::negative_derivative(loss, margin));
   slopes[rival] -= static_cast<double>(sgd::negative_derivative(loss, margin));
   return slopes;
@@ -114,7 +133,7 @@ Slopes measure_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
   const std::uint32_t columns = weights.column_count();
   const std::uint64_t count = std::min(rows.row_count(), kMostProbed);
   Slopes measured(weights);
-  Eigen::ArrayXd score, sign(columns), slopes(columns), class_weight(columns);
+  Eigen::ArrayXd score, sign(columns), class_weight(columns);
   for (std::uint64_t row = 0; row < count; ++row) {
     score = Eigen::ArrayXd::Map(weights.bias.data(), columns);
     const auto features = rows.features(row);
@@ -131,21 +150,25 @@ Slopes measure_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
     for (std::uint32_t c = 0; c < columns; ++c) {
       const auto weight = rule.class_weight.empty() ? sgd::ClassWeight{} : rule.class_weight[c];
       class_weight[c] = static_cast<double>(sign[c] > 0 ? weight.positive : weight.negative);
-      const auto margin = static_cast<float>(sign[c] * score[c]);
-      slopes[c] = sign[c] * static_cast<double>(sgd::negative_derivative(rule.loss, margin));
     }
     const double row_weight = rows.weights().empty() ? 1.0
                                                      : static_cast<double>(rows.weights()[row]) /
                                                            rows.labels().mean_weight();
-    measured.mean_square += (row_weight * class_weight * slopes).square();
-    if (Eigen::Index own = 0; has_one_class_per_row && sign.maxCoeff(&own) > 0) {
-      slopes = slopes_of_classes(rule.loss, score, own, slopes);
-      class_weight.setConstant(class_weight[own]);
-    }
+    measured.mean_square +=
+        (row_weight * class_weight * slopes_alone(rule.loss, score, sign, 0)).square();
+    if (has_one_class_per_row) class_weight.setConstant((sign > 0).select(class_weight, 0.0).sum());
+    const auto slopes_at = [&](double shift) -> Eigen::ArrayXd {
+      return row_weight * class_weight *
+             (has_one_class_per_row ? slopes_of_classes(rule.loss, score, sign, shift)
+                                    : slopes_alone(rule.loss, score, sign, shift));
+    };
+    const Eigen::ArrayXd slopes = slopes_at(0);
+    const Eigen::ArrayXd weaker = slopes_at(kHarmlessShift);
+    const Eigen::ArrayXd stronger = slopes_at(-kHarmlessShift);
+    measured.upward += (sign > 0).select(weaker, stronger);
+    measured.downward -= (sign > 0).select(stronger, weaker);
     const double least = has_one_class_per_row ? score.maxCoeff() : 0.0;
     measured.predicted += (score >= least).cast<double>() / static_cast<double>(count);
-    slopes *= row_weight * class_weight;
-    measured.sum += slopes;
     measured.absolute_sum += slopes.abs();
     measured.square_sum += slopes.square();
   }
@@ -160,14 +183,13 @@ Slopes measure_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
 double hold_against_shift(const Slopes& measured, const sgd::Weights& weights,
                           const sgd::Rule& rule, std::uint32_t column) {
   // Found by trial on text and tables (bench/days.py --one-class).
-  constexpr double kCurvature = 0.7;
-  constexpr double kChance = 4;  // standard deviations
-  constexpr double kBalanced = 0.05;
+  constexpr double kCurvature = 1;
+  constexpr double kChance = 3;  // standard deviations
   constexpr double kFewAcross = 0.02;
-  const double pull =
-      std::abs(measured.sum[column]) - kChance * std::sqrt(measured.square_sum[column]);
-  if (!(pull > kBalanced * measured.absolute_sum[column])) return 0;
-  const double one_sidedness = (pull / measured.absolute_sum[column] - kBalanced) / (1 - kBalanced);
+  const double pull = std::max(measured.upward[column], measured.downward[column]) -
+                      kChance * std::sqrt(measured.square_sum[column]);
+  if (!(pull > 0)) return 0;
+  const double one_sidedness = pull / measured.absolute_sum[column];
   // Old rows resist only near the border between classes. They do not resist a class that they
   // lack.
   const double share = measured.predicted[column];

@@ -125,6 +125,12 @@ class Days(Rows):
             self.train_days([mixed, single], "--loss", loss, "--epochs", 5)
             self.assertLess(self.predicted(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
 
+    def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(self):
+        old = self.write("old", "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n")
+        day = ["-1 1:1\n"] * 2000 + ["1 2:1\n"] * 300 + ["1 1:0.7 3:0.7\n"] * 40  # feature 3 is new
+        self.train(self.write("day.svm", day), "--init", old, "--bias=false", "--epochs", 5)
+        self.assertGreater(float(self.model.read_text().split("\nw\n")[1].split()[2]), 0.5)
+
     def test_a_model_keeps_its_loss_unless_another_is_given(self):
         rows = self.write("rows.svm", ["1 1:1\n", "-1 2:1\n"] * 10)
         self.train(rows, "--loss", "logistic")
