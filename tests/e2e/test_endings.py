@@ -157,17 +157,18 @@ class Machines(SwarmTest):
     def test_steps_of_the_wall_clock_change_nothing_but_the_dates_in_the_log(self):
         clock, library = self.directory / "clock", self.directory / "stepped_clock.so"
         shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/stepped_clock.c")
-        train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2]
+        train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2, "--loss-interval", "200ms"]
         first = self.start("first", *train)
         # HOGWILD may be a static program, which takes no other clock.
         stepped = self.start("stepped", *train, "--join", first.gossip, program=[HOGWILD.with_name("hogwild-other-version")],
                              env={"E2E_CLOCK": clock, "LD_PRELOAD": library})
         first.await_training()
         start = time.monotonic()
+        clock.write_text(str(40 * 365 * 24 * 60 * 60))
+        stepped.await_log(rf"(?m)^({time.gmtime().tm_year + 39}|{time.gmtime().tm_year + 40})-")
         for days in (3, -2, 40 * 365, 0):
             clock.write_text(str(days * 24 * 60 * 60))
             time.sleep(0.8)
         self.assertLess(abs(self.assert_same_result([first, stepped])["result"]["elapsed_seconds"] - 5), 1.5)
         self.assertLess(time.monotonic() - start, 30)
-        self.assertGreater(len({line[:4] for line in stepped.log.splitlines() if line[:2] == "20"}), 1, "the clock was not stepped")
         self.assertNotRegex(first.log + stepped.log, "event=(member_suspect|member_failed|host_slept)")
