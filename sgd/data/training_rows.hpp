@@ -40,7 +40,7 @@ struct RowCheck {
 /// The entries are in three arrays, or they are lazy. Copies share them, and the labels. Rows of a
 /// cache are checked before they are first returned. Threads: const, any.
 ///
-/// Lazy rows are in segments, so that a node reads and keeps only those that it trains on. The
+/// Lazy rows are in segments, so that a node reads and keeps only the rows it trains on. The
 /// thread that first reads a segment makes it. Other readers of that segment wait, as they would
 /// for a page on disk.
 class TrainingRows {

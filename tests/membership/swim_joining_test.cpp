@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(leave_of_another_is_acked_and_believed) {
   BOOST_TEST(node.events(MemberEventType::kLeft) == 1U);
 }
 
-// "Force-leave": somebody in charge knows that a process will not come back.
+// "Force-leave": an operator knows that a process will not come back.
 BOOST_AUTO_TEST_CASE(who_is_suspect_or_dead_can_be_removed_for_good_and_others_are_told) {
   for (const Claim& claim : {suspect_claim(3, 0, 2), dead_claim(3, 0)}) {
     OneNode node(4);

@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_of_a_run_that_goes_on_is_not_used) {
   BOOST_TEST(!cluster.run(again).joined()->resumed.has_value());
 }
 
-// One host is gone for good; one has the run's checkpoint, one has lost its disk.
+// One host is gone forever; one has the run's checkpoint, one has lost its disk.
 BOOST_AUTO_TEST_CASE(a_checkpoint_whose_owner_waits_for_more_members_is_resumed) {
   Started cluster({.seed = 27, .epochs = 20, .expect = 3});
   const sgd::Snapshot saved = left_by_three(cluster);
