@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "daemon/net/cluster_key.hpp"
-#include "sgd/replica/codec.hpp"
+#include "sgd/data/codec.hpp"
 
 namespace hogwild::daemon {
 

@@ -2,13 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <cerrno>
 #include <cstdint>
 #include <cstring>
-#include <fstream>
-#include <iterator>
 #include <system_error>
 
+#include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "sgd/data/block_hash.hpp"
 
@@ -56,13 +54,9 @@ std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
     const std::filesystem::path& path) {
   std::error_code error;
   if (!std::filesystem::exists(path, error) && !error) return std::nullopt;
-  errno = 0;
-  std::ifstream in(path, std::ios::binary);
-  const std::string text{std::istreambuf_iterator<char>(in), {}};
-  if (!in.is_open() || in.bad()) {
-    return std::unexpected(fmt::format("{}: cannot be read: {}", path.string(),
-                                       std::strerror(errno == 0 ? EIO : errno)));
-  }
+  const auto read = read_file(path);
+  if (!read) return file_failure(path, "cannot be read");
+  const std::string& text = *read;
   const auto damaged = [&](std::string_view what) {
     return std::unexpected(fmt::format(
         "{}: {}; remove it to begin anew, or to join members that go on", path.string(), what));

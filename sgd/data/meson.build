@@ -1,5 +1,5 @@
 sgd_data_lib = static_library('hogwild_sgd_data',
-  ['array.cpp', 'cache.cpp', 'csr_file.cpp', 'csv.cpp', 'data_source.cpp', 'dataset.cpp',
+  ['array.cpp', 'bytes.cpp', 'cache.cpp', 'csr_file.cpp', 'csv.cpp', 'data_source.cpp', 'dataset.cpp',
    'dataset_builder.cpp', 'decimal.cpp', 'declared_shape.cpp', 'feature_order.cpp', 'input.cpp', 'labels.cpp',
    'lyrl2004.cpp', 'raw_date.cpp', 'raw_records.cpp', 'raw_values.cpp', 'recipe_fit.cpp', 'recipe_names.cpp', 'recipe_text.cpp',
    'recipe_transform.cpp', 'row_room.cpp', 'seen_column.cpp', 'source.cpp', 'standardization.cpp', 'svmlight.cpp', 'synthetic.cpp',

@@ -40,6 +40,6 @@ namespace hogwild::sgd {
 [[nodiscard]] bool looks_binary(std::string_view bytes);
 
 /// Reads this form. Errors: what is wrong with the file; any changed byte is one.
-[[nodiscard]] Loaded<LinearModel> parse_binary(std::string_view bytes, std::string name);
+[[nodiscard]] Loaded<LinearModel> parse_binary(std::string_view bytes, const std::string& name);
 
 }  // namespace hogwild::sgd

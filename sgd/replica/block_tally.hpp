@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/replica/codec.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

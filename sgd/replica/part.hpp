@@ -9,8 +9,8 @@
 
 #include "sgd/data/row_room.hpp"
 #include "sgd/data/training_rows.hpp"
-#include "sgd/replica/codec.hpp"
 #include "sgd/replica/run_info.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

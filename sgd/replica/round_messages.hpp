@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/replica/codec.hpp"
 #include "sgd/replica/ids.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

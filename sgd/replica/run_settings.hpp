@@ -11,7 +11,7 @@
 #include "sgd/data/declared_shape.hpp"
 #include "sgd/learn/class_weight.hpp"
 #include "sgd/learn/loss.hpp"
-#include "sgd/replica/codec.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

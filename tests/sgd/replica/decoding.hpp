@@ -6,7 +6,7 @@
 #include <random>
 #include <span>
 
-#include "sgd/replica/codec.hpp"
+#include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

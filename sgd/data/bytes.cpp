@@ -1,4 +1,4 @@
-#include "sgd/replica/wire.hpp"
+#include "sgd/data/bytes.hpp"
 
 #include <algorithm>
 #include <bit>

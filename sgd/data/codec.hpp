@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/replica/wire.hpp"
+#include "sgd/data/bytes.hpp"
 
 namespace hogwild::sgd {
 
