@@ -46,20 +46,21 @@ bool Prober::is_probing(std::uint64_t target) const {
   return std::ranges::any_of(probes_, [&](const Probe& probe) { return probe.target == target; });
 }
 
-std::optional<Prober::Answer> Prober::on_ack(std::uint32_t sequence, std::uint64_t sender,
-                                             Instant now) {
+std::optional<Prober::ProbeAnswer> Prober::on_ack(std::uint32_t sequence, std::uint64_t sender,
+                                                  Instant now) {
   Probe* probe = find_sequence(sequence);
   if (probe == nullptr || probe->target != sender) return std::nullopt;
   const Probe answered = remove(*probe);
-  Answer answer{.target = sender, .rtt = std::nullopt, .direct = true};
+  ProbeAnswer answer{.target = sender, .rtt = std::nullopt, .direct = true};
   if (answered.stage == Probe::Stage::kDirect) answer.rtt = now - answered.started;
   return answer;
 }
 
-std::optional<Prober::Answer> Prober::on_relayed_ack(std::uint32_t sequence, std::uint64_t helper) {
+std::optional<Prober::ProbeAnswer> Prober::on_relayed_ack(std::uint32_t sequence,
+                                                          std::uint64_t helper) {
   Probe* probe = find_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return std::nullopt;
-  return Answer{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
+  return ProbeAnswer{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
 }
 
 bool Prober::on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now) {

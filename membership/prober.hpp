@@ -71,7 +71,7 @@ class Prober {
     StepType type = StepType::kFailed;
     Probe probe;  // as it was
   };
-  struct Answer {
+  struct ProbeAnswer {
     std::uint64_t target = 0;
     std::optional<Duration> rtt;  // empty if it is unknown which ping was answered
     bool direct = false;
@@ -91,9 +91,9 @@ class Prober {
   [[nodiscard]] std::uint32_t next_sequence() { return ++sequence_; }
 
   /// An ack from `sender`. Empty for one that answers nothing that is still open.
-  std::optional<Answer> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
+  std::optional<ProbeAnswer> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
   /// A helper reports that the target answered.
-  std::optional<Answer> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
+  std::optional<ProbeAnswer> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
   /// A helper reports that it got no answer. The wait ends early once all helpers did. Returns
   /// false for a member that was not asked.
   bool on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now);

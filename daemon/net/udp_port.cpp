@@ -32,7 +32,7 @@ constexpr std::size_t kCoalescedBatch = 8;
 constexpr std::size_t kMostSegments = 64;
 constexpr std::size_t kMostSegmentedBytes = 65'507;
 /// While the socket takes none: a flush of a large model to some peers.
-constexpr std::size_t kMostKeptBytes = 8U << 20U;
+constexpr std::size_t kMostUnsentBytes = 8U << 20U;
 
 /// The control message of this level and type that came with a datagram.
 template <typename Value>
@@ -204,27 +204,27 @@ void UdpPort::send(const membership::Endpoint& to, std::span<const std::byte> da
   }
   const auto rest = is_waiting() ? datagrams : send_some(to, datagrams, segment);
   if (rest.empty()) return;
-  if (kept_bytes_ + rest.size() > kMostKeptBytes) {
+  if (unsent_bytes_ + rest.size() > kMostUnsentBytes) {
     counters_.send_failures_total += (rest.size() + segment - 1) / segment;
     return;
   }
-  kept_bytes_ += rest.size();
-  kept_.push_back({to, {rest.begin(), rest.end()}, segment});
-  if (kept_.size() == 1) send_kept();
+  unsent_bytes_ += rest.size();
+  unsent_.push_back({to, {rest.begin(), rest.end()}, segment});
+  if (unsent_.size() == 1) send_rest();
 }
 
-void UdpPort::send_kept() {
+void UdpPort::send_rest() {
   socket_.async_wait(ip::udp::socket::wait_write, [this](const boost::system::error_code& error) {
     if (error) return;  // closed
-    while (!kept_.empty()) {
-      Kept& first = kept_.front();
+    while (!unsent_.empty()) {
+      Unsent& first = unsent_.front();
       const auto rest = send_some(first.to, first.datagrams, first.segment);
-      kept_bytes_ -= first.datagrams.size() - rest.size();
+      unsent_bytes_ -= first.datagrams.size() - rest.size();
       if (!rest.empty()) {
         first.datagrams = {rest.begin(), rest.end()};
-        return send_kept();
+        return send_rest();
       }
-      kept_.pop_front();
+      unsent_.pop_front();
     }
   });
 }
@@ -272,7 +272,7 @@ bool UdpPort::receive_errors() {
 void UdpPort::close() {
   boost::system::error_code ignored;
   socket_.close(ignored);
-  kept_.clear();
+  unsent_.clear();
 }
 
 }  // namespace hogwild::daemon

@@ -48,7 +48,7 @@ class UdpPort {
   void send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
             std::size_t segment);
   /// Whether datagrams are kept until the socket takes them.
-  [[nodiscard]] bool is_waiting() const { return !kept_.empty(); }
+  [[nodiscard]] bool is_waiting() const { return !unsent_.empty(); }
   void close();
 
   [[nodiscard]] std::uint16_t port() const { return socket_.local_endpoint().port(); }
@@ -65,7 +65,7 @@ class UdpPort {
   [[nodiscard]] std::span<const std::byte> send_some(const membership::Endpoint& to,
                                                      std::span<const std::byte> datagrams,
                                                      std::size_t segment);
-  void send_kept();
+  void send_rest();
   /// Receives a bounded number of batches.
   void receive_some();
   /// Reads ICMP errors about earlier datagrams. Returns whether there were any.
@@ -75,13 +75,13 @@ class UdpPort {
   bool is_v6_;
   bool has_segmentation_ = false;
   std::unique_ptr<Batch> batch_;
-  struct Kept {
+  struct Unsent {
     membership::Endpoint to;
     std::vector<std::byte> datagrams;
     std::size_t segment;
   };
-  std::deque<Kept> kept_;
-  std::size_t kept_bytes_ = 0;
+  std::deque<Unsent> unsent_;
+  std::size_t unsent_bytes_ = 0;
   Receive receive_;
   Unreachable unreachable_;
   UdpCounters counters_;

@@ -43,7 +43,7 @@ class BlockTally {
     return epoch >= first_ && epoch < end_epoch();
   }
   /// The epoch after the newest one that has a trained block.
-  [[nodiscard]] std::uint64_t end_epoch() const { return first_ + kept_.size(); }
+  [[nodiscard]] std::uint64_t end_epoch() const { return first_ + epochs_.size(); }
   struct Progress {
     std::uint64_t epoch = 0;
     std::uint64_t blocks = 0;  ///< of this epoch that were trained on
@@ -82,8 +82,8 @@ class BlockTally {
   std::uint64_t blocks_ = 0;
   std::uint64_t base_ = 0;    ///< the first epoch that was counted
   std::uint64_t closed_ = 0;  ///< epochs before it are over
-  std::uint64_t first_ = 0;   ///< of kept_
-  std::deque<Epoch> kept_;
+  std::uint64_t first_ = 0;   ///< of epochs_
+  std::deque<Epoch> epochs_;
   std::uint64_t retired_missed_ = 0;
   std::uint64_t retired_repeated_ = 0;
 };

@@ -13,7 +13,7 @@ constexpr std::size_t kMostHeld = 4;  ///< times the bound
 
 void Retained::keep(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram) {
   if (datagram.size() + kOverheadBytes > most_bytes_) return;
-  const auto [at, is_new] = kept_.try_emplace({origin, seq}, datagram.begin(), datagram.end());
+  const auto [at, is_new] = datagrams_.try_emplace({origin, seq}, datagram.begin(), datagram.end());
   if (!is_new) return;
   bytes_ += datagram.size() + kOverheadBytes;
   by_age_.push_back(at->first);
@@ -25,8 +25,8 @@ void Retained::evict() {
   for (std::size_t left = by_age_.size(); left > 0 && bytes_ > most_bytes_; --left) {
     const Key key = by_age_.front();
     by_age_.pop_front();
-    const auto oldest = kept_.find(key);
-    if (oldest == kept_.end()) continue;
+    const auto oldest = datagrams_.find(key);
+    if (oldest == datagrams_.end()) continue;
     if (is_held_ && bytes_ <= kMostHeld * most_bytes_ && is_held_(key.first, key.second)) {
       by_age_.push_back(key);
       continue;
@@ -38,22 +38,23 @@ void Retained::evict() {
 }
 
 std::span<const std::byte> Retained::find(OriginId origin, std::uint64_t seq) const {
-  const auto at = kept_.find({origin, seq});
-  if (at == kept_.end()) return {};
+  const auto at = datagrams_.find({origin, seq});
+  if (at == datagrams_.end()) return {};
   return at->second;
 }
 
 Retained::Kept::iterator Retained::drop(Kept::iterator at) {
   bytes_ -= at->second.size() + kOverheadBytes;
-  return kept_.erase(at);
+  return datagrams_.erase(at);
 }
 
 void Retained::forget_through(OriginId origin, std::uint64_t seq) {
-  auto at = kept_.lower_bound({origin, 0});
-  while (at != kept_.end() && at->first.first == origin && at->first.second <= seq) at = drop(at);
+  auto at = datagrams_.lower_bound({origin, 0});
+  while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
+    at = drop(at);
   // One old datagram at the front would otherwise keep the entries of all forgotten ones.
-  if (by_age_.size() > 2 * kept_.size() + kMostNamed) {
-    std::erase_if(by_age_, [this](const Key& key) { return !kept_.contains(key); });
+  if (by_age_.size() > 2 * datagrams_.size() + kMostNamed) {
+    std::erase_if(by_age_, [this](const Key& key) { return !datagrams_.contains(key); });
   }
 }
 

@@ -39,8 +39,8 @@ class Retained {
   void forget_through(OriginId origin, std::uint64_t seq);
   /// Calls `visit(seq)` for each of an origin's datagrams, ascending.
   void for_each(OriginId origin, const auto& visit) const {
-    for (auto it = kept_.lower_bound({origin, 0}); it != kept_.end() && it->first.first == origin;
-         ++it) {
+    for (auto it = datagrams_.lower_bound({origin, 0});
+         it != datagrams_.end() && it->first.first == origin; ++it) {
       visit(it->first.second);
     }
   }
@@ -61,7 +61,7 @@ class Retained {
   std::size_t evict_beyond_ = 0;  ///< bytes; held datagrams were already checked below it
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;
-  Kept kept_{&pool_};
+  Kept datagrams_{&pool_};
   std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may name datagrams that were forgotten
 };
 
