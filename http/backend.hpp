@@ -78,7 +78,7 @@ class Backend {
   virtual Done request_join(const HostPort& peer) = 0;
   /// REQUIRES: 0 <= level <= 3.
   virtual Done set_log_level(int level) = 0;
-  /// Forgets a member that is dead or has left.
+  /// Declares that a suspect or dead member has left.
   virtual Done remove_member(std::string_view id) = 0;
 };
 

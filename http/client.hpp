@@ -23,6 +23,7 @@ struct ClientRequest {
   std::optional<std::string> token{};
   bool is_tls = false;
   std::filesystem::path authorities{};  ///< With TLS: the trusted authorities, see client_tls().
+  bool checks_name = true;              ///< False: any trusted certificate will do.
 };
 
 struct ClientLimits {

@@ -31,6 +31,9 @@ TlsContext make_context(ssl::context::method method) {
 std::expected<TlsContext, std::string> client_tls(const std::filesystem::path& authorities) {
   auto context = make_context(ssl::context::tls_client);
   context->set_verify_mode(ssl::verify_peer);
+  // As in curl, any certificate of the file is trusted, not only a root.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
+                              X509_V_FLAG_PARTIAL_CHAIN);
   boost::system::error_code error;
   if (authorities.empty()) {
     context->set_default_verify_paths(error);
@@ -84,7 +87,8 @@ Connection::Step Connection::shake_hands(asio::ssl::context& context, std::strin
     X509_VERIFY_PARAM_set1_host(expected, host.c_str(), 0);
     SSL_set_tlsext_host_name(session, host.c_str());
   }
-  const auto side = host.empty() ? asio::ssl::stream_base::server : asio::ssl::stream_base::client;
+  const auto side =
+      SSL_is_server(session) == 1 ? ssl::stream_base::server : ssl::stream_base::client;
   const auto [error] = co_await tls_->async_handshake(side, kAwait);
   co_return error;
 }

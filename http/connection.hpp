@@ -49,7 +49,8 @@ class Connection {
   /// Tries each address for at most `each`, until one accepts. Ends an earlier connection.
   Step connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
                std::chrono::milliseconds each);
-  /// Opens TLS: as a client that expects a certificate for `host`, or as a server if it is empty.
+  /// Opens TLS, as the side that `context` is for. A client expects a certificate for `host`, or
+  /// for any name if that is empty.
   Step shake_hands(boost::asio::ssl::context& context, std::string host = {});
   Step write(std::string_view first, std::string_view second = {});
   /// Reads at least one byte into `buffer`.

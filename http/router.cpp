@@ -274,7 +274,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
     {"POST", "/v1/join", "?address=HOST:PORT", {"address"}, post_join},
     {"PUT", "/v1/log-level", "?level=0|1|2|3", {"level"}, put_log_level},
-    {"DELETE", "/v1/members/{id}", "forget a member that is dead or has left", {}, delete_member},
+    {"DELETE", "/v1/members/{id}", "declare that a suspect or dead member has left", {}, delete_member},
 };
 // clang-format on
 

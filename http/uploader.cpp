@@ -77,7 +77,7 @@ class Uploader::Transfer {
     unreachable_at_ = clocks_.now() + options_.unreachable_limit;
     for (Upload& file : files) {
       if (is_cancelled()) break;
-      if (file.make && outcome_.links.empty()) continue;
+      if (file.make && outcome_.links.empty() && !outcome_.errors.empty()) continue;
       if (file.make) {
         file.content = file.make(outcome_);
         // A server that failed on a large file may still take a report.
@@ -235,9 +235,10 @@ class Uploader::Transfer {
     const std::string_view body = trimmed(answer.body());
     // A gateway answers 200 with its sign-in page. WebDAV servers may send a page, but with 201.
     // Some servers call any text HTML, also a link or "OK".
-    const bool is_html = answer["Content-Type"].starts_with("text/html");
-    const bool is_page =
-        body.starts_with('<') || (is_html && (body.contains('<') || !parser.is_done()));
+    const bool is_html = ascii_iequal(answer["Content-Type"].substr(0, 9), "text/html");
+    const bool is_legible = parser.is_done() && answer.count("Content-Encoding") == 0;
+    const bool is_page = body.starts_with('<') || body.starts_with("\xef\xbb\xbf<") ||
+                         (is_html && (body.contains('<') || !is_legible));
     if (status / 100 == 2 && status != 201 && is_page) {
       return {Attempt::kRefused,
               server() + " answered with a page instead of a link, so the file may not be stored"};

@@ -35,7 +35,7 @@ struct Upload {
   std::string name;  ///< The last part of its URL.
   Body content{};
   /// For a file that shows the links of earlier ones: makes its content when its turn comes. Such a
-  /// file is skipped if there are no links.
+  /// file is skipped if all earlier ones have failed.
   std::function<std::string(const UploadOutcome&)> make{};
 };
 

@@ -68,10 +68,7 @@ struct NodeClient {
                                .authorities = options.ca_file});
     if (!answer) {
       auto [text, is_gone] = answer.error();
-      if (is_gone)
-        text +=
-            "; no node answers there (give the address of its --http, which it prints at its "
-            "start, with https:// if it has a certificate)";
+      if (is_gone) text += kNoNodeHint;
       return std::unexpected(Failure{std::move(text), kFailed, is_gone});
     }
     if (answer->status >= 300) return std::unexpected(refusal(options, *answer));

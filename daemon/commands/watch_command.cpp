@@ -127,7 +127,8 @@ std::string live_text(const http::NodeStatus& status) {
 /// Shows each event of a run once, whichever of its nodes reports it.
 class RunWatch {
  public:
-  explicit RunWatch(const Options& options) : options_(options), nodes_(options.nodes) {
+  RunWatch(const Options& options, std::vector<HostPort> nodes)
+      : options_(options), nodes_(std::move(nodes)) {
     if (nodes_.empty()) nodes_.push_back(find_node());
   }
 
@@ -145,7 +146,9 @@ class RunWatch {
       }
       const bool is_lost = !is_anybody_there || Clock::now() - heard > kLongestAbsence;
       if (!live_.empty() && is_lost) say(stdout, "\n");
-      if (members_.empty()) return complain("watch", reason, kFailed);
+      if (members_.empty()) {
+        return complain("watch", reason + (is_anybody_there ? "" : kNoNodeHint), kFailed);
+      }
       if (is_lost) {
         return complain("watch", "no node of the run can be reached any more: " + reason, kFailed);
       }
@@ -156,11 +159,15 @@ class RunWatch {
  private:
   using Clock = std::chrono::steady_clock;
 
+  /// Members know each other by addresses, which certificates often lack. If the user has chosen
+  /// the authority, its signature is enough for nodes that the user did not name.
   [[nodiscard]] http::ClientRequest request(const HostPort& node, std::string target) const {
-    return {.server = node,
-            .target = std::move(target),
-            .is_tls = options_.is_tls,
-            .authorities = options_.ca_file};
+    return {
+        .server = node,
+        .target = std::move(target),
+        .is_tls = options_.is_tls,
+        .authorities = options_.ca_file,
+        .checks_name = options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
   }
 
   template <typename Value>
@@ -298,13 +305,12 @@ class RunWatch {
 
 }  // namespace
 
-int run_watch(const Options& options) { return RunWatch(options).run(); }
+int run_watch(const Options& options) { return RunWatch(options, options.nodes).run(); }
 
 int watch_own_nodes(Options options, std::vector<HostPort> nodes) {
-  options.nodes = std::move(nodes);
   options.is_tls = !options.http_cert.empty();
   options.ca_file = options.http_cert;
-  return run_watch(options);
+  return RunWatch(options, std::move(nodes)).run();
 }
 
 }  // namespace hogwild::daemon
