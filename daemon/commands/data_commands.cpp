@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -23,27 +24,26 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Writes the weights of rows beside their text. The reader looks for them there.
-std::expected<void, std::string> write_weights(const sgd::Dataset& dataset,
-                                               const std::filesystem::path& text) {
-  const bool is_named = !text.empty() && text != "-";
-  const std::string path = text.string() + ".weight";
-  if (dataset.weight.empty()) {  // those of the file that was replaced would count for these rows
-    std::error_code error;
-    if (is_named && std::filesystem::is_regular_file(path, error) &&
-        !std::filesystem::remove(path, error)) {
-      return std::unexpected(path +
-                             ": cannot remove the weights of the old rows: " + error.message());
+/// Writes the weights of rows beside their text, where the reader looks for them, and commits both.
+sgd::Written commit_with_weights(OutputFile& text, const sgd::Dataset& dataset) {
+  const std::string path = text.path().string() + std::string(sgd::kWeightEnding);
+  if (text.path() == "-") {
+    if (!dataset.weight.empty()) {
+      say(stderr, "the rows' weights are not written; name a file to have them beside it\n");
     }
-    return {};
+    return text.commit();
   }
-  if (!is_named) {
-    say(stderr, "the rows' weights are not written; name a file to have them beside it\n");
-    return {};
+  if (dataset.weight.empty()) {  // those of the file that is replaced would count for these rows
+    const auto committed = text.commit();
+    if (!committed || !sgd::has_weights(text.path()) || ::unlink(path.c_str()) == 0)
+      return committed;
+    return file_failure(path, "cannot remove the weights of the old rows");
   }
-  std::string lines;
-  for (const float weight : dataset.weight) lines += fmt::format("{}\n", weight);
-  return write_file(path, lines);
+  const auto weights = OutputFile::open(path);
+  if (!weights) return std::unexpected(weights.error());
+  auto written = (*weights)->write(fmt::format("{}\n", fmt::join(dataset.weight, "\n")));
+  if (written) written = text.commit();
+  return written ? (*weights)->commit() : written;
 }
 
 /// REQUIRES: labels, and where each row begins; the rows' entries are not looked at.
@@ -113,18 +113,17 @@ void print_classes(const sgd::Recipe& recipe) {
   }
 }
 
-/// Prints the decisions about raw data, and writes the recipe if `fit` is not null.
+/// Prints the decisions about raw data, and writes the recipe if `fit` is not null. Commit it
+/// after the rows, so that a failure leaves the old pair.
 std::expected<void, std::string> finish_recipe(const sgd::RawReading& raw, OutputFile* fit) {
   for (const std::string& note : raw.notes) say(stderr, "{}\n", note);
-  constexpr std::size_t kManyClasses = 20;
-  if (raw.recipe && raw.recipe->classes.size() > kManyClasses &&
-      2 * raw.recipe->classes.size() > raw.recipe->texts) {
+  if (raw.recipe && sgd::are_hardly_classes(raw.recipe->classes.size(), raw.recipe->texts)) {
     say(stderr,
         "most rows have a class of their own; expected plain numbers, such as 1234.50, if they are "
         "to be predicted\n");
   }
   if (fit == nullptr) return {};
-  if (auto written = fit->commit(sgd::to_text(*raw.recipe)); !written) return written;
+  if (auto written = fit->write(sgd::to_text(*raw.recipe)); !written) return written;
   print_classes(*raw.recipe);
   return {};
 }
@@ -161,6 +160,7 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawR
                                [&output](std::string_view bytes) { return output.write(bytes); });
   }
   if (written) written = output.commit();
+  if (written && fit != nullptr) written = fit->commit();
   return written ? kDone : complain("data convert", written.error(), kFailed);
 }
 
@@ -200,8 +200,8 @@ int run_data(const Options& options) {
   if (!writes) return print_info(*dataset, options.format == OutputFormat::kJson);
   auto written = sgd::write_svmlight(*dataset, options.learn.threads,
                                      [&](std::string_view text) { return (*output)->write(text); });
-  if (written) written = (*output)->commit();
-  if (written) written = write_weights(*dataset, options.output);
+  if (written) written = commit_with_weights(**output, *dataset);
+  if (written && *fit) written = (*fit)->commit();
   return written ? kDone : complain("data", written.error(), kFailed);
 }
 

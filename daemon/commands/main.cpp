@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
+#include <cstring>
 #include <exception>
 #include <fstream>
 #include <new>
@@ -16,9 +17,12 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/exit_code.hpp"
+#include "daemon/host/http_token.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
+#include "daemon/options/option_table.hpp"
 #include "daemon/options/options.hpp"
+#include "http/connection.hpp"
 #include "http/text.hpp"
 
 namespace hogwild::daemon {
@@ -67,7 +71,39 @@ void settle_signals() {
   ::sigaction(SIGBUS, &bus_error, nullptr);
 }
 
+/// Tries the files for HTTP and uploads, so that a mistake shows before a long run. Returns the
+/// error, or an empty text. A pipe can be read only once, so its content is not checked here.
+std::string http_files_complaint(const NodeOptions& options) {
+  std::error_code error;
+  for (const auto& [flag, path] : {std::pair("--http-token-file", options.http_token_file),
+                                   {"--http-cert", options.http_cert},
+                                   {"--http-key", options.http_key},
+                                   {"--ca-file", options.ca_file}}) {
+    if (path.empty()) continue;
+    const std::string place = fmt::format("{} {}: ", flag, path.string());
+    if (::access(path.c_str(), R_OK) != 0) return place + std::strerror(errno);
+    if (is_directory(path, error)) return place + "a directory, expected a file";
+  }
+  if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
+    return fmt::format("--http-token-file {}: expected a token in its first line",
+                       options.http_token_file.string());
+  }
+  if (is_regular_file(options.http_cert, error) && is_regular_file(options.http_key, error)) {
+    const auto tls = http::server_tls(options.http_cert, options.http_key);
+    if (!tls) return "--http-cert and --http-key: " + tls.error();
+  }
+  if (is_regular_file(options.ca_file, error)) {
+    if (const auto tls = http::client_tls(options.ca_file); !tls) {
+      return "--ca-file: " + tls.error();
+    }
+  }
+  return {};
+}
+
 int run(const Options& options) {
+  if (const auto complaint = http_files_complaint(options); !complaint.empty()) {
+    return complain(words_of(options.command), complaint, kUsage);
+  }
   const auto with_memory_watch = [&](auto command) {
     const auto watch = watch_memory();
     return command(options);
@@ -123,6 +159,7 @@ int run_command_line(int count, char** arguments) {
     say(stderr, "{}", why);
     return kUsage;
   }
+  prints_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
   // These two print progress there; their results are files.
   const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;

@@ -7,7 +7,6 @@
 
 #include <chrono>
 #include <csignal>
-#include <cstring>
 #include <exception>
 #include <expected>
 #include <filesystem>
@@ -18,7 +17,6 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
-#include "daemon/host/http_token.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
@@ -27,7 +25,6 @@
 #include "daemon/training/checkpoint_file.hpp"
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
-#include "http/connection.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -40,35 +37,6 @@ void check_token_file(const std::filesystem::path& path, Logging& log) {
   if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
   log.warning("token_file_open", {{"file", path.string()},
                                   {"hint", "other users can read or change it; use chmod 600"}});
-}
-
-/// Tries the files for HTTP and uploads, so that a mistake shows before a long run. Returns the
-/// error, or an empty text. A pipe can be read only once, so its content is not checked here.
-std::string http_files_complaint(const NodeOptions& options) {
-  std::error_code error;
-  for (const auto& [flag, path] : {std::pair("--http-token-file", options.http_token_file),
-                                   {"--http-cert", options.http_cert},
-                                   {"--http-key", options.http_key},
-                                   {"--ca-file", options.ca_file}}) {
-    if (path.empty()) continue;
-    const std::string place = fmt::format("{} {}: ", flag, path.string());
-    if (::access(path.c_str(), R_OK) != 0) return place + std::strerror(errno);
-    if (is_directory(path, error)) return place + "a directory, expected a file";
-  }
-  if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
-    return fmt::format("--http-token-file {}: expected a token in its first line",
-                       options.http_token_file.string());
-  }
-  if (is_regular_file(options.http_cert, error) && is_regular_file(options.http_key, error)) {
-    const auto tls = http::server_tls(options.http_cert, options.http_key);
-    if (!tls) return "--http-cert and --http-key: " + tls.error();
-  }
-  if (is_regular_file(options.ca_file, error)) {
-    if (const auto tls = http::client_tls(options.ca_file); !tls) {
-      return "--ca-file: " + tls.error();
-    }
-  }
-  return {};
 }
 
 /// The checkpoint in --state, if there is one.
@@ -193,9 +161,6 @@ int run_node(Options options) {
     auto read = read_key_file(options.key_file);
     if (!read) return complain("node", read.error(), kUsage);
     keys = std::move(*read);
-  }
-  if (const auto complaint = http_files_complaint(options); !complaint.empty()) {
-    return complain("node", complaint, kUsage);
   }
   for (const auto& path : {options.model, options.weights}) {  // fail now, not after the run
     if (const auto file = OutputFile::open_if_named(path); !file) {

@@ -46,6 +46,7 @@ class OutputFile {
   OutputFile(const OutputFile&) = delete;
   OutputFile& operator=(const OutputFile&) = delete;
 
+  [[nodiscard]] const std::filesystem::path& path() const { return path_; }
   [[nodiscard]] std::expected<void, std::string> write(std::string_view content);
   /// The file, for content that does not come in order. Nothing if it cannot be mapped: a pipe, a
   /// device, or a file that is packed.

@@ -81,10 +81,8 @@ std::string general_help() {
   text +=
       "\n  hogwild COMMAND --help    the options of a command\n"
       "  hogwild --version\n\n"
-      "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or for node, train\n"
-      "and predict in a TOML file (--config). Options on the command line win over the "
-      "environment,\n"
-      "and the environment wins over the file.\n"
+      "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or in a TOML file\n"
+      "(--config). The command line wins over the environment, and the environment over the file.\n"
       "Exit codes: 0 done, 1 failed, 2 wrong usage, 3 unusable data, 4 refused by the cluster,\n"
       "130 interrupted, 143 terminated before the work was done.\n";
   return text;

@@ -127,13 +127,19 @@ struct Sources {
     words.erase(words.begin());
   }
 
-  void read_environment(std::span<const std::string> environment) {
-    std::set<std::string_view>
-        decided;  // Each pair is one choice: a flag overrides both variables.
-    for (const auto& [one, other] : {std::pair("json", "format"), {"scores", "probabilities"}}) {
-      if (options.contains(one) || options.contains(other))
-        decided.insert({std::string_view(one), std::string_view(other)});
+  /// The options that later sources cannot set. Each of the pairs is one choice.
+  [[nodiscard]] std::set<std::string_view> decided_options() const {
+    std::set<std::string_view> decided;
+    for (const auto& [name, given] : options) decided.insert(name);
+    using Pair = std::pair<std::string_view, std::string_view>;
+    for (const auto& [one, other] : {Pair("json", "format"), Pair("scores", "probabilities")}) {
+      if (options.contains(one) || options.contains(other)) decided.insert({one, other});
     }
+    return decided;
+  }
+
+  void read_environment(std::span<const std::string> environment) {
+    const auto decided = decided_options();
     for (std::string_view value : environment) {
       const std::string key(http::take_until(value, '='));
       // Compose and systemd pass on an empty variable for one that is not set.
@@ -146,14 +152,14 @@ struct Sources {
                                      key.contains("_SERVICE_") || key.contains("_PORT_");
         violations.add_if(!is_service_link, "{} in the environment: no option has this name",
                           shown(key));
-      } else if (option->belongs_to(command.command) && !options.contains(option->name) &&
-                 !decided.contains(option->name)) {
+      } else if (option->belongs_to(command.command) && !decided.contains(option->name)) {
         add_text(value, options[option->name] = {&*option, key});
       }
     }
   }
 
-  void read_file(const std::string& path) {
+  /// A file that `is_shared` may have options of other commands, as the environment may.
+  void read_file(const std::string& path, bool is_shared) {
     constexpr std::size_t kLongest = 1 << 20;
     std::string text(kLongest + 1, '\0');
     std::ifstream file(path, std::ios::binary);  // It may be a pipe.
@@ -169,15 +175,18 @@ struct Sources {
       const auto [line, column] = error.source().begin;
       return violations.add("--config {}:{}:{}: {}", path, line, column, error.description());
     }
+    const auto decided = decided_options();
     for (const auto& [name, node] : table) {
       const auto source = fmt::format("{} in {}:{}", shown(name), path, node.source().begin.line);
+      const OptionSpec* const known = find_option(name);
+      if (is_shared && known != nullptr && !known->belongs_to(command.command)) continue;
       Given given{find(name, source), source};
       if (given.option == nullptr) continue;
       if (name == "config") {
         violations.add("{}: a configuration file cannot name another one", source);
       } else if (!add_toml(node, given)) {
         violations.add("{}: expected one value, as on the command line", source);
-      } else {
+      } else if (!decided.contains(given.option->name)) {
         options.emplace(given.option->name, given);
       }
     }
@@ -220,7 +229,7 @@ std::vector<Given> given_options(const CommandSpec& command, std::span<const std
   sources.read_environment(environment);
   if (const auto config = sources.options.find("config"); config != sources.options.end()) {
     for (const std::string& path : config->second.texts) {
-      if (!path.empty()) sources.read_file(path);
+      if (!path.empty()) sources.read_file(path, config->second.source != "--config");
     }
   }
   return sources.all();

@@ -17,6 +17,7 @@ constexpr Commands kLearning = kNodes | kTrainCommand;
 constexpr Commands kWatchers = kStatusCommand | kMembersCommand;
 constexpr Commands kClients = kWatchers | kStopCommand | kLeaveCommand;
 constexpr Commands kData = kDataInfoCommand | kDataConvertCommand | kDataSynthCommand;
+constexpr Commands kFitting = kLearning | kDataInfoCommand | kDataConvertCommand;  // of recipes
 constexpr Commands kThreaded = kLearning | kPredictCommand | kData;
 
 constexpr double kSecondsOfYear = 365.0 * 24 * 3600;
@@ -24,7 +25,7 @@ constexpr double kAnyUnsigned = 1.8446744073709552e19;
 
 // clang-format off
 /// Name, value, commands, default as it is typed or else in words; meaning; where it goes, its
-/// range, and the commands that need it. Names of columns are hidden: strangers may read /v1/config.
+/// range, and the commands that need it. Options of recipes are hidden: strangers may read /v1/config.
 constexpr OptionSpec kTable[] = {
     // What is learned, from what.
     {"train", "DATA", kLearning, {}, "none",
@@ -36,16 +37,16 @@ constexpr OptionSpec kTable[] = {
      "The rows to measure loss and accuracy on; never learned from. 10% holds out that share of "
      "the training rows, the same rows on all nodes.",
      read_by<read_test, &Options::learn, &LearnOptions::test>()},
-    {"from", "FORM", kLearning | kPredictCommand | kDataConvertCommand,
+    {"from", "FORM", kFitting | kPredictCommand,
      {}, "csv for names that end in .csv or .tsv, else svmlight text",
      "Read raw data. csv: a table with a header. text: lines of LABEL<TAB>TEXT, or of TEXT alone. "
      "Caches need no --from.",
      into<&Options::learn, &LearnOptions::from>()},
-    {"label", "COLUMN", kLearning | kPredictCommand | kDataConvertCommand,
-     {}, "the column that the model was trained on, or else the one named label",
+    {"label", "COLUMN", kFitting | kPredictCommand,
+     {}, "the one that a model or recipe names, else label",
      "The column of a CSV table to predict: numbers, or names of classes.",
      hidden<read_value<std::string>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
-    {"columns", "NAME=KIND,...", kLearning | kDataConvertCommand, {}, "found out from their values",
+    {"columns", "NAME=KIND,...", kFitting, {}, "found out from their values",
      "What columns of CSV are: numeric, date, categorical, text, ignored, or weight (how much each "
      "row counts).",
      hidden<read_column, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
@@ -53,24 +54,25 @@ constexpr OptionSpec kTable[] = {
      "Write the recipe to this file. It keeps how columns and words became features. Use it with "
      "--recipe on test data and new data.",
      into<&Options::fit>()},
-    {"recipe", "FILE", kDataConvertCommand | kLearning, {}, "none",
+    {"recipe", "FILE", kFitting, {}, "none",
      "Use this recipe for raw data, instead of a new one. If the training rows are converted "
      "data, name their recipe: the model keeps it, and can predict raw data.",
      into<&Options::learn, &LearnOptions::recipe>()},
-    {"hash", "BITS", kDataConvertCommand, "18", {},
+    {"hash", "BITS", kFitting, "18", {},
      "Use 2^BITS features for words and values. With more features, fewer words share one, but "
      "models are larger.",
-     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::hash_bits>(), Range{1, 24}},
-    {"ngrams", "N", kDataConvertCommand, "1", {},
+     hidden<read_value<unsigned>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::hash_bits>(), Range{1, 24}},
+    {"ngrams", "N", kFitting, "1", {},
      "Use sequences of up to N words as features.",
-     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::ngrams>(), Range{1, 5}},
-    {"weight", "WEIGHT", kDataConvertCommand, "tf-idf", {},
+     hidden<read_value<unsigned>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::ngrams>(), Range{1, 5}},
+    {"weight", "WEIGHT", kFitting, "tf-idf", {},
      "The weight of a word in a text. tf-idf: rare words weigh more. counts: how often it occurs. "
      "binary: 1. Each text is then scaled to length 1.",
-     into<&Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::weight>()},
-    {"delimiter", "C", kDataConvertCommand, {}, "detected in the first line: , or ; or | or tab",
+     {set_option<read_value<sgd::TermWeight>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::weight>,
+      sgd::kTermWeights}},
+    {"delimiter", "C", kFitting, {}, "detected in the first line: , or ; or | or tab",
      "The character between two fields of CSV, or tab.",
-     read_by<read_delimiter, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
+     hidden<read_delimiter, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
     // How it learns.
     {"loss", "LOSS", kLearning, "hinge", {},
      "The loss function. hinge: a linear SVM. squared-hinge: the same, but outliers count more. "
@@ -95,9 +97,9 @@ constexpr OptionSpec kTable[] = {
      "misses too many rows of a class. balanced gives all classes the same total weight.",
      OptionTarget{add_class_weight, {}, true}},
     {"init", "MODEL", kLearning, {}, "zeros",
-     "Continue to train this model, with new rows. It counts as much as the rows that it was "
-     "trained on. Without --loss, a model of classes keeps its loss. A model of LIBLINEAR does not know them, and counts as two epochs. Nodes that "
-     "load data themselves all need the same --init.",
+     "Continue to train this model with new rows. It counts as much as the rows that it was "
+     "trained on; a model of LIBLINEAR counts as two epochs. Without --loss, a model of classes "
+     "keeps its loss. In a cluster, all nodes with --train need the same --init.",
      into<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
      "The model file also keeps the sums that --init needs to continue where this run ends. Use it "
@@ -108,21 +110,21 @@ constexpr OptionSpec kTable[] = {
      "time: the smaller the number, the faster old rows are forgotten.",
      into<&Options::learn, &LearnOptions::forget>()},
     {"features", "D", kLearning, {}, "those of the training rows",
-     "The number of features. Use it if later --shard members have features that no training row "
-     "has, or to get models of equal size. A row with a larger feature id is an error.",
+     "The number of features. Use it if later rows may have features that the training rows "
+     "lack, or to get models of equal size. A row with a larger feature id is an error.",
      into<&Options::learn, &LearnOptions::shape, &sgd::DeclaredShape::features>(),
      Range{1, sgd::DeclaredShape::kMostFeatures}},
     {"labels", "A,B[,...]", kLearning, {}, "those of the training rows",
-     "The labels that rows may have. Use it if later --shard members have labels that no training "
-     "row has. A row with another label is an error.",
+     "The labels that rows may have. Use it if later rows may have labels that the training rows "
+     "lack. A row with another label is an error.",
      {set_labels}},
     {"cv", "K", kTrainCommand, {}, "off",
      "Cross-validate each --lambda with K parts of the rows, then train on all rows. Trains as "
      "many models at a time as --threads, on one copy of the rows.",
      into<&Options::folds>(), Range{2, 1000}},
     {"threads", "T", kThreaded, {}, "the CPUs that the process may use (affinity, cgroup)",
-     "The highest number of worker threads. Small data use one. Do not use more threads than "
-     "CPUs: that is slower, and training gives a worse model.",
+     "The highest number of worker threads. Small data use one. More threads than CPUs are "
+     "slower, and give worse models.",
      into<&Options::learn, &LearnOptions::threads>(), Range{1, 1024}},
     {"instructions", "PATH", kLearning, "auto", {},
      "The instruction set of the training loops: auto, portable, avx2 or avx512. auto uses the "
@@ -152,7 +154,7 @@ constexpr OptionSpec kTable[] = {
      "Stop when the validation loss is below X. With --loss squared and huber, X is the RMSE. A "
      "lower X gives a better model, but later.",
      into<&Options::stop, &StopOptions::min_loss>(), Range{0, 1e6}},
-    {"early-stopping", "K", kNodes, {}, "3, or 0 with --epochs, --updates or --max-time",
+    {"early-stopping", "K", kLearning, {}, "3, or 0 with --epochs, --updates or --max-time",
      "Stop after K epochs in which the validation loss did not improve by more than 1e-4 of "
      "its value. The best weights are kept. 0 never stops early. If small data get more than 5 "
      "epochs, the default grows by the same factor.",
@@ -255,16 +257,16 @@ constexpr OptionSpec kTable[] = {
      "Trust the certificates in this file (PEM) for https addresses.",
      into<&Options::ca_file>()},
     {"model", "FILE", kLearning | kPredictCommand, {}, "not written",
-     "The model file, which training writes and predict reads. A name that ends in .bin "
-     "gets the binary form, which is smaller. Other names get LIBLINEAR's text.",
+     "The file of the model. A name that ends in .bin stands for the binary form, which is "
+     "smaller. Other names stand for LIBLINEAR's text.",
      into<&Options::model>(), {}, kPredictCommand},
     {"weights-csv", "FILE", kLearning, {}, "not written",
      "Write the weights to this table. For CSV and text, it also has the names of columns and "
      "words.",
      into<&Options::weights>()},
     {"report", "FILE", kTrainCommand | kPredictCommand, {}, "not written",
-     "Write times, counts and results to this JSON file. predict adds accuracy and other measures "
-     "if the rows have labels.",
+     "Write counts and results to this JSON file, with accuracy and other measures if they are "
+     "known.",
      into<&Options::report>()},
     {"data", "DATA", kPredictCommand, {}, {},
      "The rows to predict. If they have labels, the accuracy is printed, too.",
@@ -344,7 +346,7 @@ constexpr OptionSpec kTable[] = {
     {"retire-in", "FILE", kKeygenCommand, {}, "none",
      "Step 3: remove all keys except the first.",
      into<&Options::retire_in>()},
-    {"config", "FILE", kLearning | kPredictCommand, {}, "none",
+    {"config", "FILE", ~Commands{0}, {}, "none",
      "Read options from this TOML file. Keys are the option names without dashes in front.",
      into<&Options::config>()},
 };

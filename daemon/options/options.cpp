@@ -15,6 +15,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
 #include "sgd/data/source.hpp"
+#include "sgd/data/text_blocks.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -98,7 +99,12 @@ bool conflict(const NamedFile& a, const NamedFile& b) {
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
   // A model may replace the one that it continues.
   if (a.option == "init" && b.option == "model") return false;
-  return is_same_file(a.path, b.path);
+  if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
+  const std::filesystem::path& output = a.is_written ? a.path : b.path;
+  return std::ranges::any_of(sgd::files_of(a.is_written ? b.path : a.path), [&](const auto& file) {
+    return is_same_file(file, output) ||
+           is_same_file(file + std::string(sgd::kWeightEnding), output);
+  });
 }
 
 /// No output may destroy an input or another output, and a pipe can be read once.
@@ -120,7 +126,7 @@ void check_files(const std::vector<Given>& given, Command command, Violations& v
     for (const NamedFile& other : earlier) {
       violations.add_if(conflict(other, file),
                         "{} and {} name the same file, '{}'; expected two files", other.source,
-                        source, shown(texts[0]));
+                        source, shown((is_written ? file : other).path.string()));
     }
     earlier.push_back(file);
   }
@@ -140,7 +146,8 @@ bool is_raw(const std::string& data, const LearnOptions& learn) {
 void check_recipe(const Options& options, const std::string& data, Violations& violations) {
   const LearnOptions& learn = options.learn;
   if (is_raw(data, learn) && learn.recipe.empty()) return;
-  if (!sgd::foreign_form_of(data).empty()) return;  // Reading it gives a better message.
+  // Reading a file of a foreign form gives a better message.
+  if (!sgd::foreign_form(sgd::mappable_beginning(data, 512)).empty()) return;
   for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
     violations.add_if(options.given.contains(name), "{}: {}", options.source_of(name),
                       learn.recipe.empty()
@@ -237,6 +244,17 @@ void check_model_files(const Options& options, Violations& violations) {
   }
 }
 
+/// Refuses runs that could never end.
+void check_ending(const Options& options, Violations& violations) {
+  const StopOptions& stop = options.stop;
+  const bool is_untested =
+      !options.learn.train.empty() && options.learn.test.empty() && options.join.empty();
+  violations.add_if(stop.min_loss && is_untested && !stop.epochs && !stop.updates && !stop.max_time,
+                    "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
+  violations.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
+                    "--mode idle: no node would train; expected async or sync");
+}
+
 /// Finds options that contradict each other.
 void check_conflicts(const Options& options, Violations& violations) {
   if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
@@ -244,9 +262,10 @@ void check_conflicts(const Options& options, Violations& violations) {
     check_network(options, violations);
     if (options.shard) check_shard(options, violations);
     check_model_files(options, violations);
+    check_ending(options, violations);
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
     check_learning(options, violations);
-  } else if (options.command == kDataConvertCommand) {
+  } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
     check_recipe(options, options.data, violations);
   }
   violations.add_if(options.scores && options.learn.probabilities,

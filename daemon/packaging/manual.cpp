@@ -52,7 +52,7 @@ std::string man_page() {
       "together. Nobody is in charge; members join, leave and are killed at any moment, and when\n"
       "the run ends every node holds the same model, bit for bit.\n"
       ".PP\nEach option can also be given as HOGWILD_OPTION in the environment "
-      "(HOGWILD_MAX_TIME) or,\nwhere a command takes \\-\\-config, in a TOML file, without the "
+      "(HOGWILD_MAX_TIME), or\nin the TOML file of \\-\\-config, without the "
       "dashes: flag over environment over file.\n";
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".SH HOGWILD {}\n{}\n", command.words, escaped(command.summary));

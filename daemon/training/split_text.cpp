@@ -253,8 +253,7 @@ std::string obstacle_to_split(const LearnOptions& learn, const sgd::RunSettings&
   for (const std::string& file : files) {
     if (!std::filesystem::is_regular_file(file, ignored))
       return "the data are not in regular files";
-    if (std::filesystem::exists(file + std::string(sgd::kWeightEnding), ignored))
-      return "the rows have weights";
+    if (sgd::has_weights(file)) return "the rows have weights";
   }
   if (sgd::text_segments(files).size() > sgd::kMostSegments) return "there are too many files";
   if (learn.held_out_share()) return "--test " + learn.test + " needs all rows";

@@ -3,14 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <set>
-#include <utility>
 
 #include "sgd/data/cache.hpp"
 #include "sgd/data/csr_file.hpp"
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/input.hpp"
+#include "sgd/data/svmlight.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -20,22 +19,6 @@ using Kind = DataSource::Kind;
 constexpr std::string_view kSourceForms =
     "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
     "lyrl2004:DIR[?topic=T&part=train|test]";
-
-using namespace std::string_view_literals;
-
-constexpr std::string_view kWorkbook =
-    "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
-constexpr std::string_view kUtf16 =
-    "the text is UTF-16; convert it: iconv -f UTF-16 -t UTF-8 OLD >NEW";
-
-constexpr std::array<std::pair<std::string_view, std::string_view>, 6> kForeign{{
-    {"PK\x03\x04"sv, kWorkbook},        // Excel since 2007, LibreOffice
-    {"\xd0\xcf\x11\xe0"sv, kWorkbook},  // Excel before
-    {"\xff\xfe"sv, kUtf16},
-    {"\xfe\xff"sv, kUtf16},
-    {"\xfd\x37zX"sv, "the file is packed with xz; unpack it: xz -dk FILE"},
-    {"PAR1"sv, "the file is Parquet; write the table as CSV"},
-}};
 
 /// Takes one `key=value` into `source`. Returns what is wrong with it, or nothing.
 std::string take_setting(std::string_view key, std::string_view value, DataSource& source) {
@@ -83,7 +66,8 @@ std::string take_settings(std::string_view text, DataSource& source) {
 }
 
 DataSource file_source(const std::string& path, std::optional<RawForm> raw) {
-  std::string_view name = path;
+  const std::string lower = lower_cased(files_of(path).front());
+  std::string_view name = lower;
   for (const std::string_view packed : {".gz", ".bz2", ".zst"}) {
     if (name.ends_with(packed)) name.remove_suffix(packed.size());
   }
@@ -130,20 +114,12 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 
 bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
 
-std::string foreign_form(std::string_view beginning) {
-  for (const auto& [first_bytes, what] : kForeign) {
-    if (beginning.starts_with(first_bytes)) return std::string(what);
-  }
-  return {};
-}
-
-std::string foreign_form_of(const std::string& path) {
-  return foreign_form(mappable_beginning(path, 4));
-}
-
 std::string explained(const DataError& error, const DataSource& source) {
-  const bool is_first_label = error.line == 1 && error.column == 1;
-  if (source.kind != Kind::kText || !is_first_label) return error.message();
+  if (source.kind != Kind::kText) return error.message();
+  if (error.reason.starts_with("no label")) return error.message() + kWeightHint;
+  if (error.line != 1 || error.column != 1 || !error.reason.starts_with("found ")) {
+    return error.message();
+  }
   return error.message() + "; for a table add --from csv, for lines of text --from text";
 }
 

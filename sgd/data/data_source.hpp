@@ -39,9 +39,9 @@ struct DataSource {
 
 /// Understands `PATH`, `-`, `synth:rcv1[?n=N&seed=S&part=train|test]` or
 /// `lyrl2004:DIR[?topic=T&part=train|test]`. Files are of the form `raw`; without it, those whose
-/// names end in `.csv` or `.tsv` (and perhaps `.gz`, `.bz2` or `.zst`) are CSV. Caches and CSR
-/// files are known by their first bytes, or by the endings `.hwd` and `.csr`. The error has what is
-/// wrong and what would be right.
+/// names end in `.csv` or `.tsv` (and perhaps `.gz`, `.bz2` or `.zst`) are CSV. Of several files,
+/// the first one decides. Caches and CSR files are known by their first bytes, or by the endings
+/// `.hwd` and `.csr`. The error has what is wrong and what would be right.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<RawForm> raw = {},
     DataPart default_part = DataPart::kTrain);
@@ -49,14 +49,9 @@ struct DataSource {
 /// Whether a DATA argument names a cache.
 [[nodiscard]] bool is_cache_file(const std::string& path);
 
-/// What a file is that begins so, if hogwild cannot read it, and how to turn it into one that
-/// hogwild can. Empty: it may be rows.
-[[nodiscard]] std::string foreign_form(std::string_view beginning);
-/// The same of a file; empty for a pipe.
-[[nodiscard]] std::string foreign_form_of(const std::string& path);
-
 /// The message of an error in reading `source`. If already the first label is none, the file as a
-/// whole has another form: the message then names the option that reads it.
+/// whole has another form: the message then names the option that reads it. A row without a label
+/// may have a weight in its place.
 [[nodiscard]] std::string explained(const DataError& error, const DataSource& source);
 
 /// Feeds RCV1-v2 as its authors distribute it (Lewis, Yang, Rose, Li 2004, on-line appendices 8 and

@@ -31,7 +31,7 @@ std::vector<std::string> files_of(const std::string& path) {
     for (const auto& entry : fs::directory_iterator(path, error)) {
       const std::string name = entry.path().filename();
       const bool is_hidden = name.starts_with('.') || name.starts_with('_');
-      if (!is_hidden && entry.is_regular_file(error)) files.push_back(entry.path());
+      if (!is_hidden && name != "lost+found") files.push_back(entry.path());
     }
     std::ranges::sort(files);
   } else if (path != "-" && !fs::exists(path, error)) {
@@ -47,6 +47,11 @@ std::vector<std::string> files_of(const std::string& path) {
   });
   if (files.empty()) files.push_back(path);
   return files;
+}
+
+bool has_weights(const std::string& file) {
+  std::error_code error;
+  return exists(std::filesystem::symlink_status(file + std::string(kWeightEnding), error));
 }
 
 std::uint64_t size_of(const std::string& file) {
@@ -69,6 +74,10 @@ Input::Input(std::string path, LoadProgress* progress)
   struct stat file {};
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
     fail("cannot be opened: " + std::generic_category().message(errno));
+  } else if (S_ISDIR(file.st_mode)) {
+    std::error_code error;
+    fail(std::filesystem::is_empty(name_, error) ? "an empty directory; expected files"
+                                                 : "a directory; expected a file");
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
     if (progress_ != nullptr) progress_->total_bytes += size;

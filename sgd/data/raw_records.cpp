@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sgd/data/data_source.hpp"
 #include "sgd/data/raw_values.hpp"
 
 namespace hogwild::sgd {
@@ -39,7 +38,6 @@ RawRecords::RawRecords(const Recipe& recipe, const Text& text, std::string name)
 }
 
 void RawRecords::read_header() {
-  if (auto form = foreign_form(rest_); !form.empty()) return reader_.fail(kWholeFile, form);
   RawRecord header;
   if (!read_fields(header)) {
     return reader_.fail(kWholeFile, "the file is empty; expected a header and rows");

@@ -199,7 +199,7 @@ Loaded<Recipe> parse_recipe(std::string_view text, const std::string& name) {
 }
 
 Loaded<Recipe> load_recipe(const std::string& path) {
-  const auto text = read_unpacked({path});
+  const auto text = read_unpacked(path);
   if (!text) return std::unexpected(text.error());
   return parse_recipe(text->view(), path);
 }

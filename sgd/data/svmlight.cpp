@@ -17,7 +17,6 @@ namespace {
 
 constexpr std::uint32_t kMaxId = 0x7fffffffU;
 constexpr std::string_view kQid = "qid:";
-constexpr const char* kWeightHint = "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
 
 const char* skip_blanks(const char* at) {
   while (*at == ' ' || *at == '\t') ++at;
@@ -220,7 +219,8 @@ class SvmlightParser {
     if (second < count) {
       for (std::size_t i = 0; i < second; ++i) at = std::find_if(skip_blanks(at), end_, ends_token);
       return fail(skip_blanks(at), "feature " + std::to_string(features[second] + 1) +
-                                       " appears twice in this row; expected each id once");
+                                       " appears twice in this row; expected each id once" +
+                                       (std::isnan(rows_.label.back()) ? kWeightHint : ""));
     }
     unsorted_.assign(values, values + count);
     for (std::size_t i = 0; i < count; ++i) {

@@ -8,6 +8,10 @@
 
 namespace hogwild::sgd {
 
+/// For errors in a row that begins with a feature.
+inline constexpr const char* kWeightHint =
+    "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
+
 /// Reads whole lines of svmlight/LIBSVM text, of which perhaps none is a row:
 ///
 ///   line    = [labels] [qid:N] {id:value} [# comment]

@@ -12,6 +12,7 @@ namespace hogwild::sgd {
 Text Text::copy_of(std::string_view bytes) {
   Text text;
   text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
+  if (!bytes.contains('\n')) std::replace(text.data(), text.data() + text.size(), '\r', '\n');
   return text;
 }
 

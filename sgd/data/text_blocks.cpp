@@ -10,6 +10,9 @@
 #include <new>
 #include <utility>
 
+#include "sgd/data/cache.hpp"
+#include "sgd/data/csr_file.hpp"
+
 namespace hogwild::sgd {
 
 struct TextBlocks::Packing {
@@ -102,6 +105,38 @@ const TextBlocks::Packing* packing_of(std::string_view bytes) {
 
 bool looks_packed(std::string_view bytes) { return packing_of(bytes) != nullptr; }
 
+std::string foreign_form(std::string_view beginning) {
+  using namespace std::string_view_literals;
+  const auto has = [&](std::string_view bytes, std::size_t at = 0) {
+    return beginning.substr(std::min(at, beginning.size())).starts_with(bytes);
+  };
+  const auto wide = [](std::string_view name) {
+    return fmt::format("the text is {0}; convert it: iconv -f {0} -t UTF-8 OLD >NEW", name);
+  };
+  if (has("PK\x03\x04") || has("\xd0\xcf\x11\xe0")) {
+    return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
+  }
+  if (has("\xfd\x37zX")) return "the file is packed with xz; unpack it: xz -dk FILE";
+  if (has("\x04\x22\x4d\x18")) return "the file is packed with lz4; unpack it: lz4 -d FILE";
+  if (has("PAR1\x15")) return "the file is Parquet; write the table as CSV";
+  if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
+    return "the file is a tar archive; unpack it: tar -xf FILE";
+  }
+  if (has("\xff\xfe\0\0"sv) || has("\0\0\xfe\xff"sv)) return wide("UTF-32");
+  if (has("\xff\xfe") || has("\xfe\xff")) return wide("UTF-16");
+  // Without a byte order mark, every second byte of ASCII is 0.
+  const auto is_zero = [&](std::size_t at) { return has("\0"sv, at); };
+  if (is_zero(0) == is_zero(1) || is_zero(0) != is_zero(2) || is_zero(1) != is_zero(3)) return {};
+  return wide(is_zero(0) ? "UTF-16BE" : "UTF-16LE");
+}
+
+std::string text_complaint(std::string_view beginning) {
+  if (looks_packed(beginning)) return "the text is still packed; unpack it first";
+  if (!looks_like_cache(beginning) && !looks_like_csr(beginning)) return foreign_form(beginning);
+  return fmt::format("{}, not text; such rows must be the only DATA, in a regular, unpacked file",
+                     looks_like_csr(beginning) ? "rows as CSR (.csr)" : "a cache (.hwd)");
+}
+
 TextBlocks::TextBlocks(std::string path, LoadProgress* progress)
     : input_(std::move(path), progress) {}
 
@@ -112,20 +147,22 @@ TextBlocks::TextBlocks(const TextSegment& segment, std::size_t block_bytes)
 
 std::optional<Text> TextBlocks::next() {
   if (is_over_) return std::nullopt;
-  if (input_.offset() == 0) packing_ = packing_of(beginning());
+  const bool is_first = text_bytes_ == 0;
+  if (is_first) packing_ = packing_of(input_.peek(4));
   Text text;
   text.append(std::exchange(begun_line_, {}));
   while (!is_over_) {
-    const bool is_beginning = text_bytes_ == 0;
     // A line longer than a block doubles the room, so that it is copied a few times at most.
-    const std::size_t room = text.size() < block_bytes_ ? block_bytes_ - text.size() : text.size();
-    fill(text, std::max(room, kByteOrderMark.size()));
-    if (is_beginning && text.view().starts_with(kByteOrderMark)) text = Text::copy_of(text.view());
+    fill(text, text.size() < block_bytes_ ? block_bytes_ - text.size() : text.size());
     const std::size_t newline = text.view().rfind('\n');
     if (is_over_ || newline == std::string_view::npos) continue;
     begun_line_ = text.view().substr(newline + 1);
     text.resize(newline + 1);
     break;
+  }
+  if (is_first) {
+    if (auto complaint = text_complaint(text.view()); !complaint.empty()) input_.fail(complaint);
+    text = Text::copy_of(text.view());
   }
   if (!status() || text.size() == 0) return std::nullopt;
   return text;
@@ -182,14 +219,11 @@ void TextBlocks::fail(const std::string& what) {
                   packing_->name, what, text_bytes_, packing_->members));
 }
 
-Loaded<Text> read_unpacked(const std::vector<std::string>& paths) {
+Loaded<Text> read_unpacked(const std::string& path) {
   Text text;
-  for (const std::string& path : paths) {
-    if (text.size() > 0 && !text.view().ends_with('\n')) text.append("\n");
-    TextBlocks blocks(path);
-    while (const auto block = blocks.next()) text.append(block->view());
-    if (!blocks.status()) return std::unexpected(blocks.status().error());
-  }
+  TextBlocks blocks(path);
+  while (const auto block = blocks.next()) text.append(block->view());
+  if (!blocks.status()) return std::unexpected(blocks.status().error());
   return text;
 }
 

@@ -27,11 +27,17 @@ struct TextSegment {
 /// Whether a file that begins with `bytes` is packed with gzip, bzip2 or zstd. Four bytes show it.
 [[nodiscard]] bool looks_packed(std::string_view bytes);
 
+/// The form of a file that hogwild cannot read, and how to convert it. Empty for all other files.
+/// The first 512 bytes show it.
+[[nodiscard]] std::string foreign_form(std::string_view beginning);
+/// Why bytes that begin so are not plain text. Empty if they may be.
+[[nodiscard]] std::string text_complaint(std::string_view beginning);
+
 /// A text that comes in order from a file, a pipe or standard input, plain or packed (known by its
 /// first bytes), as blocks of whole lines. Never more of it is in memory than a block and a line.
 ///
-/// Members of a packed file, one after the other, are one text; zero bytes may follow the last. A
-/// byte order mark at the beginning is dropped. Where blocks are cut depends on the text alone.
+/// Members of a packed file, one after the other, are one text; zero bytes may follow the last.
+/// The first block goes through Text::copy_of(). Where blocks are cut depends on the text alone.
 /// Threads: one at a time.
 class TextBlocks {
  public:
@@ -46,13 +52,11 @@ class TextBlocks {
   /// last perhaps. Cost: that of unpacking.
   [[nodiscard]] std::optional<Text> next();
   /// Errors: the file cannot be read; packed data that are corrupt, end early, or are followed by
-  /// something else.
+  /// something else; a text_complaint() about the unpacked bytes.
   [[nodiscard]] const Checked& status() const { return input_.status(); }
 
   [[nodiscard]] const std::string& name() const { return input_.name(); }
   [[nodiscard]] bool is_packed() const { return packing_ != nullptr; }
-  /// The first bytes of the file. REQUIRES: next() was not called.
-  [[nodiscard]] std::string_view beginning() { return input_.peek(4); }
 
   /// What one step of unpacking did. No progress at all means that more packed bytes are needed.
   struct UnpackStep {
@@ -83,8 +87,7 @@ class TextBlocks {
   std::uint64_t text_bytes_ = 0;  ///< unpacked so far
 };
 
-/// All of a file or standard input, unpacked if it is packed; or of several files, one after the
-/// other.
-[[nodiscard]] Loaded<Text> read_unpacked(const std::vector<std::string>& paths);
+/// All of a file or standard input, unpacked if it is packed. Errors: those of TextBlocks.
+[[nodiscard]] Loaded<Text> read_unpacked(const std::string& path);
 
 }  // namespace hogwild::sgd

@@ -11,9 +11,6 @@
 #include <string_view>
 #include <utility>
 
-#include "sgd/data/cache.hpp"
-#include "sgd/data/csr_file.hpp"
-#include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset_builder.hpp"
 #include "sgd/data/decimal.hpp"
 #include "sgd/data/input.hpp"
@@ -29,12 +26,10 @@ bool is_packed(const std::string& file) { return looks_packed(mappable_beginning
 
 /// Reads a file with a weight per line, plain or packed. svmlight text has no place for weights, so
 /// they are in a file beside it: PATH.weight, as XGBoost expects it.
-/// Returns nothing if there is no such file. Errors: the first line that is not a number.
+/// Errors: the first line that is not a number.
 Loaded<std::vector<float>> load_row_weights(const std::string& path) {
-  if (size_of(path) == 0) return {};
-  const auto text = read_unpacked({path});
+  const auto text = read_unpacked(path);
   if (!text) return std::unexpected(text.error());
-  if (auto form = foreign_form(text->view()); !form.empty()) return bad_file(path, form);
   std::vector<float> weights;
   for (std::string_view rest = text->view(); !rest.empty();) {
     const std::string_view line = trimmed(take_line(rest));
@@ -57,18 +52,12 @@ class FileInTurn : public RowSink {
 
   Loaded<TextExtent> read(const std::string& path, unsigned threads, LoadProgress* progress) {
     const std::string weight_path = path + std::string(kWeightEnding);
-    auto weights = load_row_weights(weight_path);
+    auto weights = has_weights(path) ? load_row_weights(weight_path) : std::vector<float>();
     if (!weights) return std::unexpected(weights.error());
     weights_ = std::move(*weights);
     TextBlocks blocks(path, progress);
-    if (const auto bytes = blocks.beginning(); looks_like_cache(bytes) || looks_like_csr(bytes)) {
-      const std::string form = looks_like_csr(bytes) ? "rows as CSR (.csr)" : "a cache (.hwd)";
-      return bad_file(
-          path, form + ", which are mapped; expected svmlight text, or the name of a regular file");
-    }
-    if (auto form = foreign_form(blocks.beginning()); !form.empty()) return bad_file(path, form);
     auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, progress, *this);
-    if (!fed || weights_.empty() || fed->rows == weights_.size()) return fed;
+    if (!fed || !has_weights(path) || fed->rows == weights_.size()) return fed;
     return bad_file(weight_path, fmt::format("{} weights for {} rows; expected one per row",
                                              weights_.size(), fed->rows));
   }

@@ -12,6 +12,10 @@ $ train --tran x
 --tran: unknown, did you mean --train?
 $ node -t
 -t: no option of hogwild node
+$ local --mode idle
+--mode idle: no node would train
+$ node --train a.svm --min-loss 0.5
+--min-loss: it needs a validation loss
 $ local async --mode sync
 'async' and --mode differ
 $ node --quux

@@ -121,4 +121,4 @@ class Reading(SwarmTest):
             self.assertEqual(hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()]).stdout, model.read_text())
         self.assertEqual(*(hogwild("predict", "--model", model, "--data", data).stdout for data in (text, binary)))
         self.assertEqual(*(hogwild("data", "info", data).stdout.split("\n")[1:] for data in (text, binary)))
-        self.assertIn(b"expected svmlight text, or the name of a regular file", hogwild("train", "-", input=content, text=False, code=3).stderr)
+        self.assertIn(b"must be the only DATA, in a regular, unpacked file", hogwild("train", "-", input=content, text=False, code=3).stderr)
