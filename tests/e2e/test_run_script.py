@@ -25,6 +25,12 @@ class RunScript(SwarmTest):
         self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
         self.assertTrue((self.directory / "out" / "node-2" / "model.liblinear").is_file())
 
+    def test_its_defaults_override_no_setting(self):
+        config = self.write("run.toml", 'upload = "none"\nepochs = 1\n')
+        ended = self.run_script(UPLOAD="", HOGWILD_MODE="sync", HOGWILD_CONFIG=str(config), https_proxy="127.0.0.1:9")
+        self.assertIn("Starting 4 nodes, sync", ended.stdout)
+        self.assertNotIn("transfer.sh", ended.stdout + ended.stderr)
+
     def test_wrong_arguments_are_2_with_words(self):
         for arguments, word in [(["asinc"], "asinc"), (["async", "0"], "REPLICAS"), (["async", "x"], "REPLICAS"),
                                 (["async", "1", "4"], "LOGLEVEL"), (["down", "now"], "usage")]:
