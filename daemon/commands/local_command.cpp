@@ -176,7 +176,7 @@ class LocalSwarm {
     for (int number = 2;; ++number) {
       const auto claimed = daemon::claim_directory(options_.out);
       if (claimed) break;
-      if (::access(options_.out.c_str(), W_OK | X_OK) != 0) return std::unexpected(claimed.error());
+      if (!claimed.error().ends_with(kDirectoryInUse)) return std::unexpected(claimed.error());
       options_.out = fmt::format("{}-{}", wanted.string(), number);
     }
     if (options_.out != wanted) {
@@ -236,10 +236,11 @@ class LocalSwarm {
           directory.string() + ": cannot create a file there; set TMPDIR to another directory",
           kFailed);
     }
-    const pid_t loader = children_.start([&] { return load_rows(train, test, recipe); });
+    children_.start([&] { return load_rows(train, test, recipe); });
     const auto ended = children_.wait();
     if (!ended) return kFailed;
-    if (ended->id != loader || ended->exit_code != kDone) return ended->exit_code;
+    if (ended->exit_code > 128) return complain("local", "reading the data was killed", kFailed);
+    if (ended->exit_code != kDone) return ended->exit_code;
     LearnOptions& learn = options_.learn;
     std::string recipe_path;
     for (const auto& [file, path] : {std::pair(train, &learn.train), std::pair(test, &learn.test),
@@ -429,7 +430,10 @@ class LocalSwarm {
       say(stdout, "node-{} ended without a result, exit code {}\n", node - nodes_.begin() + 1,
           ended->exit_code);
     }
-    if (children_.signal() != 0 || watched == kDone) return end(kDone);
+    is_over_ = watched == kDone;
+    // The run may be over although no node could write its files.
+    const bool is_lost = done == nullptr && failure == kFailed;
+    if (children_.signal() != 0 || (is_over_ && !is_lost)) return end(kDone);
     if (done == nullptr) return end(failure);
     // The run was over before it could be followed: its files have the result.
     Options report;
@@ -437,7 +441,8 @@ class LocalSwarm {
     return end(run_report(report));
   }
 
-  /// Leaves nothing running. The exit code is `code`, or that of the signal that came.
+  /// Leaves nothing running. The exit code is `code`, or that of a signal that came. As for
+  /// a node, SIGTERM after the end of the run is no failure.
   int end(int code) {
     const int signal = children_.signal();
     if (signal != 0) {
@@ -448,7 +453,7 @@ class LocalSwarm {
       std::fflush(stdout);
     }
     children_.stop();
-    return signal != 0 ? 128 + signal : code;
+    return signal == 0 || (signal == SIGTERM && is_over_) ? code : 128 + signal;
   }
 
   Options options_;
@@ -457,6 +462,7 @@ class LocalSwarm {
   unsigned cpus_ = 0;  ///< to be shared out; 0: each node has as many threads as were asked for
   Children children_;
   pid_t watcher_ = 0;
+  bool is_over_ = false;  ///< The result of the run was shown.
 };
 
 }  // namespace

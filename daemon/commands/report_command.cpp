@@ -107,7 +107,7 @@ int run_report(const Options& options) {
                     kBadData);
   }
   RunDirectory run{options.out, http::parse_json(*text)};
-  if (!run.report.is_object()) {
+  if (!http::part(run.report, "node").is_object()) {
     return complain("report", file + " is not the report of a run", kBadData);
   }
   if (!options.upload.empty()) return upload(run, options);

@@ -88,9 +88,10 @@ Step load_data(TrainJob& job) {
   learn.lambda.resize(1);  // several are tried one by one, each in a state of its own
   NodeOptions completed = job.options;
   completed.learn = learn;
-  const sgd::RunSettings& settings = job.info.settings =
-      run_options(completed, job.initial ? job.initial->start : "", std::random_device{}())
-          .settings;
+  const auto run =
+      run_options(completed, job.initial ? job.initial->start : "", std::random_device{}());
+  const sgd::RunSettings& settings = job.info.settings = run.settings;
+  job.given = run.given;
   LoadDisplay display;
   auto data = load_all_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
@@ -108,10 +109,9 @@ Step describe_run(TrainJob& job) {
   for (const DataText& note : data.notes) {
     if (job.shown == Shown::kText) say(stdout, "{}\n", note.text);
   }
-  if (job.model && !job.has_binary_model()) {
-    const auto why = sgd::liblinear_complaint(train.order.id_count(), train.labels.column_count());
-    if (!why.empty()) return data_failure(kBadData, job.options.model.string() + ": " + why);
-  }
+  const auto too_wide =
+      model_complaint(job.options.model, train.order.id_count(), train.labels.column_count());
+  if (!too_wide.empty()) return data_failure(kBadData, too_wide);
   if (const auto why = held_back_complaint(job.learn, train.rows.row_count()); !why.empty()) {
     return data_failure(kBadData, job.learn.train + ": " + why);
   }
@@ -121,7 +121,7 @@ Step describe_run(TrainJob& job) {
   job.info.names = std::move(train.names);
   sgd::RunSettings& settings = job.info.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  settings.choose_missing({}, job.info.with_old_rows(nonzeros), train.rows.column_count());
+  settings.choose_missing(job.given, job.info.with_old_rows(nonzeros), train.rows.column_count());
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
 }
@@ -265,7 +265,7 @@ int save(TrainJob& job, const Trained& trained, const TrainResult& result) {
   const auto check = [&](const std::expected<void, std::string>& written) {
     if (!written) code = complain("train", written.error(), kFailed);
   };
-  if (model) check(write_model(*model, result.model, job.has_binary_model(), job.learn.threads));
+  if (model) check(write_model(*model, result.model, job.learn.threads));
   const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
   if (report) check(report->commit(http::json_text(report_of(job, trained, result)) + "\n"));

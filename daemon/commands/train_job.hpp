@@ -28,10 +28,10 @@ struct TrainJob {
   std::shared_ptr<const InitialModel> initial{};
   TrainingData data{};
   sgd::RunInfo info{};
+  sgd::SettingTexts given{};  ///< the settings that the user named
   LocalLimits limits{};
   boost::json::value search{};  ///< for the report; null if lambda was given
 
-  [[nodiscard]] bool has_binary_model() const { return options.model.extension() == ".bin"; }
   [[nodiscard]] double epochs_of(std::uint64_t updates) const {
     return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
   }

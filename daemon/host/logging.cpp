@@ -159,8 +159,9 @@ std::expected<void, std::string> Logging::reopen() {
 
 std::expected<void, std::string> Logging::open_files(const std::filesystem::path& directory) {
   const std::scoped_lock lock(sink_->mutex_);
-  auto opened = sink_->filtered.open(directory / "filtered_logs.txt");
-  return opened ? sink_->all.open(directory / "all_logs.txt") : opened;
+  const auto filtered = sink_->filtered.open(directory / "filtered_logs.txt");
+  const auto all = sink_->all.open(directory / "all_logs.txt");
+  return filtered ? all : filtered;
 }
 
 std::expected<void, std::string> Logging::finish_files() {
@@ -170,8 +171,9 @@ std::expected<void, std::string> Logging::finish_files() {
     drain();
   }
   const std::scoped_lock lock(sink_->mutex_);
-  auto finished = sink_->filtered.finish();
-  return finished ? sink_->all.finish() : finished;
+  const auto filtered = sink_->filtered.finish();
+  const auto all = sink_->all.finish();
+  return filtered ? all : filtered;
 }
 
 bool Logging::drain() {

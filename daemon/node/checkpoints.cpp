@@ -28,7 +28,7 @@ void Checkpoints::begin() {
 bool Checkpoints::save() {
   const sgd::Run& run = node_.run();
   const bool is_wanted = !node_.options.state.empty() && run.replica() != nullptr &&
-                         run.phase() < sgd::Phase::kDone && !node_.has_failed;
+                         !is_forgotten_ && !node_.has_failed;
   if (!is_wanted || is_saving_) return false;
   const std::uint64_t updates = run.replica()->sums().examples();
   const std::pair saved(run.info()->id, run.replica()->digest());
@@ -85,7 +85,7 @@ bool Checkpoints::saves_last() {
 
 void Checkpoints::forget() {
   if (node_.options.state.empty()) return;
-  is_removing_ = true;
+  is_forgotten_ = is_removing_ = true;
   node_.in_background(
       [path = checkpoint_path(node_.options.state)] {
         std::error_code error;

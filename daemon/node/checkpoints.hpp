@@ -21,7 +21,7 @@ class Checkpoints {
   void begin();
   /// Saves the newest state before the node exits. Returns true while a file is written or removed.
   [[nodiscard]] bool saves_last();
-  /// Removes the checkpoint of a finished run, so that the next start begins another run.
+  /// Removes the checkpoint once the result is in --out, so that the next start begins another run.
   void forget();
 
   /// Nothing without --state.
@@ -38,6 +38,7 @@ class Checkpoints {
   std::pair<sgd::RunId, std::uint64_t> newest_{};  ///< run and digest that were saved last
   bool is_saving_ = false;
   bool is_removing_ = false;
+  bool is_forgotten_ = false;
   bool is_last_begun_ = false;
   std::string logged_reason_;
   Instant logged_at_{};

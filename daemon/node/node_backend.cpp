@@ -49,6 +49,9 @@ http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* rec
     return refused(Problem::kInvalid,
                    "the body is a form, as curl -F sends it; use curl --data-binary @FILE");
   }
+  if (const auto complaint = sgd::text_complaint(rows); !complaint.empty()) {
+    return refused(Problem::kInvalid, "body: " + complaint);
+  }
   const sgd::Text body = sgd::Text::copy_of(rows);
   const auto dataset = recipe != nullptr ? sgd::transform(*recipe, body, "body", /*threads=*/1)
                                          : sgd::parse_svmlight(body, "body");
@@ -182,9 +185,9 @@ void NodeBackend::export_model(http::ModelFormat format,
                          format, place = exports_, completion = std::move(completion)]() mutable {
         const sgd::LinearModel model = make();
         using enum http::ModelFormat;
-        auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
+        const auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
         if (format == kLiblinear && !complaint.empty()) {
-          return completion(refused(Problem::kUnavailable, std::move(complaint)));
+          return completion(refused(Problem::kConflict, complaint + ": /v1/model.bin"));
         }
         std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
                             : format == kBinary
@@ -270,7 +273,9 @@ void NodeBackend::predict(http::PredictionQuery query,
   if (tag.empty()) return completion(std::unexpected(kNoModel));
   if (predictions_.use_count() > kMostPredictions) return completion(std::unexpected(kTooMany));
   const Instant now = Node::Clock::now();
-  if (!ready_model_ || (ready_model_->tag != tag && now - ready_model_->made_at >= kFreshModel)) {
+  const bool is_final = base_.run().phase() >= sgd::Phase::kConfirmed;
+  if (!ready_model_ ||
+      (ready_model_->tag != tag && (is_final || now - ready_model_->made_at >= kFreshModel))) {
     ready_model_ = std::make_shared<ReadyModel>(ReadyModel{tag, now, model_maker()});
   }
   boost::asio::post(
@@ -348,10 +353,12 @@ http::Done NodeBackend::set_log_level(int level) {
 }
 
 http::Done NodeBackend::remove_member(std::string_view id) {
+  if (id.size() < kFewestIdDigits) {
+    return refused(Problem::kNotFound, "expected 8 or more digits of an id; see /v1/members");
+  }
   const auto& members = base_.members().all();
   const auto is_meant = [&](const membership::Member& candidate) {
-    return id.size() >= kFewestIdDigits &&
-           membership::to_string(candidate.profile.id).starts_with(id);
+    return membership::to_string(candidate.profile.id).starts_with(id);
   };
   const auto member = std::ranges::find_if(members, is_meant);
   if (member == members.end()) {

@@ -54,6 +54,12 @@ struct NodeBase {
   [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
   [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
+  /// Whether rounds stand still, because no coordinator reaches enough members.
+  [[nodiscard]] bool lacks_quorum() const {
+    return run().rounds() != nullptr && run().phase() <= sgd::Phase::kStopped &&
+           run().rounds()->is_waiting(Clock::now());
+  }
+
   /// Begins to leave the cluster. The process then exits with `code`.
   void leave(int code, std::string_view why) {
     // An earlier failure matters more than a later signal.

@@ -51,23 +51,23 @@ void NodeBackend::add_membership(http::Exposition& out) const {
       .sample(traffic.unsealable_total);
 }
 
+// All are 0 without rounds, so that queries need not know the mode.
 void NodeBackend::add_rounds(http::Exposition& out) const {
   const sgd::Run& run = base_.run();
   const sgd::Rounds* rounds = run.rounds();
-  if (rounds == nullptr) return;
+  const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(rounds->is_coordinator());
+      .sample(rounds && rounds->is_coordinator() && !base_.lacks_quorum());
   out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
-      .sample(rounds->border().term);
-  out.counter("hogwild_elections_total", "Elections seen.")
-      .sample(rounds->counters().elections_total);
+      .sample(rounds ? rounds->border().term : 0);
+  out.counter("hogwild_elections_total", "Elections seen.").sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
-      .samples("outcome", {{"complete", run.round_work().complete_total()},
-                           {"partial", run.round_work().partial_total()}});
+      .samples("outcome", {{"complete", rounds ? run.round_work().complete_total() : 0},
+                           {"partial", rounds ? run.round_work().partial_total() : 0}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
                 round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
-      .sample(rounds->counters().stragglers_total);
+      .sample(counters.stragglers_total);
 }
 
 void NodeBackend::add_training(http::Exposition& out) const {
@@ -127,17 +127,16 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   out.counter("hogwild_delta_bytes_total", "Bytes of delta datagrams, by direction.")
       .samples("direction", {{"sent", traffic.delta_bytes_sent_total},
                              {"received", traffic.delta_bytes_received_total}});
-  if (const sgd::Replica* replica = run.replica(); replica != nullptr) {
-    const sgd::ReplicaCounters& counters = replica->counters();
-    out.counter("hogwild_delta_lost_total", "Delta datagrams found missing.")
-        .sample(counters.lost_total);
-    out.counter("hogwild_delta_repaired_total", "Missing delta datagrams that were received later.")
-        .sample(counters.repaired_total);
-    out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
-        .sample(counters.duplicate_total);
-    out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
-        .sample(replica->retained_ring().bytes());
-  }
+  const sgd::Replica* replica = run.replica();
+  const auto counters = replica ? replica->counters() : sgd::ReplicaCounters();
+  out.counter("hogwild_delta_lost_total", "Delta datagrams found missing.")
+      .sample(counters.lost_total);
+  out.counter("hogwild_delta_repaired_total", "Missing delta datagrams that were received later.")
+      .sample(counters.repaired_total);
+  out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
+      .sample(counters.duplicate_total);
+  out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
+      .sample(replica ? replica->retained_ring().bytes() : 0);
   out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
       .samples("reason", by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {

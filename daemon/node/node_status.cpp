@@ -35,12 +35,6 @@ std::optional<double> nonzeros_of(double rows, const RunData& run_data) {
                static_cast<double>(set.row_count()));
 }
 
-/// By rounds: whether they stand still for lack of a coordinator that reaches enough members.
-bool lacks_quorum(const sgd::Run& run) {
-  return run.phase() <= sgd::Phase::kStopped &&
-         run.rounds()->is_waiting(std::chrono::steady_clock::now());
-}
-
 void add_measures(const sgd::Measures& measures, const sgd::RunInfo& run,
                   http::ResultInfo& result) {
   if (measures.rows == 0) return;
@@ -99,7 +93,7 @@ http::NodeState NodeBackend::state() const {
   if (base_.has_failed) return State::kFailed;
   if (node_.results_.is_reported()) return State::kFinished;
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
-  if (run.rounds() != nullptr && lacks_quorum(run)) return State::kWaiting;
+  if (base_.lacks_quorum()) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
   if (run.is_training()) return State::kTraining;
   if (node_.data_.is_loading() || node_.data_.is_fetching()) return State::kLoading;
@@ -125,9 +119,10 @@ http::TrainingInfo NodeBackend::training() const {
   if (run.rounds() != nullptr) training.round = run.rounds()->border().round;
   const auto rows = static_cast<double>(run.info()->trained_rows());
   const std::uint64_t examples = run.replica()->sums().examples();
+  const bool is_moving = run.phase() == sgd::Phase::kTraining && !base_.lacks_quorum();
   training.updates_total = examples;
   training.epoch = static_cast<double>(examples) / rows;
-  training.updates_per_second = run.is_training() ? run.cluster_rate() : 0.0;
+  training.updates_per_second = is_moving ? run.cluster_rate() : 0.0;
   training.nonzeros_per_second = nonzeros_of(*training.updates_per_second, node_.data_);
   training.majority_accuracy = majority_accuracy();
   if (run.is_training() && run.rounds() == nullptr) {
@@ -154,7 +149,7 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = sampling_of(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
-  if (run.is_training()) training.eta_seconds = known(seconds_left(run, Node::Clock::now()));
+  if (is_moving) training.eta_seconds = known(seconds_left(run, Node::Clock::now()));
   return training;
 }
 
@@ -180,7 +175,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   if (const auto* member = base_.members().find(run.nominee().bits)) {
     cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
   }
-  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !lacks_quorum(run)) {
+  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !base_.lacks_quorum()) {
     if (const auto* member = base_.members().find(rounds->coordinator().bits)) {
       cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
                              rounds->border().term, wall_time(rounds->coordinator_since()),
@@ -202,7 +197,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;
-  if (lacks_quorum(core.run())) {
+  if (base_.lacks_quorum()) {
     info.waiting = "no quorum";
   } else if (!rounds->border().is_open) {
     info.waiting = "members";
@@ -307,11 +302,11 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
   }
   const sgd::Run& run = base_.run();
   const sgd::PeerId id(member.short_id());
-  if (run.rounds() != nullptr && run.rounds()->coordinator() == id) {
+  if (run.rounds() != nullptr && run.rounds()->coordinator() == id && !base_.lacks_quorum()) {
     row.roles.emplace_back("coordinator");
   }
   if (run.nominee() == id) row.roles.emplace_back("evaluator");
-  if (!run.is_training()) return row;
+  if (run.phase() != sgd::Phase::kTraining || base_.lacks_quorum()) return row;
   if (member.is_self) {
     row.updates_per_second = run.own_rate();
   } else if (const sgd::Status* said = run.peers().status_of(id)) {

@@ -8,6 +8,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/load_display.hpp"
 #include "daemon/host/messages.hpp"
+#include "daemon/report/run_files.hpp"
 #include "daemon/training/split_text.hpp"
 #include "sgd/data/data_source.hpp"
 
@@ -110,6 +111,11 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
     if (!may_fetch_again()) refuse(loaded.error().message, loaded.error().exit_code);
     return;
   }
+  // Test data without training data are read after this node was admitted to the run.
+  if (const sgd::RunInfo* run = node_.run().info(); run != nullptr) {
+    const auto why = sgd::contradiction_of_test(loaded->test_fingerprint, *run);
+    if (!why.empty()) return refuse(why, kRefused);
+  }
   for (const DataText& note : loaded->notes) {
     if (node_.options.log.is_watched) {
       say(stdout, "\r\x1b[K{}\n", note.text);  // over the run's live line
@@ -127,6 +133,9 @@ void RunData::arrived(std::expected<TrainingData, DataFailure> loaded) {
                      {"seconds", loaded->load_s}});
     const auto complaint = held_back_complaint(node_.options.learn, rows.row_count());
     if (!complaint.empty()) return refuse(complaint, kBadData);
+    const auto too_wide =
+        model_complaint(node_.options.model, loaded->train->order.id_count(), rows.column_count());
+    if (!too_wide.empty()) return refuse(too_wide, kBadData);
   }
   if (!loaded->column_warning.text.empty()) {
     node_.log.show_data_text(LogLevel::kMinimal, "columns_unlike", "reason",

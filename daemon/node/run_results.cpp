@@ -24,15 +24,11 @@ namespace {
 /// Changes of members that report.json lists; a longer run has the rest in its logs.
 constexpr std::size_t kMostChanges = 10'000;
 
-/// Writes the file of --model, in the form that its name asks for.
-std::expected<void, std::string> save_model(const std::filesystem::path& path,
-                                            const sgd::LinearModel& model) {
-  const bool is_binary = path.extension() == ".bin";
-  const auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
-  if (!is_binary && !complaint.empty()) return std::unexpected(path.string() + ": " + complaint);
-  const auto file = OutputFile::open(path);
-  if (!file) return std::unexpected(file.error());
-  return write_model(**file, model, is_binary, /*threads=*/1);
+/// The command that sends the files of this node later.
+std::string upload_command(const NodeOptions& options) {
+  return fmt::format("hogwild report {} --upload {}{}{}", options.out.string(), options.upload,
+                     options.upload_model ? " --upload-model" : "",
+                     options.ca_file.empty() ? "" : " --ca-file " + options.ca_file.string());
 }
 
 }  // namespace
@@ -98,34 +94,29 @@ void RunResults::export_model() {
                   {{"digest", sgd::hex(run.replica()->digest())},
                    {"updates", run.replica()->sums().examples()}});
   if (!out_) {  // an idle member creates nothing
-    is_exported_ = is_reported_ = true;
+    is_exported_ = true;
     return checkpoints_.forget();
   }
   is_exporting_ = true;
   node_.in_background(
       [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
        history = run.history(), rule = node_.rule, sigmoids = run.final_record()->result.sigmoids,
-       directory = *out_, model_path = node_.options.model, weights_path = node_.options.weights,
-       &log = node_.log] {
+       options = node_.options, &log = node_.log] {
         const sgd::LinearModel model =
             linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
         const sgd::FeatureNotes notes = feature_notes(model, info);
-        auto result = write_result_files(directory, model, notes, history);
-        if (result && !model_path.empty()) result = save_model(model_path, model);
-        if (result && !weights_path.empty()) {
-          result = write_file(weights_path, sgd::to_weights_csv(model, notes));
-        }
+        const auto errors = write_result_files(options, model, notes, history);
         log.drain();  // what is uploaded has all lines up to here
-        return std::tuple(result, model.nonzero_weights(), sgd::main_effects(model, notes));
+        return std::tuple(errors, model.nonzero_weights(), sgd::main_effects(model, notes));
       },
       [this](const auto& exported) {
-        const auto& [result, nonzero_weights, effects] = exported;
+        const auto& [errors, nonzero_weights, effects] = exported;
         is_exporting_ = false;
         is_exported_ = true;
         nonzero_weights_ = nonzero_weights;
         effects_ = effects;
-        if (result) return checkpoints_.forget();
-        node_.log.warning("export_failed", {{"reason", result.error()}});
+        if (errors.empty()) return checkpoints_.forget();
+        for (const auto& error : errors) node_.log.warning("export_failed", {{"reason", error}});
         node_.exit_code = kFailed;
       });
 }
@@ -154,7 +145,9 @@ void RunResults::finish_logs() {
 
 void RunResults::close() {
   uploader_.reset();
-  if (out_ && !is_reported_) write_report(node_.has_failed ? "failed" : "left");
+  if (is_reported_) return;
+  write_report(is_exported_ ? "finished" : node_.has_failed ? "failed" : "left");
+  if (is_exported_) print_result();  // A signal has cut the upload short.
 }
 
 // ── Upload ──
@@ -198,14 +191,10 @@ void RunResults::uploads_done(http::UploadOutcome outcome) {
       node_.log.event(LogLevel::kMembership, "file_not_uploaded",
                       {{"file", name}, {"reason", reason}});
     }
-    const std::string directory = out_ ? out_->string() : std::string();
-    node_.log.warning(
-        "upload_failed",
-        {{"to", node_.options.upload},
-         {"reason", outcome.first_failure},
-         {"files", directory},
-         {"again", fmt::format("hogwild report {} --upload {}{}", directory, node_.options.upload,
-                               node_.options.upload_model ? " --upload-model" : "")}});
+    node_.log.warning("upload_failed", {{"to", node_.options.upload},
+                                        {"reason", outcome.first_failure},
+                                        {"files", node_.options.out.string()},
+                                        {"again", upload_command(node_.options)}});
     node_.log.drain();
     write_in_time(STDOUT_FILENO, val_stats_csv(node_.run().history()));
   }
@@ -220,6 +209,7 @@ void RunResults::write_report(std::string_view state) {
   const auto write = [&](const char* name, std::string_view content) {
     if (const auto written = write_file(*out_ / name, content); !written) {
       node_.log.warning("report_failed", {{"reason", written.error()}});
+      if (node_.exit_code == kDone && state == "finished") node_.exit_code = kFailed;
     }
   };
   if (state != "finished") {  // the statistics so far, and no model
@@ -250,7 +240,7 @@ void RunResults::print_result() {
                    {"digest", sgd::hex(record.digest)},
                    {"partial", !run.unreached().empty()},
                    {"files", out_ ? out_->string() : std::string()}});
-  if (run.info()->constants.test_fingerprint == 0) {
+  if (!std::isfinite(record.result.test_loss)) {
     node_.log.event(LogLevel::kEvaluations, "advice",
                     {{"hint", fmt::format("{} is {}", judged_by, http::kNoTestData)}});
   }
@@ -283,8 +273,12 @@ void RunResults::print_result() {
     node_.log.event(LogLevel::kMinimal, "result_labels",
                     {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
   }
-  if (!run.links()) return;
-  for (const auto& [name, link] : *run.links()) {
+  const sgd::Links links = run.links().value_or(sgd::Links());
+  // The node that ended the run had no --upload, or it failed there.
+  if (links.empty() && !uploader_ && out_ && !node_.options.upload.empty()) {
+    node_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", upload_command(node_.options)}});
+  }
+  for (const auto& [name, link] : links) {
     node_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});
   }
 }

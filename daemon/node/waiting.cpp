@@ -57,11 +57,8 @@ std::string Waiting::why_alone() const {
 std::optional<std::string> Waiting::text() const {
   const sgd::Run& run = node_.run();
   const NodeOptions& options = node_.options;
-  if (run.info() != nullptr) {
-    const sgd::Rounds* rounds = run.rounds();
-    if (rounds == nullptr || !rounds->is_waiting(NodeBase::Clock::now())) return std::nullopt;
-    return "the members of the run";
-  }
+  if (node_.lacks_quorum()) return "the members of the run";
+  if (run.info() != nullptr) return std::nullopt;
   if (data_.is_loading()) {
     const std::string percent = percent_loaded(data_.progress());
     return percent.empty() ? "its data" : "its data, of which " + percent + " % are read";

@@ -103,36 +103,45 @@ std::string train_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
   return text;
 }
 
-std::expected<void, std::string> write_model(OutputFile& file, const sgd::LinearModel& model,
-                                             bool is_binary, unsigned threads) {
-  if (is_binary) return file.commit(sgd::to_binary(model));
+std::string model_complaint(const std::filesystem::path& path, std::uint64_t ids,
+                            std::uint64_t columns) {
+  if (path.empty() || path.extension() == ".bin") return {};
+  const std::string why = sgd::liblinear_complaint(ids, columns);
+  return why.empty() ? why : path.string() + ": " + why;
+}
+
+sgd::Written write_model(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
+  if (file.path().extension() == ".bin") return file.commit(sgd::to_binary(model));
+  const auto complaint = model_complaint(file.path(), model.feature_count, model.column_count());
+  if (!complaint.empty()) return std::unexpected(complaint);
   const auto written = sgd::write_liblinear(
       model, threads, [&](std::string_view piece) { return file.write(piece); });
   return written ? file.commit() : written;
 }
 
-std::expected<void, std::string> write_result_files(const std::filesystem::path& directory,
-                                                    const sgd::LinearModel& model,
-                                                    const sgd::FeatureNotes& notes,
-                                                    const std::vector<sgd::HistoryPoint>& history) {
-  std::error_code ignored;
-  std::filesystem::create_directories(directory, ignored);
-  std::expected<void, std::string> written;
-  if (sgd::liblinear_complaint(model.feature_count, model.column_count()).empty()) {
-    const auto file = OutputFile::open(directory / "model.liblinear");
-    if (!file) return std::unexpected(file.error());
-    written = write_model(**file, model, false, 1);
-  } else {
-    std::filesystem::remove(directory / "model.liblinear", ignored);
-  }
-  const auto then = [&](const char* name, const std::string& content) {
-    if (written) written = write_file(directory / name, content);
+std::vector<std::string> write_result_files(const NodeOptions& options,
+                                            const sgd::LinearModel& model,
+                                            const sgd::FeatureNotes& notes,
+                                            const std::vector<sgd::HistoryPoint>& history) {
+  std::vector<std::string> errors;
+  const auto check = [&](const sgd::Written& written) {
+    if (!written) errors.push_back(written.error());
   };
-  then("model.bin", sgd::to_binary(model));
-  then("weights.csv", sgd::to_weights_csv(model, notes));
-  then("val_stats.csv", val_stats_csv(history));
-  then("train_stats.csv", train_stats_csv(history));
-  return written;
+  const auto save_model = [&](const std::filesystem::path& path) {
+    const auto file = OutputFile::open(path);
+    check(file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error()));
+  };
+  check(write_file(options.out / "model.bin", sgd::to_binary(model)));  // makes --out again
+  if (sgd::liblinear_complaint(model.feature_count, model.column_count()).empty()) {
+    save_model(options.out / "model.liblinear");
+  }
+  if (!options.model.empty()) save_model(options.model);
+  const std::string weights = sgd::to_weights_csv(model, notes);
+  check(write_file(options.out / "weights.csv", weights));
+  if (!options.weights.empty()) check(write_file(options.weights, weights));
+  check(write_file(options.out / "val_stats.csv", val_stats_csv(history)));
+  check(write_file(options.out / "train_stats.csv", train_stats_csv(history)));
+  return errors;
 }
 
 std::expected<int, std::string> claim_directory(const std::filesystem::path& directory) {
@@ -144,7 +153,7 @@ std::expected<int, std::string> claim_directory(const std::filesystem::path& dir
   const int lock = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (lock >= 0 && ::flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     ::close(lock);
-    return std::unexpected(directory.string() + ": another process uses this directory");
+    return std::unexpected(directory.string() + kDirectoryInUse);
   }
   return lock;
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "daemon/host/output_file.hpp"
+#include "daemon/options/options.hpp"
 #include "http/status.hpp"
 #include "http/uploader.hpp"
 #include "sgd/model/main_effects.hpp"
@@ -42,17 +43,23 @@ using MakeReport = std::function<std::string(const http::UploadOutcome&)>;
 /// `t_seconds,updates,loss,accuracy,batch`: the same rows for the examples trained since the last.
 [[nodiscard]] std::string train_stats_csv(const std::vector<sgd::HistoryPoint>& history);
 
-/// Writes a model in the binary form or as LIBLINEAR's text, and puts the file in its place.
-[[nodiscard]] std::expected<void, std::string> write_model(OutputFile& file,
-                                                           const sgd::LinearModel& model,
-                                                           bool is_binary, unsigned threads);
+/// Why a model of this size cannot have the form that the name `path` asks for. Empty if it can,
+/// and for an empty path.
+[[nodiscard]] std::string model_complaint(const std::filesystem::path& path, std::uint64_t ids,
+                                          std::uint64_t columns);
+/// Writes the binary form if the file's name ends in `.bin`, else LIBLINEAR's text, and commits it.
+[[nodiscard]] sgd::Written write_model(OutputFile& file, const sgd::LinearModel& model,
+                                       unsigned threads);
 
-/// Writes the run's files but the logs and the reports. If the model's ids are too wide for
-/// LIBLINEAR's text, only the binary form is written, and the text of an earlier run is removed.
-[[nodiscard]] std::expected<void, std::string> write_result_files(
-    const std::filesystem::path& directory, const sgd::LinearModel& model,
-    const sgd::FeatureNotes& notes, const std::vector<sgd::HistoryPoint>& history);
+/// Writes the files of --model and --weights-csv, and those in --out but the logs and the reports.
+/// `model.liblinear` is left out if the model's ids are too wide for it. Returns the errors: a file
+/// that cannot be written costs no other one.
+[[nodiscard]] std::vector<std::string> write_result_files(
+    const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureNotes& notes,
+    const std::vector<sgd::HistoryPoint>& history);
 
+/// The end of an error of claim_directory().
+inline constexpr const char* kDirectoryInUse = ": another process uses this directory";
 /// Creates `directory` if it is missing, and locks it until the returned descriptor is closed: of
 /// two processes that write the same files, one would lose its result. Fails if the directory takes
 /// no files or another process holds it. Negative if the file system has no locks.

@@ -132,7 +132,7 @@ struct NodeReport {
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::word(http::part(settings, name));
   }
-  [[nodiscard]] bool is_tested() const { return run && run->test_fingerprint; }
+  [[nodiscard]] bool is_tested() const { return (run && run->test_fingerprint) || result.measures; }
   [[nodiscard]] std::optional<double> rmse() const {
     return result.measures ? result.measures->rmse : std::nullopt;
   }

@@ -159,13 +159,14 @@ std::string contradiction(const LocalMember& own, const RunInfo& info) {
   if (!own.data->part || own.data->text_id != 0) {
     if (std::string why = contradiction_of_rows(own, info); !why.empty()) return why;
   }
-  const std::uint64_t test_fingerprint = info.constants.test_fingerprint;
-  if (own.data->has_test && test_fingerprint != 0 &&
-      own.data->test_fingerprint != test_fingerprint) {
-    return "the test data has fingerprint " + hex(own.data->test_fingerprint) + " here and " +
-           hex(test_fingerprint) + " in the run";
-  }
-  return {};
+  return contradiction_of_test(own.data->has_test ? own.data->test_fingerprint : 0, info);
+}
+
+std::string contradiction_of_test(std::uint64_t fingerprint, const RunInfo& info) {
+  const std::uint64_t of_run = info.constants.test_fingerprint;
+  if (fingerprint == 0 || of_run == 0 || fingerprint == of_run) return {};
+  return "the test data has fingerprint " + hex(fingerprint) + " here and " + hex(of_run) +
+         " in the run";
 }
 
 // ── Creating ──

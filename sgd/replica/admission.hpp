@@ -114,5 +114,7 @@ class Admission {
 
 /// Describes how this member's options or data contradict a run; empty if they do not.
 [[nodiscard]] std::string contradiction(const LocalMember& own, const RunInfo& info);
+/// The same for test data alone. The fingerprint 0 stands for none.
+[[nodiscard]] std::string contradiction_of_test(std::uint64_t fingerprint, const RunInfo& info);
 
 }  // namespace hogwild::sgd

@@ -91,6 +91,14 @@ class Checkpoint(SwarmTest):
         again.assert_ends(0, f"event=run_resumed .* updates={left['updates']} digest={left['state_digest']}")
         self.assertEqual([again.report()["result"]["stop_reason"], again.report()["settings"]["seed"]], ["epochs", "7"])
 
+    def test_a_result_that_could_not_be_written_is_written_by_the_next_start(self):
+        (self.directory / "node/model.bin/obstacle").mkdir(parents=True)
+        node = self.begin("node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
+        node.assert_ends(1, "export_failed")
+        again = self.begin("node", *TRAINING)
+        again.assert_ends(0, "event=run_resumed")
+        self.assertEqual((again.out / "model.liblinear").read_bytes(), (node.out / "model.liblinear").read_bytes())
+
     def test_what_is_not_this_runs_checkpoint_is_refused(self):
         def assert_refused(code, reason, *arguments):
             self.launch("node", "--state", self.directory / "state-node", *arguments).assert_ends(code, reason)

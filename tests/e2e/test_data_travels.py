@@ -45,6 +45,13 @@ class DataTravels(SwarmTest):
         joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "it evaluates")
         self.finish(joiner)
 
+    def test_a_joiner_with_test_data_alone_needs_those_of_the_run(self):
+        donor, = self.start_donors(1)
+        donor.await_training()
+        other = self.join(donor, "--test", self.directory / "train.svm")
+        other.assert_ends(4, "the test data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
+        self.finish(donor, self.join(donor, "--test", self.directory / "test.svm"))
+
     def test_a_joiner_makes_the_data_that_a_cache_was_made_from(self):
         donor = self.start("donor", "--train", TRAIN, "--test", self.write("test.svm", synthetic_rows(500, "test")), *ENDLESS)
         donor.await_training()

@@ -107,6 +107,15 @@ class Endings(SwarmTest):
         for name in ["model.liblinear", "all_logs.txt", "filtered_logs.txt"]:
             self.assertGreater((node.out / name).stat().st_size, 0, name)
 
+    def test_a_file_that_cannot_be_written_costs_no_other_one(self):
+        for name in ["model.bin", "model.liblinear", "weights.csv", "report.json"]:
+            (self.directory / name / name / "obstacle").mkdir(parents=True)
+            model = self.directory / f"{name}.model"
+            node = self.launch(name, *DATA, "--epochs", 1, "--model", model)
+            node.assert_ends(1, f"{name}: cannot be written")
+            self.assertEqual([each for each in FILES if not (node.out / each).is_file()], [name])
+            self.assertTrue(model.is_file())
+
     def test_a_silent_name_server_holds_neither_start_nor_end(self):
         enter_own_network(self)
         self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", 53))

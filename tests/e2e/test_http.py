@@ -30,9 +30,22 @@ class Finished(SwarmTest):
         self.assertEqual((status, headers["Content-Type"], text.count("\n")), (200, "text/plain; charset=utf-8", 300))
         self.assertEqual(text, hogwild("predict", "--model", model, "--data", rows, "--scores").stdout)
 
+    def test_the_first_prediction_after_the_end_is_that_of_the_final_model(self):
+        node = self.start("node", *DATA, *ENDLESS, "--probabilities", "--on-finish", "serve")
+        node.await_training()
+        node.text("/v1/predict", "POST", "1:1\n")
+        node.stop_run()
+        node.await_finished()
+        expected = hogwild("predict", "-", "--model", node.out / "model.bin", "--probabilities", input="1:1\n").stdout
+        self.assertEqual(node.text("/v1/predict?probabilities", "POST", "1:1\n"), expected)
+        self.assertIn("UTF-16", node.text("/v1/predict", "POST", "1:1\n".encode("utf-16"), status=400))
+
     @needs_tool("promtool")
-    def test_metrics_are_clean_for_promtool(self):
+    def test_metrics_are_clean_for_promtool_and_begin_at_zero(self):
         self.assertEqual(shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), "")
+        metrics = self.start("idle", *IDLE).text("/metrics")
+        for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
+            self.assertIn(f"\nhogwild_{name} 0\n", metrics)
 
     def test_no_reason_to_stop_spoils_the_end_of_a_run(self):
         node = self.start("node", *DATA, *ENDLESS)
@@ -93,6 +106,19 @@ class Https(SwarmTest):
         certificate, key = self.certificate()
         shell(f"openssl genpkey -quiet -algorithm ed25519 -out {key}")
         self.launch("node-1", *IDLE, "--http-cert", certificate, "--http-key", key).assert_ends(2, "is not that of")
+
+    def test_the_name_is_checked_only_of_nodes_that_the_user_names(self):
+        authority, signing = self.certificate()
+        certificate, key = self.directory / "leaf.pem", self.directory / "leaf.key"
+        shell(f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -CA {authority} -CAkey {signing} -keyout {key} -out {certificate}")
+        https = ["--http-cert", certificate, "--http-key", key]
+        self.assertIn("identical on all 2 nodes", hogwild("local", "async", 2, *DATA, *https, "--out", self.directory / "out").stdout)
+        first, second = self.start_swarm(2, *ENDLESS, *https)
+        self.assertIn("IP address mismatch", hogwild("watch", f"https://{first.http}", "--ca-file", authority, code=1).stderr)
+        watch = self.spawn("watch", f"https://localhost:{first.http.split(':')[1]}", "--ca-file", authority)
+        watch.stdout.readline()
+        first.process.kill()
+        self.assertTrue(any("node-1 died" in line for line in watch.stdout))
 
     def test_https_to_a_node_without_a_certificate_gets_a_hint(self):
         self.assertIn("leave out https://", run("status", f"https://{self.start('node-1', *IDLE).http}").stderr)

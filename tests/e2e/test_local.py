@@ -6,7 +6,7 @@ import pathlib
 import re
 import subprocess
 
-from swarm import (ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
+from swarm import (DATA, ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
                    synthetic_rows, wait_until)
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
@@ -109,6 +109,18 @@ class Local(SwarmTest):
                 self.assertEqual(swarm.end(), code, swarm.screen)
                 self.assert_nothing_is_left()
 
+    def test_termination_after_the_result_is_no_failure(self):
+        swarm = self.begin("local", "async", "1", "--epochs", "1", "--on-finish", "serve")
+        swarm.await_text("Serving the result")
+        swarm.process.terminate()
+        self.assertEqual(swarm.end(), 0, swarm.screen)
+
+    def test_a_run_whose_files_cannot_be_written_has_failed(self):
+        (self.directory / "out/node-1/model.bin/obstacle").mkdir(parents=True)
+        self.run_to_end("async", 1, "--max-time", "1s", "--rate", 4000, code=1)
+        self.write("file", "").chmod(0o700)
+        self.assertIn("cannot create a file there", self.run_to_end(code=1, out="file").stderr)
+
     def test_a_swarm_whose_parent_is_killed_leaves_nothing_behind(self):
         # While the data are read, and while nodes train.
         for sign, data in [("Starting 2 nodes", "synth:rcv1?n=2000000"), ("event=training_started", TRAIN)]:
@@ -177,6 +189,16 @@ class Watch(SwarmTest):
             ended = hogwild(command, f"127.0.0.1:{free_port()}", node.http)
             self.assertRegex(ended.stdout, ROW)
             self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs")
+
+    def test_an_idle_member_shows_the_speed_and_the_result(self):
+        node = self.start("node", *DATA, *ENDLESS)
+        idle = self.start("idle", "--mode", "idle", "--join", node.gossip)
+        idle.await_status(lambda s: s["training"]["updates_per_second"], "the speed of the cluster")
+        watch = self.spawn("watch", idle.http)
+        watch.stdout.readline()
+        node.stop_run()
+        self.assertIn("stop reason: requested", watch.communicate(timeout=20)[0])
+        self.assertFalse(idle.out.exists())
 
     def test_a_model_that_only_guesses_is_named_wherever_the_result_is_shown(self):
         rows = self.write("rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)])  # the column has no information

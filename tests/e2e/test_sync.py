@@ -1,5 +1,7 @@
 """Synchronous runs of real processes: one model on all nodes, whoever coordinates and whoever dies."""
 
+import time
+
 from swarm import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
 
 
@@ -51,6 +53,13 @@ class Sync(SwarmTest):
         nodes[-1].stop_run()
         self.assert_same_result(nodes)
 
+    def test_a_finished_node_does_not_wait_for_those_that_have_ended(self):
+        sync = [*DATA, "--mode", "sync", "--quorum", "majority", "--epochs", 1]
+        nodes = self.start_together([*sync, "--on-finish", "serve"], sync, sync)
+        self.assert_same_result(nodes[1:])
+        time.sleep(2)  # longer than rounds wait for a member
+        self.assertIsNone(nodes[0].await_finished()["node"]["waiting_for"])
+
     def test_a_minority_says_that_it_waits(self):
         nodes = self.start_sync(3, *ENDLESS, "--quorum", "majority")
         self.await_round(nodes[2], 20)
@@ -60,5 +69,7 @@ class Sync(SwarmTest):
         self.assertEqual(status["rounds"]["waiting"], "no quorum")
         self.assertEqual(status["node"]["state"], "waiting")
         self.assertIsNone(status["cluster"]["coordinator"])
+        self.assertEqual(status["training"]["updates_per_second"], 0)
+        self.assertIn("\nhogwild_coordinator 0\n", nodes[2].text("/metrics"))
         nodes[2].signal(SIGTERM)
         self.assertEqual(nodes[2].end(), 143)

@@ -153,7 +153,8 @@ class Faults(SwarmTest):
         with Target([403] * len(FILES)) as target:
             ended = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
             self.assertIn("model.liblinear was not sent", ended.stderr)
-        self.assertEqual(run("report", self.directory).returncode, 3)
+        hogwild("report", self.directory, code=3)
+        hogwild("report", self.write("report.json", "{}").parent, code=3)
 
     def test_a_proxy_of_the_environment_is_used_and_said(self):
         with Target() as proxy:
@@ -186,6 +187,19 @@ class Faults(SwarmTest):
         self.assertEqual(node.stdout.strip(), (node.out / "val_stats.csv").read_text().strip())
         self.assertFalse(node.report()["links"])
         self.assertEqual(sorted(os.listdir(node.out)), FILES)
+
+    def test_a_signal_during_the_upload_does_not_hide_the_result(self):
+        with Target(["stall"]) as target:
+            node = self.start("node-1", *DATA, "--epochs", "1", "--upload", target.url)
+            self.assertTrue(target.stalled.wait(40))
+            node.process.terminate()
+            node.assert_ends(0, "event=result ")
+            self.assertEqual(node.report()["node"]["state"], "finished")
+
+    def test_a_node_whose_upload_is_left_undone_logs_the_command_for_it(self):
+        run = [*DATA, "--epochs", 1]
+        _, second = self.start_together(run, [*run, "--upload", "http://127.0.0.1:9"])
+        second.assert_ends(0, r"event=not_uploaded again=\"hogwild report \S+ --upload http://127.0.0.1:9")
 
     def test_the_next_member_sends_the_files_if_the_uploader_dies(self):
         with Target(["stall"]) as target:
