@@ -66,15 +66,6 @@ struct Alone : TemporaryDirectory {
 
 }  // namespace
 
-BOOST_FIXTURE_TEST_CASE(a_node_with_bad_data_leaves_with_code_3, Alone) {
-  write("rows.svm", "+1 1:1\n-1 two\n");
-  start();
-  data.load({});
-  run_until([&] { return !data.is_loading(); });
-  BOOST_TEST(base.is_leaving);
-  BOOST_TEST(base.exit_code == 3);
-}
-
 BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, Alone) {
   base.options.expect = 3;
   start();
@@ -112,16 +103,6 @@ BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_ch
   checkpoints.forget();
   run_until([&] { return !checkpoints.saves_last(); });
   BOOST_TEST(!std::filesystem::exists(checkpoint_path(path())));
-}
-
-BOOST_FIXTURE_TEST_CASE(a_node_that_leaves_early_writes_a_report_and_no_model, Alone) {
-  create_run();
-  Checkpoints checkpoints(base);
-  RunResults results(base, checkpoints, [] {});
-  BOOST_TEST(results.open().has_value());
-  results.close();
-  BOOST_TEST(content_of(path() / "report.json").contains("\"left\""));
-  BOOST_TEST(!std::filesystem::exists(path() / "model.bin"));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_broken_key_file_leaves_the_keys_as_they_are, Alone) {

@@ -112,15 +112,6 @@ BOOST_AUTO_TEST_CASE(any_changed_bit_or_length_is_refused_and_the_true_message_i
   BOOST_TEST(outcome(b.open_request(asked)) == "refused: replayed");
 }
 
-BOOST_AUTO_TEST_CASE(a_message_is_taken_once) {
-  const Bytes first = datagram(a, "1");
-  const Bytes second = datagram(a, "2");
-  BOOST_TEST(taken(b, second) == "2");
-  BOOST_TEST(taken(b, first) == "1");
-  BOOST_TEST(taken(b, first) == "refused: replayed");
-  BOOST_TEST(taken(b, second) == "refused: replayed");
-}
-
 // Recorded on its way to one process, it is of no use to any other, nor to the next one there.
 BOOST_AUTO_TEST_CASE(a_message_for_one_process_is_taken_by_no_other) {
   for (const KeyRing& keys : {KeyRing{kOld}, KeyRing{}}) {

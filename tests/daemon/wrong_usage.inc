@@ -8,8 +8,6 @@ $ node --epoch 3
 --epoch: unknown, did you mean --epochs?
 $ node --epoch=3
 --epoch: unknown, did you mean --epochs?
-$ train --tran x
---tran: unknown, did you mean --train?
 $ node -t
 -t: no option of hogwild node
 $ local --mode idle
@@ -20,8 +18,6 @@ $ local async --mode sync
 'async' and --mode differ
 $ node --quux
 --quux: no option of hogwild node
-$ node -x
--x: no option of hogwild node
 $ node -bias
 -bias: expected --bias
 $ train x --gossip a:1
@@ -74,8 +70,8 @@ $ node --l1 2e6
 --l1 '2e6': out of range, expected 0 to 1000000
 $ train x --cv 3 --lambda 1,
 --lambda '1,': expected a number
-$ train x --cv 3 --lambda 1,1
---lambda '1,1': 1 appears twice
+$ train x --cv 3 --lambda 1,1.0
+--lambda '1,1.0': 1 appears twice
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
 $ node --labels 1,1

@@ -2,7 +2,6 @@
 
 import os
 import pathlib
-import unittest
 
 from swarm import DATA, HOGWILD, SwarmTest
 
@@ -27,7 +26,3 @@ class MixedSwarm(SwarmTest):
 
     def test_an_async_run_ends_with_one_state_on_both(self):
         self.train([HOGWILD, ARM, HOGWILD, ARM])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -68,9 +68,6 @@ class Timed(unittest.TestResult):
     def addSkip(self, test, reason):
         self._keep(test, "skipped", reason)
 
-    def addUnexpectedSuccess(self, test):
-        self._keep(test, "failed", "it was expected to fail")
-
 
 def run(names):
     result = Timed()

@@ -132,4 +132,4 @@ class Checkpoint(SwarmTest):
         self.assertEqual(node.log.count("event=checkpoint_failed"), 1, "the same reason once a minute")
         node.await_log("File too large")
         self.assertEqual([name for name in os.listdir(self.directory / "state-node") if name.startswith(".")], [])
-        self.assertIn('hogwild_checkpoints_total{result="failure"}', node.request("/metrics")[2])
+        self.assertRegex(node.text("/metrics"), r'hogwild_checkpoints_total\{result="failure"\} [1-9]')

@@ -8,7 +8,6 @@ import signal
 import struct
 import subprocess
 import sys
-import time
 from array import array
 
 from swarm import (ANY_PORTS, AT_ONCE, HOGWILD, REPOSITORY, SIGHUP, SIGINT, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, hogwild,
@@ -30,9 +29,9 @@ class Endings(SwarmTest):
         for number in [SIGINT, SIGTERM, SIGHUP]:
             for command in ["predict --model model --data - --output labels", "data convert - c.svm.gz", "train - --model m"]:
                 process = self.spawn(*command.split(), cwd=self.directory)
-                print(ROWS, file=process.stdin, flush=True)
+                print(2 * ROWS, file=process.stdin, flush=True)  # more than a pipe holds: it reads
                 process.send_signal(number)
-                self.assertIn(process.wait(AT_ONCE), (128 + number, -number), command)  # -number: before main() began
+                self.assertEqual(process.wait(AT_ONCE), 128 + number, command)
         self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
 
     def test_ctrl_c_keeps_the_model_so_far_and_says_what_is_saved(self):
@@ -62,7 +61,7 @@ class Endings(SwarmTest):
             with subprocess.Popen(["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *words], stdout=subprocess.PIPE,
                                   env=clean_environment(), cwd=self.directory) as parent:
                 process = pathlib.Path(f"/proc/{int(parent.stdout.readline())}")
-                time.sleep(0.5)  # until it has read its options
+                wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "it is past its start")
                 self.assertTrue(process.exists(), "it ended before its parent")
                 parent.kill()
             wait_until(lambda process=process: not process.exists(), "it ended", limit=30)

@@ -2,23 +2,11 @@
 
 import json
 import random
-import unittest
 
-from swarm import SwarmTest, run
-
-
-def lines_of(source):
-    ended = run("data", "synth", source)
-    assert ended.returncode == 0, ended.stderr
-    return ended.stdout.splitlines(keepends=True)
+from swarm import SwarmTest, run, synthetic_rows
 
 
 class Rows(SwarmTest):
-
-    def write(self, name, lines):
-        path = self.directory / name
-        path.write_text("".join(lines))
-        return path
 
     def train(self, rows, *arguments, code=0):
         """The report of a run, whose model is then in self.model."""
@@ -36,7 +24,7 @@ class Rows(SwarmTest):
 class Weights(Rows):
 
     def test_whole_weights_are_repeated_rows(self):
-        lines = lines_of("synth:rcv1?n=4000&part=train")
+        lines = synthetic_rows(4000)
         classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
         for name, rows in [("two", lines), ("three", classes)]:
             weights = [i * 7 % 4 for i in range(len(rows))]
@@ -51,7 +39,7 @@ class Weights(Rows):
                     self.assertEqual(self.rows_of_model(), sum(weights))
 
     def test_nodes_share_weights_and_parts_have_none(self):
-        lines = lines_of("synth:rcv1?n=2000&part=train")
+        lines = synthetic_rows(2000)
         rows = self.write("rows.svm", lines)
         self.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
         first = self.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, "--epochs", 5)
@@ -174,7 +162,7 @@ class Days(Rows):
             self.assertAlmostEqual(found, expected, delta=1)
 
     def test_fifty_parts_are_as_good_as_one_pass(self):
-        lines = lines_of("synth:rcv1?n=50000&part=train")
+        lines = synthetic_rows(50000)
         everything = self.write("all.svm", lines)
         self.train(everything, "--epochs", 1)
         expected = self.objective(everything)
@@ -182,7 +170,7 @@ class Days(Rows):
         self.assertLess(self.objective(everything), 1.005 * expected)
 
     def test_a_kept_state_makes_small_parts_as_good_as_one_pass_with_little_regularisation(self):
-        lines = lines_of("synth:rcv1?n=10000&part=train")
+        lines = synthetic_rows(10000)
         everything = self.write("all.svm", lines)
         options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
         self.train(everything, *options)
@@ -225,7 +213,7 @@ class Days(Rows):
         self.assertEqual(self.rows_of_model(), 30)
 
     def test_nodes_go_on_together(self):
-        lines = lines_of("synth:rcv1?n=6000&part=train")
+        lines = synthetic_rows(6000)
         self.train(self.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
         common = ["--train", self.write("new.svm", lines[4000:]), "--test", "synth:rcv1?n=2000&part=test", "--expect", 3]
         first = self.start("node-1", *common, "--init", self.model, "--keep-state")
@@ -236,7 +224,3 @@ class Days(Rows):
         self.assertEqual(self.rows_of_model(), 6000)
         self.assertIn("\nstate ", self.model.read_text())
         self.assertEqual(len({(node.out / "model.bin").read_bytes() for node in nodes}), 1)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -277,7 +277,3 @@ class Estimator(SwarmTest):
         terms = make_pipeline(HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None), TfidfTransformer())
         ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)
         self.assertLess(abs(ours - terms.fit_transform(texts)).max(), 1e-6)
-
-
-if __name__ == "__main__":
-    unittest.main()

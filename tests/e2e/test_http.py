@@ -99,9 +99,9 @@ class Tokens(SwarmTest):
         self.assertIn("--http-token-file", hogwild("leave", node.http, code=4).stderr)
 
 
+@needs_tool("curl")
+@needs_tool("openssl")
 class Https(SwarmTest):
-    @needs_tool("curl")
-    @needs_tool("openssl")
     def test_a_key_of_another_type_than_the_certificate_is_refused(self):
         certificate, key = self.certificate()
         shell(f"openssl genpkey -quiet -algorithm ed25519 -out {key}")

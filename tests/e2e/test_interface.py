@@ -60,7 +60,7 @@ class Description(SwarmTest):
                     if path == "/v1/events" or method != "get":
                         continue
                     seen.add(self.check(node, doc, operation, url))
-                    self.check(node, doc, operation, f"{url}?surely=wrong")
+                    self.assertEqual(self.check(node, doc, operation, f"{url}?surely=wrong"), 400)
                     for parameter in operation.get("parameters", []):
                         for value in parameter["schema"].get("enum", []) if parameter["in"] == "query" else []:
                             self.check(node, doc, operation, f"{url}?{parameter['name']}={value}")
@@ -82,7 +82,7 @@ class Description(SwarmTest):
 
     def test_every_answer_is_as_the_document_says(self):
         for mode in ["async", "sync"]:
-            self.assertIn(200, self.check_all(self.start_finished("--mode", mode)))
+            self.assertEqual(self.check_all(self.start_finished("--mode", mode)), {200})
         idle, peer = self.start_idle(2)
         peer.process.kill()
         self.check_all(idle)
@@ -184,7 +184,7 @@ class RealPrometheus(SwarmTest):
         def is_scraped():
             self.assertIsNone(process.poll())
             with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
-                return query('sum(rate(hogwild_updates_total{source="local"}[5s]))')
+                return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
             return None
         rates = wait_until(is_scraped, "Prometheus has a rate")
         self.assertEqual(query("up"), [1, 1])

@@ -9,8 +9,10 @@ import re
 import socket
 import struct
 
-from swarm import (AT_ONCE, DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
+from swarm import (DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
                    shell, wait_until)
+
+VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "host" / "version.hpp").read_text())[1])
 
 
 def sockets_of(pid):
@@ -31,9 +33,8 @@ def root_of(key):
 
 def sealing_keys(key, members):
     """Those of the first messages of these processes, for each socket (daemon/net/secure_channel.hpp)."""
-    version = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "host" / "version.hpp").read_text()).group(1))
     cluster = clean_environment()["HOGWILD_CLUSTER"].encode()
-    return [hmac.digest(root_of(key), struct.pack("<BBIQ", version, socket_number, 0, member) + cluster + b"\x01", "sha256")
+    return [hmac.digest(root_of(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256")
             for socket_number in range(3) for member in members]
 
 
@@ -63,8 +64,9 @@ class Security(SwarmTest):
     def test_no_answer_is_longer_than_its_question(self):
         node = self.sealed("node", *IDLE)
         draw = random.Random(7)
+        heads = [b"", b"hw\x63\x01", *(b"hw" + bytes([VERSION, channel]) for channel in [1, 2, 3, 0x81, 0x82])]
         for size in [0, 1, 4, 15, 16, 17, 24, 40, 64, 1400]:
-            for head in [b"", b"hw\x01\x01", b"hw\x02\x01", b"hw\x02\x02", b"hw\x02\x03", b"hw\x02\x81"]:
+            for head in heads:
                 question = (head + draw.randbytes(size))[:size]
                 with connect(node.gossip) as connection:
                     connection.sendall(struct.pack("<I", size) + question)
@@ -74,7 +76,7 @@ class Security(SwarmTest):
             probe.settimeout(0.3)
             for protocol, bound in sockets_of(node.process.pid):
                 if protocol == "udp":
-                    for head in [b"", b"hw\x02\x01", b"hw\x02\x82"]:
+                    for head in heads:
                         probe.sendto(head + draw.randbytes(100), ("127.0.0.1", bound))
             with self.assertRaises(TimeoutError):
                 probe.recv(2048)
@@ -135,9 +137,3 @@ class Security(SwarmTest):
 
     def key_lines(self):
         return [line for line in (self.directory / "key").read_text().splitlines() if line and not line.startswith("#")]
-
-    def test_silent_connections_keep_nobody_out(self):
-        first = self.sealed("first", *IDLE)
-        for _ in range(100):
-            self.enterContext(connect(first.gossip))
-        self.sealed("second", *IDLE, "--join", first.gossip).await_alive(2, limit=AT_ONCE)

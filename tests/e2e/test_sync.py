@@ -14,7 +14,7 @@ class Sync(SwarmTest):
                                  f"round {number}", limit)
 
     def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
-        nodes = self.start_sync(4, "--epochs", "5")
+        nodes = self.start_sync(4, "--epochs", 5, "--on-finish", "serve")
         status = self.await_round(nodes[1], 5)
         self.assertEqual(status["cluster"]["mode"], "sync")
         self.assertEqual(status["rounds"]["members"], 4)
@@ -28,6 +28,10 @@ class Sync(SwarmTest):
         metrics = [node.request("/metrics")[2] for node in nodes]
         self.assertEqual(sum("hogwild_coordinator 1\n" in text for text in metrics), 1)
         self.assertIn('hogwild_sync_rounds_total{outcome="complete"}', metrics[0])
+        for node in nodes:
+            node.await_finished()
+        for node in nodes:
+            node.signal(SIGTERM)
         accuracy = self.assert_same_result(nodes)["result"]["test_accuracy"]
         for node in nodes:
             self.assertIn("event=coordinator ", (node.out / "all_logs.txt").read_text())

@@ -63,8 +63,9 @@ class Target(http.server.ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, faults=()):
+    def __init__(self, faults=(), tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
+        self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
         self.faults = list(faults)
         self.stored = {}
         self.requests = []
@@ -169,8 +170,7 @@ class Faults(SwarmTest):
         certificate, key = self.certificate()
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate, key)
-        with Target() as target:
-            target.socket = context.wrap_socket(target.socket, server_side=True)
+        with Target(tls=context) as target:
             url = target.url.replace("http:", "https:")
             node = self.train("--upload", url, "--upload-model", "--ca-file", certificate)
             self.assertEqual(sorted(target.stored), FILES, node.log)

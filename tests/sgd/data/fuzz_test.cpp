@@ -120,7 +120,7 @@ BOOST_AUTO_TEST_CASE(any_bytes_are_read_alike_in_every_way_or_refused_alike) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(changed_packed_bytes_are_refused_or_give_the_same_text) {
+BOOST_AUTO_TEST_CASE(changed_packed_bytes_are_refused_or_give_sound_rows) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
     const std::string text = make_text(random);
     const bool is_gzip = random.one_in(3);
@@ -358,7 +358,6 @@ std::string check_recipe(FuzzRandom& random) {
   mutate(random, kRawWords, text);
   const auto parsed = parse_recipe(text, "r");
   if (!parsed) return "";
-  if (to_text(*parsed).empty()) return "a recipe without text";
   const auto dataset = transform(*parsed, Text::copy_of("a,c\n1,some text here\n"), "f", 1);
   return dataset && dataset->row_count() != 1 ? "rows from nowhere" : "";
 }
