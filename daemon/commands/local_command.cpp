@@ -78,7 +78,7 @@ class Children {
       int status = 0;
       const pid_t id = ::waitpid(-1, &status, WNOHANG);
       if (id > 0) {
-        std::erase(running_, id);
+        if (std::erase(running_, id) == 0) continue;  // from before exec, as <(zcat …) is
         return Ended{id, WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status)};
       }
       const timespec time{limit.value_or(seconds(3600)).count(), 0};

@@ -147,7 +147,8 @@ class RunWatch {
       const bool is_lost = !is_anybody_there || Clock::now() - heard > kLongestAbsence;
       if (!live_.empty() && is_lost) say(stdout, "\n");
       if (members_.empty()) {
-        return complain("watch", reason + (is_anybody_there ? "" : kNoNodeHint), kFailed);
+        const bool needs_hint = !is_anybody_there && options_.command == kWatchCommand;
+        return complain("watch", reason + (needs_hint ? kNoNodeHint : ""), kFailed);
       }
       if (is_lost) {
         return complain("watch", "no node of the run can be reached any more: " + reason, kFailed);

@@ -139,7 +139,9 @@ struct Sources {
   }
 
   void read_environment(std::span<const std::string> environment) {
-    const auto decided = decided_options();
+    auto decided = decided_options();
+    // The file of a node must not change `hogwild status` or `report` in the node's environment.
+    if (!find_option("model")->belongs_to(command.command)) decided.insert("config");
     for (std::string_view value : environment) {
       const std::string key(http::take_until(value, '='));
       // Compose and systemd pass on an empty variable for one that is not set.
@@ -158,8 +160,7 @@ struct Sources {
     }
   }
 
-  /// A file that `is_shared` may have options of other commands, as the environment may.
-  void read_file(const std::string& path, bool is_shared) {
+  void read_file(const std::string& path) {
     constexpr std::size_t kLongest = 1 << 20;
     std::string text(kLongest + 1, '\0');
     std::ifstream file(path, std::ios::binary);  // It may be a pipe.
@@ -178,8 +179,6 @@ struct Sources {
     const auto decided = decided_options();
     for (const auto& [name, node] : table) {
       const auto source = fmt::format("{} in {}:{}", shown(name), path, node.source().begin.line);
-      const OptionSpec* const known = find_option(name);
-      if (is_shared && known != nullptr && !known->belongs_to(command.command)) continue;
       Given given{find(name, source), source};
       if (given.option == nullptr) continue;
       if (name == "config") {
@@ -229,7 +228,7 @@ std::vector<Given> given_options(const CommandSpec& command, std::span<const std
   sources.read_environment(environment);
   if (const auto config = sources.options.find("config"); config != sources.options.end()) {
     for (const std::string& path : config->second.texts) {
-      if (!path.empty()) sources.read_file(path, config->second.source != "--config");
+      if (!path.empty()) sources.read_file(path);
     }
   }
   return sources.all();

@@ -347,7 +347,8 @@ constexpr OptionSpec kTable[] = {
      "Step 3: remove all keys except the first.",
      into<&Options::retire_in>()},
     {"config", "FILE", ~Commands{0}, {}, "none",
-     "Read options from this TOML file. Keys are the option names without dashes in front.",
+     "Read options from this TOML file. Keys are the option names without dashes in front. "
+     "HOGWILD_CONFIG counts only for training and predicting.",
      into<&Options::config>()},
 };
 // clang-format on

@@ -103,7 +103,8 @@ bool conflict(const NamedFile& a, const NamedFile& b) {
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
   return std::ranges::any_of(sgd::files_of(a.is_written ? b.path : a.path), [&](const auto& file) {
     return is_same_file(file, output) ||
-           is_same_file(file + std::string(sgd::kWeightEnding), output);
+           (output.extension() == sgd::kWeightEnding &&
+            is_same_file(file + std::string(sgd::kWeightEnding), output));
   });
 }
 
@@ -145,11 +146,13 @@ bool is_raw(const std::string& data, const LearnOptions& learn) {
 /// Refuses options for a new recipe if none is made for `data`.
 void check_recipe(const Options& options, const std::string& data, Violations& violations) {
   const LearnOptions& learn = options.learn;
-  if (is_raw(data, learn) && learn.recipe.empty()) return;
+  if (data.empty() || (is_raw(data, learn) && learn.recipe.empty())) return;
   // Reading a file of a foreign form gives a better message.
   if (!sgd::foreign_form(sgd::mappable_beginning(data, 512)).empty()) return;
   for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
-    violations.add_if(options.given.contains(name), "{}: {}", options.source_of(name),
+    // A variable may be meant for an earlier command, such as the one that made these data.
+    const std::string source = options.source_of(name);
+    violations.add_if(!source.empty() && source != environment_key(name), "{}: {}", source,
                       learn.recipe.empty()
                           ? "only for raw data; expected --from text or --from csv"
                           : "the recipe in --recipe defines this already; expected one of them");
@@ -247,8 +250,8 @@ void check_model_files(const Options& options, Violations& violations) {
 /// Refuses runs that could never end.
 void check_ending(const Options& options, Violations& violations) {
   const StopOptions& stop = options.stop;
-  const bool is_untested =
-      !options.learn.train.empty() && options.learn.test.empty() && options.join.empty();
+  const bool is_untested = !options.learn.train.empty() && options.learn.test.empty() &&
+                           options.join.empty() && options.expect == 1;
   violations.add_if(stop.min_loss && is_untested && !stop.epochs && !stop.updates && !stop.max_time,
                     "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
   violations.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,

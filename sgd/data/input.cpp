@@ -31,7 +31,9 @@ std::vector<std::string> files_of(const std::string& path) {
     for (const auto& entry : fs::directory_iterator(path, error)) {
       const std::string name = entry.path().filename();
       const bool is_hidden = name.starts_with('.') || name.starts_with('_');
-      if (!is_hidden && name != "lost+found") files.push_back(entry.path());
+      const bool is_broken_link = !entry.exists(error);  // Reading reports it.
+      if (!is_hidden && (entry.is_regular_file(error) || is_broken_link))
+        files.push_back(entry.path());
     }
     std::ranges::sort(files);
   } else if (path != "-" && !fs::exists(path, error)) {
@@ -75,9 +77,7 @@ Input::Input(std::string path, LoadProgress* progress)
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
     fail("cannot be opened: " + std::generic_category().message(errno));
   } else if (S_ISDIR(file.st_mode)) {
-    std::error_code error;
-    fail(std::filesystem::is_empty(name_, error) ? "an empty directory; expected files"
-                                                 : "a directory; expected a file");
+    fail("a directory; expected a file, or for DATA a directory with files in it");
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
     if (progress_ != nullptr) progress_->total_bytes += size;

@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// What follows the name of a file of rows in that of their weights.
 inline constexpr std::string_view kWeightEnding = ".weight";
 
-/// The files that `path` names: itself, all entries of a directory, or those that match a pattern
+/// The files that `path` names: itself, all files of a directory, or those that match a pattern
 /// of the shell. They are sorted by name. Weights of rows are left out, and in a directory also
 /// what begins with a dot or an underscore.
 [[nodiscard]] std::vector<std::string> files_of(const std::string& path);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <cstring>
 #include <new>
+#include <span>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -12,7 +13,9 @@ namespace hogwild::sgd {
 Text Text::copy_of(std::string_view bytes) {
   Text text;
   text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
-  if (!bytes.contains('\n')) std::replace(text.data(), text.data() + text.size(), '\r', '\n');
+  const std::size_t last_line_end = bytes.ends_with("\r\n") ? 2 : bytes.ends_with('\n') ? 1 : 0;
+  const std::span lines(text.data(), text.size() - last_line_end);
+  if (std::ranges::find(lines, '\n') == lines.end()) std::ranges::replace(lines, '\r', '\n');
   return text;
 }
 

@@ -23,7 +23,8 @@ inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 class Text {
  public:
   Text() { resize(0); }
-  /// A copy of `bytes`, without a byte order mark. If they have no LF, each CR becomes one.
+  /// A copy of `bytes`, without a byte order mark. If they have no LF before their
+  /// end, lines end in CR: each CR then becomes LF.
   [[nodiscard]] static Text copy_of(std::string_view bytes);
 
   [[nodiscard]] std::string_view view() const { return {data_.get(), size_}; }

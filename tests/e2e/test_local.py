@@ -7,7 +7,7 @@ import re
 import subprocess
 
 from swarm import (DATA, ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
-                   synthetic_rows, wait_until)
+                   shell, synthetic_rows, wait_until)
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
 
@@ -87,6 +87,10 @@ class Local(SwarmTest):
 
     def test_rows_from_standard_input_reach_all_nodes(self):
         self.assertIn("identical on all 2 nodes", self.run_to_end("async", 2, train="-", input="".join(synthetic_rows(1000))).stdout)
+
+    def test_a_child_that_it_inherits_is_no_node(self):
+        command = f"exec hogwild local async 2 --epochs 1 --out {self.directory}/out --train <(hogwild data synth synth:rcv1?n=3000)"
+        self.assertIn("identical on all 2 nodes", shell(f"bash -c '{command} --max-time 1s --rate 2000'"))
 
     def test_two_runs_at_once_do_not_collide(self):
         first = self.begin("local", "async", "2", "--rate", "10000", "--max-time", "4s")

@@ -19,7 +19,7 @@ class RunScript(SwarmTest):
                               text=True, timeout=120, stdin=subprocess.DEVNULL, check=False)
 
     def test_a_run_takes_its_settings_from_the_environment(self):
-        ended = self.run_script("sync", "2", "1", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
+        ended = self.run_script("sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
         self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
         self.assertRegex(ended.stdout, r"= 2\.\d\d epochs in .*, stop reason: epochs")
         self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
