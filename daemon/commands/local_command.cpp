@@ -31,6 +31,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/svmlight.hpp"
 #include "sgd/learn/sums_layout.hpp"
+#include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -191,8 +192,15 @@ class LocalSwarm {
     const auto is_given = [this](std::string_view option) {
       return options_.given.contains(option);
     };
-    // Each run is a cluster of its own: nodes of another one on the same ports are never met.
-    if (!is_given("cluster")) options_.cluster = fmt::format("local-{}", ::getpid());
+    // Each run is a cluster of its own: nodes of another one on the same ports are never met. A
+    // checkpoint belongs to its cluster, so with --state the name must be the same next time.
+    if (!is_given("cluster")) {
+      std::error_code error;
+      const auto first =
+          std::filesystem::absolute(options_.state / "node-1", error).lexically_normal();
+      options_.cluster = "local-" + (options_.state.empty() ? std::to_string(::getpid())
+                                                            : sgd::text_id(first.string()));
+    }
     if (!is_given("expect")) options_.expect = static_cast<unsigned>(nodes_.size());
     cpus_ = is_given("threads") ? 0 : options_.learn.threads;
     if (is_demo_) {

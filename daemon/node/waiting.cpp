@@ -17,6 +17,7 @@ using std::chrono::seconds;
 /// What is over sooner is not worth a line.
 constexpr seconds kPause{1};
 constexpr seconds kWaitLoggedAgain{30};
+constexpr std::string_view kNodeWithData = "a node with training data, see --train";
 
 }  // namespace
 
@@ -58,6 +59,9 @@ std::optional<std::string> Waiting::text() const {
   const sgd::Run& run = node_.run();
   const NodeOptions& options = node_.options;
   if (node_.lacks_quorum()) return "the members of the run";
+  const auto has_train = [](const auto& peer) { return peer.second.status.has_train; };
+  const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
+  if (data_.is_fetching() && !others_have_data) return std::string(kNodeWithData);
   if (run.info() != nullptr) return std::nullopt;
   if (data_.is_loading()) {
     const std::string percent = percent_loaded(data_.progress());
@@ -66,26 +70,28 @@ std::optional<std::string> Waiting::text() const {
   if (is_joining()) {
     return fmt::format("a node that it can join; {}: {}", options.join.front().text(), why_alone());
   }
+  if (const std::uint32_t parts = run.parts_awaited(); parts > 0) {
+    return plural(parts, "more part") + " of the saved run, see --expect";
+  }
   const std::size_t live = node_.members().counts().live();
   if (live < options.expect) {
     return fmt::format("{} ({} of {}, see --expect)", plural(options.expect - live, "more node"),
                        live, options.expect);
   }
   std::string loading;
-  bool has_data = data_.loaded() && !options.learn.train.empty();
   bool has_run = false;
   for (const auto& [id, peer] : run.peers()) {
     const bool surveys = peer.status.text_id != 0 && peer.status.surveyed.count == 0;
     if (!peer.status.is_loaded || surveys) loading = node_.core->name_of(id);
-    has_data = has_data || peer.status.has_train;
     has_run = has_run || peer.status.run != 0;
   }
   if (has_run) return "the state of the run";
   if (!loading.empty()) return loading + ", which loads its data";
-  if (has_data) return "the others to begin";
+  if (others_have_data || (data_.loaded() && !options.learn.train.empty()))
+    return "the others to begin";
   if (data_.initial() != nullptr)
     return "a run; predictions come from " + options.learn.init.string();
-  return "a node with training data, see --train";
+  return std::string(kNodeWithData);
 }
 
 void Waiting::look() {

@@ -1,5 +1,7 @@
 #include "daemon/report/run_report.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -77,6 +79,12 @@ ReportedResult result_on(const sgd::Run& run) {
 }  // namespace
 
 std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalRecord& record) {
+  if (record.rows_missing > 0) {
+    return fmt::format(
+        "{} of the {} training rows were missing at the end, because their nodes were gone; the "
+        "model may fit them badly",
+        record.rows_missing, run.constants.rows);
+  }
   sgd::LastLosses losses;
   const std::string& reason = record.stop.reason;
   if (reason == "epochs" || reason == "updates" || reason == "max_time") {

@@ -15,7 +15,7 @@
 /// finite is unknown.
 namespace hogwild::daemon {
 
-/// sgd::advice_of() for a run that is over.
+/// What is wrong with the model of a run that is over: missing rows, or else sgd::advice_of().
 [[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
                                                     const sgd::FinalRecord& record);
 

@@ -13,7 +13,7 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::string_view kMagic = "hwckpt4\n";
+constexpr std::string_view kMagic = "hwckpt5\n";
 /// All versions of the format begin with it.
 constexpr std::string_view kAnyMagic = "hwckpt";
 constexpr std::size_t kHashed = 2 * sizeof(std::uint64_t);  ///< from this byte on

@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 
 /// A run's state as it lies in --state, for the time when no member of it lives any more.
 ///
-///     8 bytes  "hwckpt4\n"
+///     8 bytes  "hwckpt5\n"
 ///     u64      hash of all that follows (sgd/data/block_hash.hpp)
 ///     u64      length of the cluster's name, then the name
 ///     ...      content, as sgd::encode_snapshot() makes it

@@ -121,7 +121,8 @@ std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
   }
   if (data.constants->train_fingerprint != constants.train_fingerprint) {
     return "the training data has fingerprint " + hex(data.constants->train_fingerprint) +
-           " here and " + hex(constants.train_fingerprint) + " in the run";
+           " here and " + hex(constants.train_fingerprint) +
+           " in the run; expected the same rows, and the same share of them in --test N%";
   }
   if (info.settings.init != own.options.settings.init &&
       data.constants->metric.size() != constants.metric.size()) {
@@ -129,9 +130,12 @@ std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
   }
   if (data.constants->metric.size() != constants.metric.size() ||
       data.constants->labels != constants.labels) {
-    return "the run has --features " + std::to_string(info.settings.shape.features) +
-           " and --labels '" + info.settings.shape.labels_text() +
-           "', which are expected here, too";
+    const DeclaredShape& shape = info.settings.shape;
+    return "the run has " +
+           (shape.features == 0 ? "no --features"
+                                : "--features " + std::to_string(shape.features)) +
+           " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.labels_text()) +
+           "; expected the same here";
   }
   if (data.constants->rows != constants.rows ||
       data.constants->file_index != constants.file_index) {
@@ -348,13 +352,26 @@ bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
   });
 }
 
+std::uint32_t Admission::parts_awaited() const {
+  if (!checkpoint_ || !checkpoint_->info.settings.is_sharded) return 0;
+  const bool is_given = own_.options.given.contains("expect");
+  const std::uint32_t expected =
+      (is_given ? own_.options.settings : checkpoint_->info.settings).expect;
+  std::uint32_t present = own_.options.settings.is_sharded ? 1 : 0;
+  for (const auto& [id, peer] : own_.peers) {
+    if (peer.status.phase >= Phase::kTraining) return 0;
+    if (peer.status.is_part) ++present;
+  }
+  return expected - std::min(expected, present);
+}
+
 bool Admission::may_resume(Instant now) const {
-  return std::ranges::all_of(own_.peers, [&](const auto& entry) {
-    const Peer& peer = entry.second;
-    if (!peer.has_status) return !is_awaited(peer, now);
-    if (peer.status.phase < Phase::kTraining) return true;
-    return keeps_checkpoint_beside(peer) && now - *peer.claimed_at >= kWholeStatus;
-  });
+  return parts_awaited() == 0 && std::ranges::all_of(own_.peers, [&](const auto& entry) {
+           const Peer& peer = entry.second;
+           if (!peer.has_status) return !is_awaited(peer, now);
+           if (peer.status.phase < Phase::kTraining) return true;
+           return keeps_checkpoint_beside(peer) && now - *peer.claimed_at >= kWholeStatus;
+         });
 }
 
 Snapshot Admission::take_checkpoint() {

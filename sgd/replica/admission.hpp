@@ -71,6 +71,9 @@ class Admission {
   /// Whether the checkpoint has deltas that `peer`, which is in its run, lacks. If not, a snapshot
   /// is better.
   [[nodiscard]] bool keeps_checkpoint_beside(const Peer& peer) const;
+  /// Private parts that must come back before the run of the checkpoint goes on. Without them, the
+  /// first member to return would train the model on its own rows alone.
+  [[nodiscard]] std::uint32_t parts_awaited() const;
   /// Whether this member should resume its checkpoint now. Its work and that of the others merge
   /// later.
   [[nodiscard]] bool may_resume(Instant now) const;

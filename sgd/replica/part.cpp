@@ -238,6 +238,11 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
 std::expected<TrainingSet, std::string> laid_out_for(const TrainingSet& part,
                                                      const RunConstants& run,
                                                      const NewFile& new_file) {
+  if (part.labels.is_numeric() != run.labels.is_numeric()) {
+    return std::unexpected(std::string("the run predicts ") +
+                           (run.labels.is_numeric() ? "numbers" : "classes") +
+                           "; expected its --loss here, too");
+  }
   const std::string remedy =
       " that no part had when the run began; expected --expect to count all parts, or --features "
       "and --labels to name what later ones have";

@@ -82,7 +82,7 @@ static void code(Codec& codec, FinalRecord& record, const RunInfo& info) {
   codec.flags(record.kept_row);
   if (record.kept_row) codec.counted(*record.kept_row);
   codec.fixed(record.kept_digest);
-  codec.counted(record.closed_epochs);
+  codec.counted(record.closed_epochs, record.rows_missing);
   codec.check(
       [&] { return record.run == info.id && record.kept_row.value_or(0) < record.history.size(); });
 }

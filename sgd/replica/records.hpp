@@ -36,6 +36,7 @@ struct FinalRecord {
   std::optional<std::uint64_t> kept_row{};
   std::uint64_t kept_digest = 0;    ///< of that state
   std::uint64_t closed_epochs = 0;  ///< see BlockTally
+  std::uint64_t rows_missing = 0;   ///< at the end, see JoinedRun::rows_missing()
 
   /// The row of the history that the model stands for. REQUIRES: a history.
   [[nodiscard]] std::uint64_t model_row() const { return kept_row.value_or(history.size() - 1); }

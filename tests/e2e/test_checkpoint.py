@@ -5,7 +5,7 @@ import re
 import resource
 import shutil
 
-from swarm import IDLE, SIGTERM, TEST, SwarmTest, cache, wait_until
+from swarm import IDLE, SIGTERM, TEST, SwarmTest, cache, synthetic_rows, wait_until
 
 ROWS = 8000
 TRAINING = ["--train", cache(f"synth:rcv1?n={ROWS}&part=train", "checkpoint.hwd"), "--test", TEST, "--rate", 8000, "--log-level", 3]
@@ -48,6 +48,13 @@ class Checkpoint(SwarmTest):
 
     def test_a_power_cut_loses_what_was_not_saved_and_nothing_else(self):
         self.power_cut("async")
+
+    def test_a_node_that_resumes_without_data_says_what_it_lacks(self):
+        first = self.begin("a", "--train", self.write("rows.svm", synthetic_rows(1000)), *SLOW[4:])
+        first.await_own_updates()
+        first.signal(SIGTERM)
+        first.end()
+        self.begin("a").await_status(lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data, see --train", "it says so")
 
     def test_so_it_is_in_rounds(self):
         self.power_cut("sync")
@@ -109,7 +116,7 @@ class Checkpoint(SwarmTest):
         node.signal(SIGTERM)
         node.end()
         assert_refused(4, "belongs to cluster tests-", *SLOW, "--cluster", "other")
-        assert_refused(4, "--lambda is 0.001 here and 1e-04 in the run that the checkpoint", *SLOW, "--lambda", "1e-3")
+        assert_refused(4, "--state has a checkpoint of another run: --lambda is 0.001 here and 1e-04 in the run", *SLOW, "--lambda", "1e-3")
         assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", "--train", TEST)
         other = self.start("other", *SLOW)  # the cluster trains another run meanwhile
         other.await_training()

@@ -1,6 +1,7 @@
 """`hogwild local` and `demo`: swarms on this machine. `hogwild watch`, which follows them and any other run."""
 
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -51,7 +52,7 @@ class Local(SwarmTest):
         return [command, *arguments, *data, "--out", self.directory / out]
 
     def environment(self):
-        return clean_environment(TMPDIR=str(self.directory))
+        return clean_environment(TMPDIR=str(self.directory), HOGWILD_CLUSTER="")  # It names its cluster itself.
 
     def begin(self, *arguments, **more):
         return Started(self, self.words(*arguments, **more), self.environment())
@@ -91,6 +92,15 @@ class Local(SwarmTest):
     def test_a_child_that_it_inherits_is_no_node(self):
         command = f"exec hogwild local async 2 --epochs 1 --out {self.directory}/out --train <(hogwild data synth synth:rcv1?n=3000)"
         self.assertIn("identical on all 2 nodes", shell(f"bash -c '{command} --max-time 1s --rate 2000'"))
+
+    def test_a_run_goes_on_from_its_state(self):
+        state = ["--state", self.directory / "state"]
+        first = self.begin("local", "async", "2", *ENDLESS, *state)
+        first.await_text(ROW)
+        first.process.send_signal(SIGINT)
+        first.process.wait(60)
+        self.run_to_end("async", 2, *state, "--updates", 100_000)
+        self.assertTrue(any(json.loads(file.read_text())["run"]["resumed_from"] for file in self.directory.rglob("report.json")))
 
     def test_two_runs_at_once_do_not_collide(self):
         first = self.begin("local", "async", "2", "--rate", "10000", "--max-time", "4s")

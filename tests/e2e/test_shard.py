@@ -3,7 +3,7 @@
 import csv
 import statistics
 
-from swarm import ENDLESS, SIGKILL, TEST, SwarmTest, synthetic_rows, trained
+from swarm import ENDLESS, SIGKILL, SIGTERM, TEST, SwarmTest, synthetic_rows, trained
 
 ROWS = synthetic_rows(9000)
 
@@ -82,4 +82,34 @@ class Shard(SwarmTest):
         again = self.start("node-3", "--shard", "--train", self.directory / "part-2.svm", "--join", second.gossip)
         await_all_parts(again)
         first.stop_run()
-        self.assert_same_result([first, second, again])
+        self.assertNotIn("missing", self.assert_same_result([first, second, again])["result"]["advice"] or "")
+
+    def test_a_saved_run_waits_for_its_parts_unless_fewer_are_expected(self):
+        def start(part, *more):
+            rows = self.write(f"part-{part}.svm", ROWS[3000 * part:3000 * (part + 1)])
+            return self.start(f"node-{part}", "--shard", "--train", rows, "--test", TEST, *ENDLESS, "--state", self.directory / f"state-{part}", *more)
+
+        def interrupt(*nodes):
+            for node in nodes:
+                node.await_own_updates()
+            for node in nodes:
+                node.signal(SIGTERM)
+                node.end()
+
+        first = start(0, "--expect", 2)
+        interrupt(first, start(1, "--join", first.gossip))
+        first = start(0)
+        status = first.await_status(lambda s: "1 more part of the saved run" in (s["node"]["waiting_for"] or ""), "it waits")
+        self.assertIsNone(status["run"]["id"])
+        interrupt(first, start(1, "--join", first.gossip))
+
+        alone = start(0, "--expect", 1)
+        alone.await_own_updates()
+        alone.stop_run()
+        self.assertIn("3000 of the 6000 training rows were missing", self.assert_same_result([alone], accuracy=None)["result"]["advice"])
+
+    def test_a_part_of_classes_cannot_join_a_run_of_numbers(self):
+        first, = self.start_parts([[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared")
+        first.await_training()
+        later = self.launch("later", "--shard", "--train", self.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip)
+        later.assert_ends(3, "the run predicts numbers; expected its --loss here, too")
