@@ -48,10 +48,10 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> find_checkpoint(
   if (!file) return std::unexpected(DataFailure{kBadData, file.error()});
   if (!*file) return std::nullopt;
   if ((*file)->cluster != options.cluster) {
-    return std::unexpected(DataFailure{
-        kRefused,
-        fmt::format("{} belongs to cluster {}, but --cluster is {}; expected another --state",
-                    path.string(), (*file)->cluster, options.cluster)});
+    return std::unexpected(
+        DataFailure{kRefused, fmt::format("{0} belongs to cluster {1}, but this is cluster {2}; "
+                                          "expected --cluster {1}, or another --state",
+                                          path.string(), (*file)->cluster, options.cluster)});
   }
   auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
   if (!checkpoint) {

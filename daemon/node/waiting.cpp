@@ -70,8 +70,8 @@ std::optional<std::string> Waiting::text() const {
   if (is_joining()) {
     return fmt::format("a node that it can join; {}: {}", options.join.front().text(), why_alone());
   }
-  if (const std::uint32_t parts = run.parts_awaited(); parts > 0) {
-    return plural(parts, "more part") + " of the saved run, see --expect";
+  if (const std::uint32_t count = run.members_awaited(); count > 0) {
+    return plural(count, "more node") + " of the saved run, see --expect";
   }
   const std::size_t live = node_.members().counts().live();
   if (live < options.expect) {

@@ -81,8 +81,8 @@ ReportedResult result_on(const sgd::Run& run) {
 std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalRecord& record) {
   if (record.rows_missing > 0) {
     return fmt::format(
-        "{} of the {} training rows were missing at the end, because their nodes were gone; the "
-        "model may fit them badly",
+        "{} of the {} training rows were missing at the end, because their nodes were gone or not "
+        "ready; the model may fit them badly",
         record.rows_missing, run.constants.rows);
   }
   sgd::LastLosses losses;

@@ -181,6 +181,8 @@ bool Admission::is_awaited(const Peer& peer, Instant now) const {
   if (peer.status.phase >= Phase::kTraining) {
     return now - peer.failing_since.value_or(now) < kLongestTask;
   }
+  // See members_awaited(), which has no limit of time.
+  if (own_.options.settings.is_sharded && peer.status.has_checkpoint) return true;
   return (peer.status.run != 0 || peer.status.has_checkpoint) &&
          now - std::max(peer.claimed_at.value_or(peer.since), loaded_at_) < kLongestTask;
 }
@@ -339,34 +341,38 @@ bool Admission::store_part(PeerId of, PartSummary part) {
 
 // ── Going on from a checkpoint ──
 
-bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
-  if (!checkpoint_) return false;
+// The id and the settings that the run of the checkpoint will have.
+RunInfo Admission::saved_run() const {
   RunInfo info{.id = checkpoint_->info.id,
                .settings = checkpoint_->info.settings,
                .constants = {},
                .founders = {}};
   info.change_limits(given_limits(own_.data ? agreed_settings() : std::nullopt));
-  if (peer.status.run != info.id) return false;
+  return info;
+}
+
+bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
+  if (!checkpoint_ || peer.status.run != saved_run().id) return false;
   return std::ranges::any_of(checkpoint_->state.image.coverage, [&](const OriginCoverage& own) {
     return own.contiguous > peer.contiguous(own.origin);
   });
 }
 
-std::uint32_t Admission::parts_awaited() const {
+std::uint32_t Admission::members_awaited() const {
   if (!checkpoint_ || !checkpoint_->info.settings.is_sharded) return 0;
-  const bool is_given = own_.options.given.contains("expect");
-  const std::uint32_t expected =
-      (is_given ? own_.options.settings : checkpoint_->info.settings).expect;
-  std::uint32_t present = own_.options.settings.is_sharded ? 1 : 0;
+  const RunInfo info = saved_run();
+  const bool is_over = checkpoint_->state.stop && info.id == checkpoint_->info.id;
+  if (is_over) return 0;
+  std::uint32_t present = 1;
   for (const auto& [id, peer] : own_.peers) {
     if (peer.status.phase >= Phase::kTraining) return 0;
-    if (peer.status.is_part) ++present;
+    if (peer.status.is_loaded) ++present;
   }
-  return expected - std::min(expected, present);
+  return info.settings.expect - std::min(info.settings.expect, present);
 }
 
 bool Admission::may_resume(Instant now) const {
-  return parts_awaited() == 0 && std::ranges::all_of(own_.peers, [&](const auto& entry) {
+  return members_awaited() == 0 && std::ranges::all_of(own_.peers, [&](const auto& entry) {
            const Peer& peer = entry.second;
            if (!peer.has_status) return !is_awaited(peer, now);
            if (peer.status.phase < Phase::kTraining) return true;

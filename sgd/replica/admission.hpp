@@ -71,9 +71,9 @@ class Admission {
   /// Whether the checkpoint has deltas that `peer`, which is in its run, lacks. If not, a snapshot
   /// is better.
   [[nodiscard]] bool keeps_checkpoint_beside(const Peer& peer) const;
-  /// Private parts that must come back before the run of the checkpoint goes on. Without them, the
-  /// first member to return would train the model on its own rows alone.
-  [[nodiscard]] std::uint32_t parts_awaited() const;
+  /// With private parts: how many of the expected members must still come back before the run of
+  /// the checkpoint goes on. Otherwise the first one would train the model on its own rows alone.
+  [[nodiscard]] std::uint32_t members_awaited() const;
   /// Whether this member should resume its checkpoint now. Its work and that of the others merge
   /// later.
   [[nodiscard]] bool may_resume(Instant now) const;
@@ -89,6 +89,7 @@ class Admission {
       const std::optional<UserSettings::Agreed>& agreed) const {
     return agreed ? agreed->given : own_.options.given;
   }
+  [[nodiscard]] RunInfo saved_run() const;
   /// Whether `peer` may have a run, or resume one.
   [[nodiscard]] bool is_awaited(const Peer& peer, Instant now) const;
   /// REQUIRES: `id` is this member or a live one.

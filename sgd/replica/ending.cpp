@@ -104,8 +104,9 @@ void Ending::measured(const EvaluationReport& report, const Evaluator::Measured&
                      .stop = *run_.stop,
                      .result = report,
                      .history = evaluator.history(),
-                     .closed_epochs = replica.tally().closed_epochs(),
-                     .rows_missing = run_.rows_missing().value_or(0)};
+                     .closed_epochs = replica.tally().closed_epochs()};
+  if (!run_.resumed || !run_.resumed->was_stopped)
+    record.rows_missing = run_.rows_missing().value_or(0);
   record.result.elapsed_s = run_.stopped_at_s;
   if (is_kept) {
     record.kept_row = kept->row;

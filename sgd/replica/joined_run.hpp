@@ -89,7 +89,8 @@ struct LocalMember {
 struct Resumed {
   RunId from_run = 0;
   std::uint64_t updates = 0;
-  bool has_others = false;  ///< others may have saved more of the run
+  bool has_others = false;   ///< others may have saved more of the run
+  bool was_stopped = false;  ///< so nothing is trained any more
   Instant at{};
 };
 

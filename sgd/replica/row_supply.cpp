@@ -22,6 +22,8 @@ constexpr double kMostSecondsLeft = 0.02;
 /// when surplus rows cannot be taken back.
 constexpr std::chrono::milliseconds kLongestUnheard{250};
 constexpr std::chrono::seconds kLongestUnheardAtEnd{5};
+/// How long the start of training waits for a private part that does not get ready.
+constexpr std::chrono::minutes kLongestWaitForPart{1};
 /// The most updates that are under way, unknown to other members. With more, the steps of all
 /// members together are too long.
 constexpr double kLeastUnderWay = 1'000;
@@ -217,7 +219,7 @@ std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
 
 Supply RowSupply::feed(RowQueue& queue, Instant now) {
   note_news(now);
-  if (!is_trainer(now)) return Supply::kShort;
+  if (!is_trainer(now) || awaits_parts(now)) return Supply::kShort;
   const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
   const bool is_limited = std::isfinite(allowance(block_rows, now));
   if (update_plan(now)) withdraw(queue);
@@ -281,7 +283,7 @@ double RowSupply::allowance(std::uint64_t most, Instant now) {
 }
 
 std::vector<RowRange> RowSupply::take(std::uint64_t most, Instant now) {
-  if (!is_trainer(now)) return {};
+  if (!is_trainer(now) || awaits_parts(now)) return {};
   update_plan(now);
   if (const auto later_epoch = epoch_to_skip_to()) plan_.skip_to(*later_epoch);
   std::vector<RowRange> rows;
@@ -319,6 +321,22 @@ bool RowSupply::counts_as_trainer(PeerId id, const Peer& peer, Instant now) cons
   const Peers& peers = run_.own.peers;
   if (peers.is_in_run(peer) && peer.status.phase == Phase::kTraining) return peer.status.has_train;
   return run_.is_gathering(now) && peers.is_missing_founder(id, peer);
+}
+
+// Private parts begin together. No member can stand in for another one, and the owner of a small
+// part could otherwise train the whole run while the others still lay out their rows. Reproducible
+// rounds wait by themselves.
+bool RowSupply::awaits_parts(Instant now) {
+  if (has_begun_ || !run_.is_sharded() || run_.is_reproducible()) return false;
+  const std::vector<PeerId> ids = trainers(now);
+  const auto is_on_its_way = [&](const auto& entry) {
+    const Status& status = entry.second.status;
+    return status.is_part && status.phase <= Phase::kTraining &&
+           (status.part_rows == 0 || std::ranges::count(ids, entry.first) == 0);
+  };
+  has_begun_ = now - started_at_ >= kLongestWaitForPart ||
+               std::ranges::none_of(run_.own.peers, is_on_its_way);
+  return !has_begun_;
 }
 
 // Notes what this member had done when the latest message of each other member arrived.

@@ -65,6 +65,7 @@ class RowSupply {
 
  private:
   bool update_plan(Instant now);
+  [[nodiscard]] bool awaits_parts(Instant now);
   void note_news(Instant now);
   [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
   [[nodiscard]] std::optional<RowRange> next_block();
@@ -92,6 +93,7 @@ class RowSupply {
   BlockPlan plan_;
   std::optional<SplitPlan> split_;  ///< in its place, with --split
   bool came_later_ = false;
+  bool has_begun_ = false;  ///< see awaits_parts()
   RateMeter rate_;
   Instant started_at_{};
   double allowance_ = 0;  ///< rows that the rate limit has released

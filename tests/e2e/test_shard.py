@@ -1,6 +1,7 @@
 """Private parts: each node has rows that no other has, and all end with one model of all of them."""
 
 import csv
+import shutil
 import statistics
 
 from swarm import ENDLESS, SIGKILL, SIGTERM, TEST, SwarmTest, synthetic_rows, trained
@@ -99,7 +100,7 @@ class Shard(SwarmTest):
         first = start(0, "--expect", 2)
         interrupt(first, start(1, "--join", first.gossip))
         first = start(0)
-        status = first.await_status(lambda s: "1 more part of the saved run" in (s["node"]["waiting_for"] or ""), "it waits")
+        status = first.await_status(lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""), "it waits")
         self.assertIsNone(status["run"]["id"])
         interrupt(first, start(1, "--join", first.gossip))
 
@@ -107,6 +108,24 @@ class Shard(SwarmTest):
         alone.await_own_updates()
         alone.stop_run()
         self.assertIn("3000 of the 6000 training rows were missing", self.assert_same_result([alone], accuracy=None)["result"]["advice"])
+
+    def test_a_saved_run_that_is_over_waits_for_no_part(self):
+        def start(part, *more):
+            rows = self.write(f"part-{part}.svm", ROWS[3000 * part:3000 * (part + 1)])
+            return self.start(f"node-{part}", "--shard", "--train", rows, *ENDLESS, "--expect", 2, "--state", self.directory / f"state-{part}", *more)
+
+        first = start(0)
+        second = start(1, "--join", first.gossip)
+        first.await_own_updates()
+        (first.out / "model.bin" / "obstacle").mkdir(parents=True)
+        first.stop_run()
+        second.assert_ends()
+        first.assert_ends(1, "model.bin")
+        shutil.rmtree(first.out)
+        again = start(0)
+        again.assert_ends()
+        self.assertEqual(again.report()["result"]["state_digest"], second.report()["result"]["state_digest"])
+        self.assertNotIn("missing", again.report()["result"]["advice"] or "")
 
     def test_a_part_of_classes_cannot_join_a_run_of_numbers(self):
         first, = self.start_parts([[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared")

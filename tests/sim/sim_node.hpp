@@ -54,6 +54,7 @@ struct SimOptions {
   std::uint32_t text_segments = 0;             ///< of split text, which nodes survey; 0: a cache
   std::map<std::string, std::string> given{};  ///< what the user gave to nodes that start now
   std::chrono::milliseconds loading{0};        ///< how long these take to load their data
+  std::chrono::milliseconds layout{0};         ///< node n lays out its part n times as long
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation{3};        ///< how long one takes
   std::chrono::milliseconds final_evaluation{3};  ///< the same, of all rows

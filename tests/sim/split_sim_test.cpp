@@ -99,6 +99,16 @@ BOOST_AUTO_TEST_CASE(private_parts_make_one_run_and_one_may_be_lost) {
       });
 }
 
+BOOST_AUTO_TEST_CASE(no_part_trains_the_run_while_others_still_lay_out_their_rows) {
+  in_both_modes({.rows = 4'000, .epochs = 2, .expect = 3, .is_sharded = true, .layout = 12s},
+                [](SimCluster& cluster) {
+                  require_equal_end(cluster, 40s);
+                  for (const std::size_t node : cluster.up())
+                    BOOST_TEST(cluster.trained(node) > 6'000U);
+                  BOOST_TEST(cluster.run(0).final_record()->rows_missing == 0U);
+                });
+}
+
 BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
   for (const std::uint64_t seed : seeds_to_run(50)) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
