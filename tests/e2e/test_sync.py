@@ -10,7 +10,8 @@ class Sync(SwarmTest):
         return self.start_swarm(count, "--mode", "sync", *arguments)
 
     def await_round(self, node, number, limit=20):
-        return node.await_status(lambda s: (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"],
+        # Rounds are counted while the founders gather, too. Those have no contributors.
+        return node.await_status(lambda s: (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"],
                                  f"round {number}", limit)
 
     def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
