@@ -67,7 +67,8 @@ class Split(SwarmTest):
                     nodes = self.split(2, train, "--loss", loss, "--epochs", 10, test=test)
                     self.assertEqual([node.end() for node in nodes], [0, 0], nodes[0].log)
                     # From the cache, the logistic loss varies from 0 to 7 % above that of one machine.
-                    self.assertLess(nodes[0].report()["result"]["test_loss"], 1.15 * expected["test_loss"])
+                    most = 1.15 if (loss, train) == ("logistic", cache) else 1.05
+                    self.assertLess(nodes[0].report()["result"]["test_loss"], most * expected["test_loss"])
 
     def test_a_bad_row_is_named_by_its_line_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:
