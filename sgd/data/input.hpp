@@ -17,9 +17,9 @@ namespace hogwild::sgd {
 /// What follows the name of a file of rows in that of their weights.
 inline constexpr std::string_view kWeightEnding = ".weight";
 
-/// The files that `path` names: itself, all files of a directory, or those that match a pattern
-/// of the shell. They are sorted by name. Weights of rows are left out, and in a directory also
-/// what begins with a dot or an underscore.
+/// Lists the files that `path` stands for, sorted by name. `path` is a file, a directory or a shell
+/// pattern. Files of row weights are left out. In a directory, so are names that begin with a dot
+/// or an underscore.
 [[nodiscard]] std::vector<std::string> files_of(const std::string& path);
 
 /// Whether anything has the name of the weights of `file`, even if it cannot be read.
