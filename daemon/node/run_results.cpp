@@ -1,6 +1,7 @@
 #include "daemon/node/run_results.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>

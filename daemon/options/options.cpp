@@ -1,6 +1,7 @@
 #include "daemon/options/options.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,6 +1,7 @@
 #include "daemon/training/training_data.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>

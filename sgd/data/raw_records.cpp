@@ -1,6 +1,7 @@
 #include "sgd/data/raw_records.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
