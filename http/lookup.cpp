@@ -1,6 +1,7 @@
 #include "http/lookup.hpp"
 
 #include <netdb.h>
+#include <nss.h>
 
 #include <algorithm>
 #include <atomic>
@@ -10,6 +11,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <cstring>
 #include <memory>
+#include <mutex>
 #include <thread>
 
 namespace hogwild::http {
@@ -27,12 +29,39 @@ struct Lookup {
   FoundEndpoints found;
 };
 
-FoundEndpoints ask_system(const std::string& host, const std::string& port) {
+#ifdef HOGWILD_STATIC
+constexpr bool kIsStaticProgram = true;
+#else
+constexpr bool kIsStaticProgram = false;
+#endif
+
+/// Restricts name resolution to /etc/hosts and DNS, which are built into glibc.
+///
+/// For any other source in /etc/nsswitch.conf, such as mdns4_minimal or myhostname, glibc loads a
+/// module of the host. That crashes a static program unless the host has the same glibc.
+void use_builtin_resolver() {
+  static std::once_flag once;
+  std::call_once(once, [] { ::__nss_configure_lookup("hosts", "files dns"); });
+}
+
+/// Resolves a host name with getaddrinfo. Blocks for as long as the system's resolver takes.
+FoundEndpoints ask_system(const HostPort& at) {
+  if (kIsStaticProgram) use_builtin_resolver();
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICSERV;
   addrinfo* first = nullptr;
-  if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &first); error != 0) {
-    return std::unexpected(std::string(::gai_strerror(error)));
+  const std::string port = std::to_string(at.port);
+  if (const int error = ::getaddrinfo(at.host.c_str(), port.c_str(), &hints, &first); error != 0) {
+    // Some systems leave this name to the myhostname module. It always means loopback (RFC 6761).
+    if (at.host == "localhost") {
+      return std::vector{tcp::endpoint(asio::ip::address_v4::loopback(), at.port)};
+    }
+    std::string reason = ::gai_strerror(error);
+    if (kIsStaticProgram && at.host.ends_with(".local")) {
+      reason += "; a static program cannot use mDNS, so give the address or add it to /etc/hosts";
+    }
+    return std::unexpected(reason);
   }
   std::vector<tcp::endpoint> endpoints;
   for (const addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
@@ -54,7 +83,7 @@ asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds l
   if (!is_name) co_return std::vector{tcp::endpoint(address, at.port)};
   const auto lookup = std::make_shared<Lookup>();
   std::thread([lookup, at] {
-    lookup->found = ask_system(at.host, std::to_string(at.port));
+    lookup->found = ask_system(at);
     lookup->is_there.store(true, std::memory_order_release);
   }).detach();
   asio::steady_timer timer(co_await asio::this_coro::executor);
