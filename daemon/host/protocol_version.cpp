@@ -2,7 +2,7 @@
 
 namespace hogwild::daemon {
 
-// A unit of its own: tests link another one in its place (tests/e2e/other_version.cpp).
+// A unit of its own: tests link another one in its place (tests/e2e/support/other_version.cpp).
 std::uint8_t protocol_version() { return kProtocolVersion; }
 
 }  // namespace hogwild::daemon

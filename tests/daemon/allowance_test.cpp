@@ -7,7 +7,7 @@
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/memory_allowance.hpp"
-#include "tests/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "tests/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 BOOST_AUTO_TEST_SUITE(checkpoint_file)

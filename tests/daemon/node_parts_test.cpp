@@ -13,7 +13,7 @@
 #include "daemon/node/run_results.hpp"
 #include "daemon/node/waiting.hpp"
 #include "daemon/training/checkpoint_file.hpp"
-#include "tests/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 

@@ -8,7 +8,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "tests/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
 BOOST_AUTO_TEST_SUITE(process)

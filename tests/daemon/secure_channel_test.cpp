@@ -6,7 +6,7 @@
 #include <string>
 
 #include "daemon/net/member_meta.hpp"
-#include "tests/fuzz.hpp"
+#include "tests/support/fuzz.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,4 +1,4 @@
-# Coverage-guided fuzzing of all that strangers can send, with libFuzzer: tests/fuzz.sh builds and runs these.
+# Coverage-guided fuzzing of all that strangers can send, with libFuzzer: tests/fuzz/run.sh builds and runs these.
 if meson.get_compiler('cpp').get_id() == 'clang'
   fuzzer = {'build_by_default': false, 'link_args': '-fsanitize=fuzzer', 'include_directories': root_include}
   executable('fuzz_seal', 'fuzz_seal.cpp', dependencies: node_core_dep, kwargs: fuzzer)

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Coverage-guided fuzzing of all that strangers can send: tests/fuzz.sh [SECONDS] (60). All targets run beside each other for
+# Coverage-guided fuzzing of all that strangers can send: tests/fuzz/run.sh [SECONDS] (60). All targets run beside each other for
 # so long. Prints a line for each. A finding is printed with the input that shows it, and the exit code is 1.
 # Needs clang++ 16 or later with libFuzzer (Debian: clang-16 libclang-rt-16-dev); CXX names another one.
 set -eu
-cd "$(dirname -- "$0")/.."
+cd "$(dirname -- "$0")/../.."
 seconds=${1:-60}
 build=${BUILD:-build-fuzz}
 targets='fuzz_seal fuzz_http fuzz_node'
-case $seconds in *[!0-9]* | '') echo "tests/fuzz.sh: $seconds: expected a number of seconds" >&2 && exit 2 ;; esac
+case $seconds in *[!0-9]* | '') echo "tests/fuzz/run.sh: $seconds: expected a number of seconds" >&2 && exit 2 ;; esac
 
 if [ -z "${CXX:-}" ]; then
   for CXX in clang++-19 clang++-18 clang++-17 clang++-16 clang++; do
@@ -15,7 +15,7 @@ if [ -z "${CXX:-}" ]; then
   done
 fi
 if ! command -v "$CXX" >/dev/null; then
-  echo 'tests/fuzz.sh: no clang++ found; on Debian: apt-get install clang-16 libclang-rt-16-dev' >&2
+  echo 'tests/fuzz/run.sh: no clang++ found; on Debian: apt-get install clang-16 libclang-rt-16-dev' >&2
   exit 77
 fi
 if command -v ccache >/dev/null; then CXX="ccache $CXX"; fi

@@ -4,8 +4,8 @@
 #include <set>
 #include <string>
 
-#include "tests/fuzz.hpp"
 #include "tests/http/running_server.hpp"
+#include "tests/support/fuzz.hpp"
 
 namespace hogwild::http {
 namespace {

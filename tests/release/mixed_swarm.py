@@ -3,7 +3,7 @@
 import os
 import pathlib
 
-from swarm import DATA, HOGWILD, SwarmTest
+from support import DATA, HOGWILD, SwarmTest
 
 ARM = pathlib.Path(os.environ["E2E_ARM"])
 

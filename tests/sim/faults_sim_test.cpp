@@ -7,8 +7,8 @@
 #include <random>
 #include <vector>
 
-#include "tests/seeds.hpp"
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/seeds.hpp"
 
 namespace hogwild::sim {
 

@@ -2,8 +2,8 @@
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 
-#include "tests/seeds.hpp"
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/seeds.hpp"
 
 namespace hogwild::sim {
 

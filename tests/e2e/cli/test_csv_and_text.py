@@ -6,7 +6,7 @@ import io
 import json
 import random
 
-from swarm import SwarmTest, hogwild, trained
+from support import SwarmTest, hogwild, trained
 
 BOTH_CLASSES = r"\Apositive \S+\nnegative \S+\n\Z"
 WORDS = {"ham": ["meeting", "lunch", "report", "see you", "thanks for it"], "spam": ["pills", "winner", "click here", "free", "offer now"]}

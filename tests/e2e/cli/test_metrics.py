@@ -5,7 +5,7 @@ import math
 import random
 import statistics
 
-from swarm import SIGTERM, SwarmTest, hogwild, trained
+from support import SIGTERM, SwarmTest, hogwild, trained
 
 
 def made_rows(count, seed, share):

@@ -10,9 +10,9 @@ import subprocess
 import sys
 from array import array
 
-from swarm import (ANY_PORTS, AT_ONCE, HOGWILD, REPOSITORY, SIGHUP, SIGINT, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, hogwild,
+from support import (ANY_PORTS, AT_ONCE, HOGWILD, REPOSITORY, SIGHUP, SIGINT, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, hogwild,
                    needs_root, shell, synthetic_rows, wait_until)
-from terminal import Terminal
+from support.terminal import Terminal
 
 signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))

@@ -16,9 +16,9 @@ import pathlib
 import re
 import subprocess
 
-from swarm import LIMIT_SECONDS, SwarmTest, clean_environment
+from support import LIMIT_SECONDS, SwarmTest, clean_environment
 
-CASES = pathlib.Path(__file__).parent / "cases"
+CASES = pathlib.Path(__file__).parent / "transcripts"
 
 
 def steps_of(text):

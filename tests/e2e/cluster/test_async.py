@@ -6,7 +6,7 @@ import os
 import pathlib
 import re
 
-from swarm import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, synthetic_rows
+from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, synthetic_rows
 
 # A run that lasts long enough to be disturbed, and not longer.
 SLOW = ["--rate", 10000, "--max-time", "5s", "--loss-interval", "200ms"]

@@ -5,7 +5,7 @@ import re
 import resource
 import shutil
 
-from swarm import IDLE, SIGTERM, TEST, SwarmTest, cache, synthetic_rows, wait_until
+from support import IDLE, SIGTERM, TEST, SwarmTest, cache, synthetic_rows, wait_until
 
 ROWS = 8000
 TRAINING = ["--train", cache(f"synth:rcv1?n={ROWS}&part=train", "checkpoint.hwd"), "--test", TEST, "--rate", 8000, "--log-level", 3]

@@ -3,8 +3,8 @@
 import json
 import re
 
-from swarm import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SIGINT, SIGKILL, TRAIN, SwarmTest, hogwild, run
-from terminal import Terminal, without_controls
+from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SIGINT, SIGKILL, TRAIN, SwarmTest, hogwild, run
+from support.terminal import Terminal, without_controls
 
 
 class OneNode(SwarmTest):

@@ -1,6 +1,6 @@
 """A node that joins with nothing gets the run's data from its members, and takes part."""
 
-from swarm import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
+from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
 
 
 class DataTravels(SwarmTest):

@@ -7,7 +7,7 @@ import pathlib
 import re
 import subprocess
 
-from swarm import (DATA, ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
+from support import (DATA, ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
                    shell, synthetic_rows, wait_until)
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "

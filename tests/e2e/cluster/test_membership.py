@@ -1,6 +1,6 @@
 """What people do about members, and how soon the others notice what happens to one."""
 
-from swarm import IDLE, SIGKILL, SwarmTest, hogwild, wait_until
+from support import IDLE, SIGKILL, SwarmTest, hogwild, wait_until
 
 
 class Membership(SwarmTest):

@@ -2,7 +2,7 @@
 
 import unittest
 
-from swarm import DATA, ENDLESS, HOGWILD, IDLE, SIGTERM, SwarmTest
+from support import DATA, ENDLESS, HOGWILD, IDLE, SIGTERM, SwarmTest
 
 OTHER = HOGWILD.with_name("hogwild-other-version")  # 9.9.9
 

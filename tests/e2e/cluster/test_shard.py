@@ -4,7 +4,7 @@ import csv
 import shutil
 import statistics
 
-from swarm import ENDLESS, SIGKILL, SIGTERM, TEST, SwarmTest, synthetic_rows, trained
+from support import ENDLESS, SIGKILL, SIGTERM, TEST, SwarmTest, synthetic_rows, trained
 
 ROWS = synthetic_rows(9000)
 

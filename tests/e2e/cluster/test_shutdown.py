@@ -10,7 +10,7 @@ import signal
 import socket
 import time
 
-from swarm import (ANY_PORTS, AT_ONCE, DATA, ENDLESS, FILES, HOGWILD, IDLE, REPOSITORY, SIGHUP, SIGTERM, TEST, TRAIN, SwarmTest,
+from support import (ANY_PORTS, AT_ONCE, DATA, ENDLESS, FILES, HOGWILD, IDLE, REPOSITORY, SIGHUP, SIGTERM, TEST, TRAIN, SwarmTest,
                    clean_environment, connect, control_group, enter_own_network, hogwild, shell, synthetic_rows, wait_until)
 
 signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
@@ -165,7 +165,7 @@ class Machines(SwarmTest):
 
     def test_steps_of_the_wall_clock_change_nothing_but_the_dates_in_the_log(self):
         clock, library = self.directory / "clock", self.directory / "stepped_clock.so"
-        shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/stepped_clock.c")
+        shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/support/stepped_clock.c")
         train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2, "--loss-interval", "200ms"]
         first = self.start("first", *train)
         # HOGWILD may be a static program, which takes no other clock.

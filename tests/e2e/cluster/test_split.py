@@ -5,7 +5,7 @@ import pathlib
 import random
 import re
 
-from swarm import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
+from support import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
 
 ROWS = synthetic_rows(20000)
 

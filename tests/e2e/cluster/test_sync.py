@@ -2,7 +2,7 @@
 
 import time
 
-from swarm import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
+from support import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
 
 
 class Sync(SwarmTest):

@@ -6,8 +6,8 @@ import sys
 import unittest
 import xml.etree.ElementTree
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, synthetic_rows
-from test_estimator import HAS_SKLEARN
+from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, synthetic_rows
+from support import HAS_SKLEARN
 
 
 class Bench(SwarmTest):

@@ -5,9 +5,9 @@ import os
 import re
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, SIGINT, SIGTERM, SwarmTest, enter_own_network, run, shell, synthetic_rows, wait_until
-from terminal import Terminal, without_controls
-from test_estimator import HAS_SKLEARN
+from support import HOGWILD, REPOSITORY, SIGINT, SIGTERM, SwarmTest, enter_own_network, run, shell, synthetic_rows, wait_until
+from support.terminal import Terminal, without_controls
+from support import HAS_SKLEARN
 
 # Blocks without commands, by how they begin.
 NO_COMMANDS = ("LABEL ID:VALUE", "scrape_configs:", "node-4 died")

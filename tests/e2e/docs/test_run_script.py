@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from swarm import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment
+from support import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment
 
 
 class RunScript(SwarmTest):

@@ -4,7 +4,7 @@ import json
 import pathlib
 import shlex
 
-from swarm import DATA, ENDLESS, IDLE, SIGHUP, SIGTERM, SwarmTest, hogwild, needs_root, needs_tool, run, shell, synthetic_rows, wait_until
+from support import DATA, ENDLESS, IDLE, SIGHUP, SIGTERM, SwarmTest, hogwild, needs_root, needs_tool, run, shell, synthetic_rows, wait_until
 
 
 class Finished(SwarmTest):

@@ -10,7 +10,7 @@ import time
 import unittest
 import urllib.parse
 
-from swarm import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, needs_tool, run, wait_until
+from support import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, needs_tool, run, wait_until
 
 try:
     import jsonschema

@@ -1,16 +1,14 @@
 """What happens to the files of a run at its end."""
 
-import http.server
 import json
 import os
 import re
 import ssl
 import subprocess
-import threading
 
-from swarm import DATA, FILES, SIGKILL, SwarmTest, clean_environment, enter_own_network, hogwild, needs_tool, run, wait_until
+from support.upload_server import Target
+from support import DATA, FILES, SIGKILL, SwarmTest, clean_environment, enter_own_network, hogwild, needs_tool, run, wait_until
 
-SENT_FILES = ["filtered_logs.txt", "report.html", "report.json", "train_stats.csv", "val_stats.csv"]  # without --upload-model
 CONFIGURATION = """
 daemon off;
 master_process off;
@@ -56,54 +54,6 @@ class Nginx(SwarmTest):
         for node in nodes:
             for name in FILES:
                 node.await_log(f"{url}/{name}")
-
-
-class Target(http.server.ThreadingHTTPServer):
-    """Keeps what is PUT, after `faults`: one per request, a status or "stall"."""
-
-    daemon_threads = True
-
-    def __init__(self, faults=(), tls=None):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
-        self.faults = list(faults)
-        self.stored = {}
-        self.requests = []
-        self.stalled, self.released = threading.Event(), threading.Event()
-        self.url = f"http://127.0.0.1:{self.server_address[1]}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def __exit__(self, *_):
-        self.released.set()
-        self.shutdown()
-        self.server_close()
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-
-    def do_PUT(self):
-        self.server.requests.append(self.path)
-        fault = self.server.faults.pop(0) if self.server.faults else None
-        length = int(self.headers["Content-Length"])
-        if fault == "stall":
-            self.server.stalled.set()
-            self.server.released.wait(60)
-            self.close_connection = True
-            return
-        content = self.rfile.read(length)
-        if fault:
-            self.send_error(fault)
-            return
-        name = self.path.rsplit("/", 1)[1]
-        self.server.stored[name] = content
-        link = f"{self.server.url}/link/{name}\n".encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(link)))
-        self.end_headers()
-        self.wfile.write(link)
-
-    def log_message(self, *_):
-        pass
 
 
 class Faults(SwarmTest):

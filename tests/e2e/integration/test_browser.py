@@ -10,8 +10,8 @@ import time
 import unittest
 import urllib.request
 
-import browser
-from swarm import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild
+from support import browser
+from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild
 
 AXE = "axe-core@4.10.3"
 PREFIX = "/clusters/rain/"  # of the proxy

@@ -4,7 +4,7 @@ import json
 import re
 import textwrap
 
-from swarm import REPOSITORY, SwarmTest, needs_tool, shell
+from support import REPOSITORY, SwarmTest, needs_tool, shell
 
 MONITORING = REPOSITORY / "manifests" / "components" / "monitoring"
 RULES = textwrap.dedent((MONITORING / "rules.yaml").read_text().split("\nspec:\n")[1])

@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from swarm import HOGWILD, REPOSITORY, SIGTERM, SwarmTest, clean_environment, free_port, run, wait_until
+from support import HOGWILD, REPOSITORY, SIGTERM, SwarmTest, clean_environment, free_port, run, wait_until
 
 LAB = REPOSITORY.parent / "shared" / "kubelab" / "kubelab"
 GUIDE = (REPOSITORY / "docs" / "kubernetes.md").read_text()

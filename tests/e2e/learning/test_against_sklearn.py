@@ -1,4 +1,4 @@
-"""With defaults, hogwild is as good as scikit-learn's linear models on the small sets of tests/ordinary.
+"""With defaults, hogwild is as good as scikit-learn's linear models on the small sets of tests/e2e/learning/data.
 
 Here a few splits of each set are trained on, in 12 CPU seconds. All of them, after a change of the learner, take ten minutes:
 
@@ -12,12 +12,12 @@ import sys
 import unittest
 from statistics import mean
 
-from swarm import REPOSITORY, SwarmTest, hogwild, run, trained
+from support import REPOSITORY, SwarmTest, hogwild, run, trained
 
-sys.path.insert(0, str(REPOSITORY / "tests" / "ordinary"))
+sys.path.insert(0, str(REPOSITORY / "tests/e2e/learning/data"))
 import sets  # noqa: E402
 
-PEERS = json.loads((REPOSITORY / "tests" / "ordinary" / "peers.json").read_text(encoding="ascii"))
+PEERS = json.loads((REPOSITORY / "tests/e2e/learning/data" / "peers.json").read_text(encoding="ascii"))
 LOSSES = ["hinge", "logistic"]
 MAKERS = sets.SETS | {f"{name}, numbers": make for name, make in sets.NUMBERS.items()}
 
@@ -73,7 +73,7 @@ class Ordinary(SwarmTest):
 
     def test_the_stored_figures_are_of_these_sets(self):
         for name in MAKERS:
-            self.assertEqual(sets.fingerprint(*rows_of(name)), PEERS[name]["fingerprint"], f"{name}: see tests/ordinary/peers.py")
+            self.assertEqual(sets.fingerprint(*rows_of(name)), PEERS[name]["fingerprint"], f"{name}: see tests/e2e/learning/data/peers.py")
 
     def test_one_node(self):
         for name in sets.SETS:

@@ -2,7 +2,7 @@
 
 import json
 
-from swarm import DATA, SHARED_DATA, TEST, TRAIN, SwarmTest, cache, hogwild, needs_reuters, needs_tool, run, shell, synthetic_rows, trained
+from support import DATA, SHARED_DATA, TEST, TRAIN, SwarmTest, cache, hogwild, needs_reuters, needs_tool, run, shell, synthetic_rows, trained
 
 REPEATABLE = ["--seed", 1, "--threads", 1]
 

@@ -5,7 +5,7 @@ import random
 import re
 import statistics
 
-from swarm import ENDLESS, SIGKILL, SwarmTest, hogwild, trained
+from support import ENDLESS, SIGKILL, SwarmTest, hogwild, trained
 
 LAMBDAS = [1e-6, 1e-3, 10]
 ALL_LAMBDAS = ["--lambda", "1e-6,1e-3,10"]

@@ -3,7 +3,7 @@
 import csv
 import json
 
-from swarm import SwarmTest, cache, hogwild, run
+from support import SwarmTest, cache, hogwild, run
 
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 # So little regularisation on so few rows that the test loss soon rises.

@@ -3,7 +3,7 @@
 import random
 import re
 
-from swarm import SHARED_DATA, SwarmTest, hogwild, needs_reuters, trained
+from support import SHARED_DATA, SwarmTest, hogwild, needs_reuters, trained
 
 LABELS = [3, 17, 4, 100000, 9]
 REUTERS = [SHARED_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]

@@ -4,7 +4,7 @@ import json
 import random
 import re
 
-from swarm import ENDLESS, SwarmTest, hogwild, synthetic_rows, trained
+from support import ENDLESS, SwarmTest, hogwild, synthetic_rows, trained
 
 
 class Numbers(SwarmTest):

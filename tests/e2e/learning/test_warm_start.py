@@ -3,7 +3,7 @@
 import json
 import random
 
-from swarm import SwarmTest, run, synthetic_rows
+from support import SwarmTest, run, synthetic_rows
 
 
 class Rows(SwarmTest):

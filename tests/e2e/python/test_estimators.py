@@ -9,7 +9,7 @@ import sys
 import unittest
 from unittest import mock
 
-from swarm import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
+from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
 
 sys.path.insert(0, str(REPOSITORY / "python"))
 os.environ["PATH"] = f"{pathlib.Path(HOGWILD).parent}:{os.environ['PATH']}"

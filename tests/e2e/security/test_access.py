@@ -9,7 +9,7 @@ import re
 import socket
 import struct
 
-from swarm import (DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
+from support import (DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
                    shell, wait_until)
 
 VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "host" / "version.hpp").read_text())[1])

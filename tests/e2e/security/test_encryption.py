@@ -4,7 +4,7 @@ import os
 import re
 import struct
 
-from swarm import ENDLESS, IDLE, SIGHUP, SwarmTest, connect, hogwild, wait_until
+from support import ENDLESS, IDLE, SIGHUP, SwarmTest, connect, hogwild, wait_until
 
 
 def new_key():

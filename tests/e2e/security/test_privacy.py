@@ -1,8 +1,8 @@
 """What a node leaves for others has nothing of its user's data. In the data of these tests each name, value and class begins
 with MARK."""
 
-from swarm import SwarmTest, hogwild
-from test_upload import SENT_FILES, Target
+from support import SwarmTest, hogwild
+from support.upload_server import SENT_FILES, Target
 
 MARK = "zq"
 

@@ -11,7 +11,7 @@ import subprocess
 import termios
 import time
 
-from swarm import clean_environment, wait_until
+from .process import clean_environment, wait_until
 
 
 class Terminal:

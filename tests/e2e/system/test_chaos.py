@@ -10,7 +10,7 @@ import random
 import signal
 import time
 
-from swarm import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
+from support import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
 
 SECONDS = float(os.environ.get("HOGWILD_STORM_SECONDS", "6"))
 NODES = int(os.environ.get("HOGWILD_STORM_NODES", "5"))

@@ -6,9 +6,9 @@ import struct
 import threading
 import time
 
-from swarm import (DATA, ENDLESS, HOGWILD, IDLE, LIMIT_SECONDS, REPOSITORY, SIGINT, SIGKILL, TRAIN, SwarmTest, enter_own_network, hogwild,
+from support import (DATA, ENDLESS, HOGWILD, IDLE, LIMIT_SECONDS, REPOSITORY, SIGINT, SIGKILL, TRAIN, SwarmTest, enter_own_network, hogwild,
                    needs_tool, run, shell, wait_until)
-from terminal import Terminal
+from support.terminal import Terminal
 
 CACHED_SECONDS = 30  # as CoreDNS does with `cache 30`
 A, AAAA = 1, 28

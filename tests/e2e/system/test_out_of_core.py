@@ -5,7 +5,7 @@ import json
 import os
 import tempfile
 
-from swarm import SwarmTest, clean_environment, control_group, hogwild, run, shell
+from support import SwarmTest, clean_environment, control_group, hogwild, run, shell
 
 MEBIBYTE = 1 << 20
 

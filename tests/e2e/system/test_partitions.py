@@ -6,8 +6,9 @@ import pathlib
 import subprocess
 import time
 import unittest
+import pytest
 
-from swarm import HOGWILD, REPOSITORY, TRAIN, SwarmTest, alone, clean_environment, hogwild, wait_until
+from support import HOGWILD, REPOSITORY, TRAIN, SwarmTest, clean_environment, hogwild, wait_until
 
 NETLAB = REPOSITORY.parent / "shared" / "netlab" / "netlab"
 HOSTS = 5
@@ -74,7 +75,7 @@ class SeveralHosts(SwarmTest):
         for host in ALL:
             self.assertNotIn("member_failed", self.log(host), f"h{host}")
 
-    @alone
+    @pytest.mark.timing
     def test_loss_with_every_core_busy_buries_nobody(self):
         # 20 threads on the machine's cores; 25 % of what leaves each host is lost.
         self.start_hosts("--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve")

@@ -5,7 +5,7 @@ import struct
 import threading
 import time
 
-from swarm import IDLE, SIGKILL, SwarmTest, enter_own_network, run
+from support import IDLE, SIGKILL, SwarmTest, enter_own_network, run
 
 PORT = 22400
 VICTIM = ("127.0.0.9", 22499)

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "tests/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::sgd {
 

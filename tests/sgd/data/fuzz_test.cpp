@@ -1,4 +1,4 @@
-#include "tests/fuzz.hpp"
+#include "tests/support/fuzz.hpp"
 
 #include <fmt/format.h>
 

@@ -3,9 +3,9 @@
 #include <vector>
 
 #include "sgd/data/source.hpp"
-#include "tests/seeds.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/replica/plans.hpp"
+#include "tests/support/seeds.hpp"
 
 namespace hogwild::sgd {
 

@@ -6,7 +6,7 @@
 #include "sgd/replica/delta.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/status.hpp"
-#include "tests/print_ids.hpp"
+#include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {
 

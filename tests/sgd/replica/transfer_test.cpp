@@ -3,8 +3,8 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
-#include "tests/print_ids.hpp"
 #include "tests/sgd/replica/decoding.hpp"
+#include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {
 

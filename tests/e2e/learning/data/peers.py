@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes peers.json: what scikit-learn's linear models get on the sets of sets.py. Needs scikit-learn.
 
-    python3 tests/ordinary/peers.py
+    python3 tests/e2e/learning/data/peers.py
 
 LinearSVC has the hinge loss and LogisticRegression its own, both with C = 1/(lambda*rows), hogwild's default lambda.
 Each is trained on the rows as they are and behind a StandardScaler. A figure is the accuracy on one split's test rows.

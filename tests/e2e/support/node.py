@@ -1,138 +1,19 @@
-"""Daemons as real processes, for tests: started, watched, and ended by this module alone.
+"""Nodes as real processes, and the base class of the tests that start them.
 
-Ports are chosen by the kernel and read from each daemon's `started` line. Everything has a time limit. A process is
-only ever signalled through the handle that started it.
+The kernel chooses all ports, and each node's `started` log line reports them. Every wait has a time limit.
 """
 
 import contextlib
-import ctypes
 import http.client
 import json
-import os
 import pathlib
 import re
 import shutil
-import signal
-import socket
 import subprocess
 import tempfile
-import time
 import unittest
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "daemon" / "hogwild"))
-SHARED_DATA = REPOSITORY.parent / "shared" / "data"
-NOBODY = 65534
-SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
-AT_ONCE = 2  # seconds for what waits for nothing
-LIMIT_SECONDS = 60  # of any single wait; a loaded machine is slow
-
-# Of nodes that a test kills, too, the tokens are gone at the end.
-RUNTIME = tempfile.TemporaryDirectory(prefix="hogwild-e2e-runtime-")
-os.environ["XDG_RUNTIME_DIR"] = RUNTIME.name
-# Shell commands find the program under test as `hogwild`. Some tools are in directories that only root has on the PATH.
-pathlib.Path(RUNTIME.name, "bin").mkdir()
-pathlib.Path(RUNTIME.name, "bin", "hogwild").symlink_to(HOGWILD.resolve())
-os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
-
-ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
-IDLE = ("--mode", "idle", "--log-level", 2)
-ENDLESS = ("--rate", 4000, "--max-time", "10m")  # needs little CPU, and lasts until the test ends it
-FILES = ["all_logs.txt", "filtered_logs.txt", "model.bin", "model.liblinear", "report.html", "report.json", "train_stats.csv",
-         "val_stats.csv", "weights.csv"]
-
-
-def clean_environment(**more):
-    """The environment without HOGWILD_* of whoever runs the tests.
-
-    The nodes of tests that run at the same time are of different clusters: a swarm looks for its dead members where they were, and
-    their ports may be those of another test by then.
-    """
-    kept = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
-    return {**kept, "HOGWILD_CLUSTER": f"tests-{os.getpid()}", **more}
-
-
-def wait_until(condition, what, limit=LIMIT_SECONDS):
-    """The first true value of condition(), asked again and again."""
-    end = time.monotonic() + limit
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > end:
-            raise AssertionError(f"not within {limit} s: {what}")
-        time.sleep(0.02)
-
-
-def run(*arguments, limit=LIMIT_SECONDS, **options):
-    """Runs `hogwild ARGUMENTS...` to its end."""
-    usual = {"env": clean_environment(), "text": True, **({} if "input" in options else {"stdin": subprocess.DEVNULL})}
-    return subprocess.run([HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **usual | options)
-
-
-def hogwild(*arguments, code=0, **options):
-    """Like run(), and checks the exit code."""
-    ended = run(*arguments, **options)
-    assert ended.returncode == code, f"{arguments} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}"
-    return ended
-
-
-def trained(*arguments):
-    """The report of `hogwild train ARGUMENTS...`."""
-    return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
-
-
-def shell(command):
-    """What a shell command prints. It must succeed."""
-    ended = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=LIMIT_SECONDS, env=clean_environment(), check=False)
-    assert ended.returncode == 0, f"{command}\n{ended.stdout}{ended.stderr}"
-    return ended.stdout
-
-
-def synthetic_rows(count, part="train"):
-    """Lines of svmlight text."""
-    return hogwild("data", "synth", f"synth:rcv1?n={count}&part={part}").stdout.splitlines(keepends=True)
-
-
-@contextlib.contextmanager
-def control_group(controller, **limits):
-    """A control group with these limits (v1 names); a test that cannot have one is skipped."""
-    group = pathlib.Path(f"/sys/fs/cgroup/{controller}/hogwild-test-{os.getpid()}")
-    try:
-        group.mkdir()
-    except OSError as error:
-        raise unittest.SkipTest(f"no control group of the first version can be made here: {error}") from None
-    try:
-        for name, value in limits.items():
-            (group / name.replace("__", ".")).write_text(str(value))
-        yield lambda: (group / "cgroup.procs").write_text(str(os.getpid()))
-    finally:
-        group.rmdir()
-
-
-def cache(source, name):
-    """A cache of the rows of `source`, which is mapped: making them would take each daemon a second."""
-    path = pathlib.Path(CACHES.name) / name
-    hogwild("data", "convert", source, path)
-    return str(path)
-
-
-CACHES = tempfile.TemporaryDirectory(prefix="hogwild-e2e-caches-")
-# Small enough to be quick, large enough to train on.
-TRAIN = cache("synth:rcv1?n=20000&part=train", "train.hwd")
-TEST = cache("synth:rcv1?n=2000&part=test", "test.hwd")
-DATA = ("--train", TRAIN, "--test", TEST)
-
-
-def free_port():
-    """A TCP port that was free a moment ago; whoever takes it must be ready to fail and ask again."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
-
-
-def connect(address):
-    return socket.create_connection(address.rsplit(":", 1), timeout=LIMIT_SECONDS)
+from .process import HOGWILD, LIMIT_SECONDS, DATA, IDLE, NOBODY, clean_environment, wait_until, shell
 
 
 class Node:
@@ -341,41 +222,3 @@ class SwarmTest(unittest.TestCase):
         return reports[0]
 
 
-def needs_tool(name):
-    """Skips a test where a program is missing; where everything must be there, tests/run.sh counts that as failed."""
-    return unittest.skipIf(shutil.which(name) is None, f"{name} is not installed")
-
-
-needs_root = unittest.skipIf(os.geteuid() != 0, "needs root")
-needs_reuters = unittest.skipUnless(SHARED_DATA.is_dir(), "the Reuters files are not here")
-
-
-def enter_own_network(test, *addresses):
-    """Gives the thread of `test`, and all that it starts, a network and mounts that nobody else has, until the test ends."""
-    if os.geteuid() != 0 or not shutil.which("ip"):
-        test.skipTest("a network of its own needs root and iproute2")
-    libc = ctypes.CDLL(None, use_errno=True)
-    clone_fs, clone_newns, clone_newnet = 0x200, 0x20000, 0x40000000  # <sched.h>
-    usual = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in ["net", "mnt"]]
-    here = os.getcwd()
-
-    def check(result):
-        test.assertEqual(result, 0, os.strerror(ctypes.get_errno()))
-
-    def leave():
-        check(libc.unshare(clone_fs))  # a thread that shares its root with threads of the test cannot change its mounts
-        for namespace in usual:
-            check(libc.setns(namespace, 0))
-            os.close(namespace)
-        os.chdir(here)
-
-    check(libc.unshare(clone_newnet | clone_newns))
-    test.addCleanup(leave)
-    for command in ["mount --make-rprivate /", "ip link set lo up", *(f"ip address add {address} dev lo" for address in addresses)]:
-        shell(command)
-
-
-def alone(test):
-    """Marks a test that needs the machine for itself: it measures times, or keeps every core busy."""
-    test.runs_alone = True
-    return test

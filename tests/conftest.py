@@ -1,0 +1,40 @@
+"""Sorts the tests into tiers, and turns skips into failures in CI."""
+
+import os
+import pathlib
+import signal
+
+import pytest
+
+TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "kubernetes", "release": "release"}
+TIERS = {"default", *TIER_OF_FOLDER.values()}
+
+
+def pytest_configure():
+    # A background job ignores SIGINT, and the nodes that tests interrupt would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects
+def pytest_collection_modifyitems(items):
+    """Gives each test the tier of its folder, unless the test names a tier itself."""
+    for item in items:
+        if not any(marker.name in TIERS for marker in item.iter_markers()):
+            item.add_marker(TIER_OF_FOLDER.get(pathlib.Path(item.path).parent.name, "default"))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    fail_if_skipped_in_ci((yield).get_result())
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report():
+    fail_if_skipped_in_ci((yield).get_result())
+
+
+def fail_if_skipped_in_ci(report):
+    """CI installs everything that a tier needs, so a skip there means that the set-up is broken."""
+    if report.skipped and os.environ.get("CI") == "true" and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        report.longrepr = f"{report.longrepr[2]} (a skip is a failure with CI=true)"
