@@ -15,6 +15,7 @@ seconds of training with loading; nnz is the share of features in use whose weig
 
 Needs numpy, scipy and scikit-learn for the judging; LIBLINEAR's `train` under the name liblinear-train or train.
 """
+
 import argparse
 import gzip
 import json
@@ -77,7 +78,7 @@ class Rows:
     def objective(self, w, loss, l2, l1, weights):
         margin = self.y * (self.x @ w)
         gap = np.maximum(0, 1 - margin)
-        each = {"hinge": gap, "squared-hinge": gap ** 2, "logistic": np.logaddexp(0, -margin)}[loss]
+        each = {"hinge": gap, "squared-hinge": gap**2, "logistic": np.logaddexp(0, -margin)}[loss]
         each = each * np.where(self.y > 0, weights[1], weights[-1])
         return l2 / 2 * w @ w + l1 * np.abs(w).sum() + each.mean()
 
@@ -91,7 +92,7 @@ def read_model(path, features, positive):
     lines = Path(path).read_text().split("\n")
     at = lines.index("w")
     head = dict(line.split(" ", 1) for line in lines[:at])
-    w = np.array([float(line.split()[0]) for line in lines[at + 1:at + 1 + int(head["nr_feature"])]])
+    w = np.array([float(line.split()[0]) for line in lines[at + 1 : at + 1 + int(head["nr_feature"])]])
     w = np.concatenate([w, np.zeros(max(0, features - len(w)))])[:features]
     return w if float(head["label"].split()[0]) == positive else -w
 
@@ -106,10 +107,39 @@ def timed(command, rows, model):
 
 def hogwild(args, rows, loss, l2, l1, class_weight, *more):
     model, report = args.work / "hogwild.model", args.work / "report.json"
-    w, took = timed([args.hogwild, "train", "--train", rows.path, "--loss", loss, "--lambda", l2, "--l1", l1, "--seed", 1,
-                     "--threads", args.threads, "--log-level", 0, "--bias=false", "--model", model, "--report", report,
-                     *(["--class-weight", class_weight] if class_weight else []), *(more or ["--epochs", epochs_of(args, rows)])], rows, model)
-    reported, ours = json.loads(report.read_text())["objective"], rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
+    w, took = timed(
+        [
+            args.hogwild,
+            "train",
+            "--train",
+            rows.path,
+            "--loss",
+            loss,
+            "--lambda",
+            l2,
+            "--l1",
+            l1,
+            "--seed",
+            1,
+            "--threads",
+            args.threads,
+            "--log-level",
+            0,
+            "--bias=false",
+            "--model",
+            model,
+            "--report",
+            report,
+            *(["--class-weight", class_weight] if class_weight else []),
+            *(more or ["--epochs", epochs_of(args, rows)]),
+        ],
+        rows,
+        model,
+    )
+    reported, ours = (
+        json.loads(report.read_text())["objective"],
+        rows.objective(w, loss, l2, l1, rows.class_weights(class_weight)),
+    )
     if not math.isclose(reported, ours, rel_tol=1e-4):
         sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {ours}")
     return w, took
@@ -117,21 +147,56 @@ def hogwild(args, rows, loss, l2, l1, class_weight, *more):
 
 def liblinear(args, rows, solver, l2, l1, weights):
     model = args.work / "liblinear.model"
-    return timed([LIBLINEAR, "-q", "-s", solver, "-c", 1 / ((l1 or l2) * rows.x.shape[0]), "-e", 0.01 if solver in (1, 3, 7) else 1e-4,
-                  f"-w{rows.labels[0]:g}", weights[-1], f"-w{rows.labels[1]:g}", weights[1], rows.path, model], rows, model)
+    return timed(
+        [
+            LIBLINEAR,
+            "-q",
+            "-s",
+            solver,
+            "-c",
+            1 / ((l1 or l2) * rows.x.shape[0]),
+            "-e",
+            0.01 if solver in (1, 3, 7) else 1e-4,
+            f"-w{rows.labels[0]:g}",
+            weights[-1],
+            f"-w{rows.labels[1]:g}",
+            weights[1],
+            rows.path,
+            model,
+        ],
+        rows,
+        model,
+    )
 
 
 def scikit(rows, loss, l2, l1, weights, epochs):
     begin = time.monotonic()
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
-        model = LogisticRegression(solver="saga", l1_ratio=l1 / total, C=1 / (total * rows.x.shape[0]), tol=1e-4,
-                                   fit_intercept=False, class_weight=weights, max_iter=500, random_state=1)
+        model = LogisticRegression(
+            solver="saga",
+            l1_ratio=l1 / total,
+            C=1 / (total * rows.x.shape[0]),
+            tol=1e-4,
+            fit_intercept=False,
+            class_weight=weights,
+            max_iter=500,
+            random_state=1,
+        )
         if "penalty" in model.get_params() and model.get_params()["penalty"] == "l2":
             model.set_params(penalty="elasticnet")
     else:
-        model = SGDClassifier(loss=SKLEARN_LOSS[loss], alpha=l2 + l1, penalty="elasticnet", l1_ratio=l1 / (l1 + l2),
-                              fit_intercept=False, max_iter=epochs, tol=None, class_weight=weights, random_state=1)
+        model = SGDClassifier(
+            loss=SKLEARN_LOSS[loss],
+            alpha=l2 + l1,
+            penalty="elasticnet",
+            l1_ratio=l1 / (l1 + l2),
+            fit_intercept=False,
+            max_iter=epochs,
+            tol=None,
+            class_weight=weights,
+            random_state=1,
+        )
     model.fit(rows.x, rows.y)
     return model.coef_[0], time.monotonic() - begin
 
@@ -148,9 +213,13 @@ def plain(path, work):
 
 
 def table_of(args, rows, test):
-    print(f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
-          f"{epochs_of(args, rows)} epochs\n")
-    print("| objective | hogwild | nnz % | LIBLINEAR | nnz % | scikit-learn | nnz % | test error %, ours and theirs | |")
+    print(
+        f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
+        f"{epochs_of(args, rows)} epochs\n"
+    )
+    print(
+        "| objective | hogwild | nnz % | LIBLINEAR | nnz % | scikit-learn | nnz % | test error %, ours and theirs | |"
+    )
     print("|---|---|---|---|---|---|---|---|---|")
     failed = 0
     for name, loss, l2, l1, class_weight, solver in CASES:
@@ -170,12 +239,16 @@ def table_of(args, rows, test):
                 continue
             w, took = found[who]
             above = 100 * (objective[who] / lowest - 1)
-            cells += [f"{objective[who]:.5g}, " + (f"+{above:.2f} %" if above < 1000 else "diverges") + f", {took:.2f} s",
-                      f"{100 * np.count_nonzero(w) / rows.features_in_use:.0f}"]
+            cells += [
+                f"{objective[who]:.5g}, " + (f"+{above:.2f} %" if above < 1000 else "diverges") + f", {took:.2f} s",
+                f"{100 * np.count_nonzero(w) / rows.features_in_use:.0f}",
+            ]
         errors = "–"
         if test is not None:
-            errors = ", ".join(f"{100 * np.mean(test.y * (test.x[:, :len(w)] @ w[:test.x.shape[1]]) <= 0):.2f}"
-                               for w, _ in found.values())
+            errors = ", ".join(
+                f"{100 * np.mean(test.y * (test.x[:, : len(w)] @ w[: test.x.shape[1]]) <= 0):.2f}"
+                for w, _ in found.values()
+            )
         is_near = objective["hogwild"] <= lowest * (1 + args.tolerance / 100)
         failed += not is_near
         print(f"| {name} | {' | '.join(cells)} | {errors} | {'ok' if is_near else 'FAR'} |", flush=True)
@@ -185,12 +258,19 @@ def table_of(args, rows, test):
 def warm_starts(args, rows):
     l2, loss, weights = 1e-4, "hinge", rows.class_weights(None)
     most = max(rows.x.shape[0], args.updates // 10)
-    best, at_start = (rows.objective(liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights) for strength in (l2, 3 * l2))
+    best, at_start = (
+        rows.objective(liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights)
+        for strength in (l2, 3 * l2)
+    )
     start = ["--init", args.work / "liblinear.model"]  # the last one, of another lambda
-    first, warm, cold = (hogwild(args, rows, loss, l2, 0, None, "--updates", *more)[0] for more in ([1, *start], [most, *start], [most]))
+    first, warm, cold = (
+        hogwild(args, rows, loss, l2, 0, None, "--updates", *more)[0] for more in ([1, *start], [most, *start], [most])
+    )
     percent = [100 * (rows.objective(w, loss, l2, 0, weights) / best - 1) for w in (first, warm, cold)]
-    print(f"\nWarm start from LIBLINEAR's optimum at three times the lambda (hinge; {100 * (at_start / best - 1):+.2f} %): "
-          f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {most:,}; from zeros {percent[2]:+.2f} %.")
+    print(
+        f"\nWarm start from LIBLINEAR's optimum at three times the lambda (hinge; {100 * (at_start / best - 1):+.2f} %): "
+        f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {most:,}; from zeros {percent[2]:+.2f} %."
+    )
     return 0 if percent[1] <= percent[2] + 0.1 else 1
 
 

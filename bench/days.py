@@ -18,8 +18,11 @@ from sklearn.datasets import load_svmlight_file
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "python"))
 from hogwild._program import read_model, write_rows
 
-LOSSES = {"hinge": lambda s, y: np.maximum(0, 1 - s * y), "logistic": lambda s, y: np.logaddexp(0, -s * y),
-          "squared": lambda s, y: (s - y) ** 2 / 2}
+LOSSES = {
+    "hinge": lambda s, y: np.maximum(0, 1 - s * y),
+    "logistic": lambda s, y: np.logaddexp(0, -s * y),
+    "squared": lambda s, y: (s - y) ** 2 / 2,
+}
 
 
 def by_program(X, y, days, strength, program, flags):
@@ -29,8 +32,22 @@ def by_program(X, y, days, strength, program, flags):
             rows, model = pathlib.Path(directory, "rows.csr"), pathlib.Path(directory, f"{number}.bin")
             with rows.open("wb") as file:
                 write_rows(file, X[day], y[day], np.ones(len(day)))
-            subprocess.run([program, "train", rows, f"--lambda={strength}", "--model", model, "--seed=1", "--threads=1", "--log-level=0",
-                            *flags, *start], check=True)
+            subprocess.run(
+                [
+                    program,
+                    "train",
+                    rows,
+                    f"--lambda={strength}",
+                    "--model",
+                    model,
+                    "--seed=1",
+                    "--threads=1",
+                    "--log-level=0",
+                    *flags,
+                    *start,
+                ],
+                check=True,
+            )
             start = ["--init", model]
         return np.append(*read_model(model.read_bytes(), X.shape[1])[2:])
 
@@ -79,7 +96,10 @@ def main():
         every = np.concatenate(days)
         for name, (train, *more) in ways.items():
             models = (train(X, y, parts, options.strength, *more) for parts in ([every], days))
-            once, daily = (options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y)[every].mean() for w in models)
+            once, daily = (
+                options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y)[every].mean()
+                for w in models
+            )
             print(f"{path}, {name}: {100 * (daily / once - 1):+.2f} %", flush=True)
 
 

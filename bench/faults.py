@@ -44,15 +44,28 @@ def kill(swarm_of, directory):
         took = min(node.said_at("stopping") for node in left) - at
     capacity = (updates - done) / (8 * rate)
     total = result["elapsed_seconds"]
-    print(f"after the kill {took:.2f} s, the capacity's time {capacity:.2f} s: {took / capacity:.2f} times; "
-          f"the whole run {total / (total - took + capacity):.2f} times; objective {result['objective']:.5f}", flush=True)
+    print(
+        f"after the kill {took:.2f} s, the capacity's time {capacity:.2f} s: {took / capacity:.2f} times; "
+        f"the whole run {total / (total - took + capacity):.2f} times; objective {result['objective']:.5f}",
+        flush=True,
+    )
 
 
 def join(swarm_of, directory):
     with swarm_of(4, *SLOW, "--rate", 5000, "--epochs", 50) as nodes:
         wait_for_updates(nodes[0], 40_000)
         for what, flags in (("with the data", ["--train", directory / "train.hwd"]), ("without", [])):
-            late = Node(nodes.hogwild, directory, what.replace(" ", "-"), "--join", nodes[0].where, *SLOW, "--rate", 5000, *flags)
+            late = Node(
+                nodes.hogwild,
+                directory,
+                what.replace(" ", "-"),
+                "--join",
+                nodes[0].where,
+                *SLOW,
+                "--rate",
+                5000,
+                *flags,
+            )
             nodes.append(late)
             equal = None
             while not (status := late.status())["training"]["node_updates_total"]:
@@ -67,36 +80,51 @@ def join(swarm_of, directory):
 
 def end(swarm_of, directory):
     for count in (4, 16):
-        with swarm_of(count, *SLOW, "--rate", 10_000, "--updates", 100_000, "--fault", "drop=0.1,dup=0.05,reorder=0.1") as nodes:
+        with swarm_of(
+            count, *SLOW, "--rate", 10_000, "--updates", 100_000, "--fault", "drop=0.1,dup=0.05,reorder=0.1"
+        ) as nodes:
             results(nodes, 120)
             ordered = min(node.said_at("stopping") for node in nodes)
             held = max(node.said_at("final_state_confirmed") for node in nodes)
             written = max(node.said_at("result") for node in nodes)
-        print(f"{count} nodes: all hold the final state after {held - ordered:.2f} s, have written it after "
-              f"{written - ordered:.2f} s", flush=True)
+        print(
+            f"{count} nodes: all hold the final state after {held - ordered:.2f} s, have written it after "
+            f"{written - ordered:.2f} s",
+            flush=True,
+        )
 
 
 def repair(swarm_of, directory):
     for share in (0.01, 0.1, 0.3):
-        with swarm_of(8, *SLOW, "--rate", 10_000, "--updates", 400_000, "--on-finish", "serve", "--fault", f"drop={share}") as nodes:
+        with swarm_of(
+            8, *SLOW, "--rate", 10_000, "--updates", 400_000, "--on-finish", "serve", "--fault", f"drop={share}"
+        ) as nodes:
             for node in nodes:
                 while node.status()["node"]["state"] != "finished":
                     time.sleep(0.05)
             first = sum(node.status()["replica"]["published_seq"] for node in nodes) * (len(nodes) - 1)
             # What came twice, or after it was asked for, was sent again; of what was sent again a share was lost, too.
-            came = sum(float(count) for node in nodes for count in
-                       re.findall(r"(?m)^hogwild_delta_(?:repaired|duplicate)_total (\S+)$", node.get("/metrics")))
+            came = sum(
+                float(count)
+                for node in nodes
+                for count in re.findall(r"(?m)^hogwild_delta_(?:repaired|duplicate)_total (\S+)$", node.get("/metrics"))
+            )
         again = came / (1 - share) / first
-        print(f"{100 * share:.0f} % lost: {again:.4f} of {first} sent again; p/(1 - p) is {share / (1 - share):.4f}", flush=True)
+        print(
+            f"{100 * share:.0f} % lost: {again:.4f} of {first} sent again; p/(1 - p) is {share / (1 - share):.4f}",
+            flush=True,
+        )
 
 
 def failover(swarm_of, directory):
     for count in (4, 16):
         for way in (signal.SIGKILL, signal.SIGSTOP):
             with swarm_of(count, "--threads", 1, "--mode", "sync", "--max-time", "60s", "--log-level", 0) as nodes:
+
                 def coordinator(node):
                     status = node.status()
                     return status["training"]["round"] or 0, status["cluster"]["coordinator"] or {"term": 0}
+
                 while (found := coordinator(nodes[0]))[0] < 50 or not found[1]["term"]:
                     time.sleep(0.05)
                 victim = next(node for node in nodes if node.name == found[1]["name"])
@@ -130,9 +158,19 @@ def churn(swarm_of, directory):
                 due[i] += draw.expovariate(1 / lifetime)
                 if i in down:
                     seeds = [word for other in set(range(count)) - down for word in ("--join", nodes[other].where)]
-                    nodes[i] = Node(nodes.hogwild, directory / mode, nodes[i].name, "--train", directory / "train.hwd", *flags, *seeds)
+                    nodes[i] = Node(
+                        nodes.hogwild,
+                        directory / mode,
+                        nodes[i].name,
+                        "--train",
+                        directory / "train.hwd",
+                        *flags,
+                        *seeds,
+                    )
                     down.remove(i)
-                elif at < seconds - pause - 2 and len(down) < count - 2:  # all are back for the end, and some hold the state
+                elif (
+                    at < seconds - pause - 2 and len(down) < count - 2
+                ):  # all are back for the end, and some hold the state
                     nodes[i].end()
                     down.add(i)
                     due[i], failures = at + pause, failures + 1
@@ -157,6 +195,7 @@ def main():
 
         def swarm_of(count, *flags, folder=""):
             return Swarm(options.hogwild, directory / folder, count, "--train", train, *flags)
+
         for _ in range(options.runs):
             measures[options.what](swarm_of, directory)
 

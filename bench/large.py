@@ -6,6 +6,7 @@
 Each process has MEMORY megabytes in a control group of its own (cgroup v1), and all files are dropped from memory before each
 step. The four nodes also run with so much memory that they hold the rows together. "Epoch" is the median of all but the first.
 """
+
 import argparse
 import contextlib
 import csv
@@ -37,8 +38,12 @@ def control_group(controller, name, limit):
 
 def show(what, seconds, ends_of_epochs=(), accuracy=None):
     later = [end - begin for begin, end in zip(ends_of_epochs, ends_of_epochs[1:])]
-    print(f"{what:52}{seconds:8.1f} s" + (f"   epoch {statistics.median(later):6.2f} s" if later else "") +
-          (f"   accuracy {accuracy:.2f} %" if accuracy else ""), flush=True)
+    print(
+        f"{what:52}{seconds:8.1f} s"
+        + (f"   epoch {statistics.median(later):6.2f} s" if later else "")
+        + (f"   accuracy {accuracy:.2f} %" if accuracy else ""),
+        flush=True,
+    )
 
 
 class Bench:
@@ -81,32 +86,66 @@ class Bench:
         show("data convert", self.run(self.hogwild, "data", "convert", self.text, self.cache)[0])
 
     def from_cache(self):
-        show(f"cat of the cache, {self.cache.stat().st_size / 1e9:.1f} GB", self.run("cat", self.cache, output=subprocess.DEVNULL)[0])
+        show(
+            f"cat of the cache, {self.cache.stat().st_size / 1e9:.1f} GB",
+            self.run("cat", self.cache, output=subprocess.DEVNULL)[0],
+        )
         self.train("cache", self.cache)
 
     def from_text(self):
         self.train("text", self.text)
 
     def train(self, name, data):
-        seconds, printed = self.run(self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json")
+        seconds, printed = self.run(
+            self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json"
+        )
         points = [line for line in map(json.loads, printed.splitlines()) if line["event"] == "evaluation"]
-        show(f"train, {EPOCHS} epochs from {name}", seconds, [point["t_seconds"] for point in points], 100 * points[-1]["test_accuracy"])
+        show(
+            f"train, {EPOCHS} epochs from {name}",
+            seconds,
+            [point["t_seconds"] for point in points],
+            100 * points[-1]["test_accuracy"],
+        )
         enough = round(self.cache.stat().st_size / 4e6 + 400, -2)
         for memory in [self.options.memory, enough]:
             self.swarm(name, data, 4, memory)
 
     def swarm(self, name, data, count, memory):
         self.drop_files()
-        flags = ["--split", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--threads", max(1, os.cpu_count() // count)]
+        flags = [
+            "--split",
+            "--train",
+            data,
+            "--test",
+            self.test,
+            "--epochs",
+            EPOCHS,
+            "--threads",
+            max(1, os.cpu_count() // count),
+        ]
         with contextlib.ExitStack() as stack:
             begin = time.monotonic()
-            nodes = Swarm(self.hogwild, self.work / "nodes", count, *flags, where=lambda _: {"host": stack.enter_context(self.limited(memory))})
+            nodes = Swarm(
+                self.hogwild,
+                self.work / "nodes",
+                count,
+                *flags,
+                where=lambda _: {"host": stack.enter_context(self.limited(memory))},
+            )
             result = results(stack.enter_context(nodes), 3600)[0]
             seconds = time.monotonic() - begin
         points = list(csv.DictReader((nodes[0].out / "val_stats.csv").read_text().splitlines()))
         rows = ROWS_PER_GIGABYTE * self.options.gigabytes
-        ends = [next(float(point["t_seconds"]) for point in points if int(point["updates"]) >= epoch * rows) for epoch in range(1, EPOCHS + 1)]
-        show(f"{count} x {memory:.0f} MB, --split, {EPOCHS} epochs from {name}", seconds, ends, 100 * result["test_accuracy"])
+        ends = [
+            next(float(point["t_seconds"]) for point in points if int(point["updates"]) >= epoch * rows)
+            for epoch in range(1, EPOCHS + 1)
+        ]
+        show(
+            f"{count} x {memory:.0f} MB, --split, {EPOCHS} epochs from {name}",
+            seconds,
+            ends,
+            100 * result["test_accuracy"],
+        )
 
     def vw(self):
         if not self.options.vw:
@@ -114,7 +153,17 @@ class Bench:
         text = self.work / "rows.vw"
         with (self.text / "part-0.svm").open("rb") as lines, text.open("wb") as converted:
             converted.writelines(line.replace(b" ", b" | ", 1) for line in lines)
-        command = [*shlex.split(self.options.vw), "-d", text, "--cache_file", self.work / "vw.cache", "--loss_function", "hinge", "--holdout_off", "--quiet"]
+        command = [
+            *shlex.split(self.options.vw),
+            "-d",
+            text,
+            "--cache_file",
+            self.work / "vw.cache",
+            "--loss_function",
+            "hinge",
+            "--holdout_off",
+            "--quiet",
+        ]
         show("Vowpal Wabbit, 1 epoch from text, writes its cache", self.run(*command, "-k")[0])
         show("Vowpal Wabbit, 1 epoch from its cache", self.run(*command)[0])
         text.unlink()

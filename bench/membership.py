@@ -57,11 +57,26 @@ class Hogwild:
         self.connections = {}
 
     def command(self, number):
-        return [self.program, "node", "--name", f"n{number}", "--gossip", f"127.0.0.1:{GOSSIP + number}", "--log-level", "2",
-                "--http", f"127.0.0.1:{STATUS + number}", *self.flags, *self.key, *(["--join", f"127.0.0.1:{GOSSIP}"] if number else [])]
+        return [
+            self.program,
+            "node",
+            "--name",
+            f"n{number}",
+            "--gossip",
+            f"127.0.0.1:{GOSSIP + number}",
+            "--log-level",
+            "2",
+            "--http",
+            f"127.0.0.1:{STATUS + number}",
+            *self.flags,
+            *self.key,
+            *(["--join", f"127.0.0.1:{GOSSIP}"] if number else []),
+        ]
 
     def members(self, number):
-        connection = self.connections.setdefault(number, http.client.HTTPConnection("127.0.0.1", STATUS + number, timeout=5))
+        connection = self.connections.setdefault(
+            number, http.client.HTTPConnection("127.0.0.1", STATUS + number, timeout=5)
+        )
         with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
             connection.request("GET", "/v1/members")
             return [(row["name"], row["state"], row["id"]) for row in json.load(connection.getresponse())["members"]]
@@ -78,14 +93,28 @@ class Serf:
         self.program, self.connections = shutil.which(options.serf), {}
 
     def command(self, number):
-        return [self.program, "agent", f"-node=n{number}", f"-bind=127.0.0.1:{GOSSIP + number}", "-profile=lan", "-log-level=info",
-                f"-rpc-addr=127.0.0.1:{STATUS + number}", *([f"-join=127.0.0.1:{GOSSIP}"] if number else [])]
+        return [
+            self.program,
+            "agent",
+            f"-node=n{number}",
+            f"-bind=127.0.0.1:{GOSSIP + number}",
+            "-profile=lan",
+            "-log-level=info",
+            f"-rpc-addr=127.0.0.1:{STATUS + number}",
+            *([f"-join=127.0.0.1:{GOSSIP}"] if number else []),
+        ]
 
     def members(self, number):
-        asked = subprocess.run([self.program, "members", f"-rpc-addr=127.0.0.1:{STATUS + number}", "-format=json"],
-                               capture_output=True, check=False)
+        asked = subprocess.run(
+            [self.program, "members", f"-rpc-addr=127.0.0.1:{STATUS + number}", "-format=json"],
+            capture_output=True,
+            check=False,
+        )
         rows = json.loads(asked.stdout)["members"] if asked.returncode == 0 else []
-        return [(row["name"], {"failed": "dead", "leaving": "left"}.get(row["status"], row["status"]), row["name"]) for row in rows]
+        return [
+            (row["name"], {"failed": "dead", "leaving": "left"}.get(row["status"], row["status"]), row["name"])
+            for row in rows
+        ]
 
 
 class Cluster:
@@ -96,8 +125,13 @@ class Cluster:
 
     def start(self, number, user=0):
         with (self.directory / f"{number}.log").open("ab") as log:  # the kernel ends the node with this script
-            self.nodes[number] = subprocess.Popen(["setpriv", f"--reuid={user}", "--pdeathsig=KILL", *self.system.command(number)],
-                                                  cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.nodes[number] = subprocess.Popen(
+                ["setpriv", f"--reuid={user}", "--pdeathsig=KILL", *self.system.command(number)],
+                cwd=self.directory,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def close(self):
         for process in self.nodes.values():
@@ -142,6 +176,7 @@ class Cluster:
 
 # ---- What is measured: each part yields (title, value) ----
 
+
 def times(cluster, options):
     yield "all started", cluster.boot(options.nodes)
     time.sleep(3)
@@ -151,7 +186,9 @@ def times(cluster, options):
         time.sleep(1)
         yield "goodbye", cluster.end(100 + run, cluster.system.goodbye, "left")
         for turn, (title, way) in enumerate([("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)]):
-            victim = 1 + (2 * run + turn) % (options.nodes - 1)  # another one each time, at another moment between probes
+            victim = 1 + (2 * run + turn) % (
+                options.nodes - 1
+            )  # another one each time, at another moment between probes
             time.sleep(1 + 0.13 * run)
             yield title, cluster.end(victim, way, "dead")
             cluster.start(victim)
@@ -162,7 +199,9 @@ def times(cluster, options):
 def idle(cluster, options):
     def totals():
         counter = json.loads(nft("list counter inet bench gossip", "-j"))["nftables"][-1]["counter"]
-        cpu = sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)  # each process's own clock, threads that ended included
+        cpu = sum(
+            time.clock_gettime((~pid << 3) | 2) for pid in pids
+        )  # each process's own clock, threads that ended included
         return {"CPU s/min": 60 * cpu, "gossip B/s": counter["bytes"], "gossip packets/s": counter["packets"]}
 
     nft("add counter inet bench gossip")
@@ -181,7 +220,9 @@ def idle(cluster, options):
 
 
 def busy(cluster, options):
-    cluster.system.flags = f"--train synth:rcv1?n=20000 --threads 1 --max-time 10m --expect {options.nodes} --on-finish serve".split()
+    cluster.system.flags = (
+        f"--train synth:rcv1?n=20000 --threads 1 --max-time 10m --expect {options.nodes} --on-finish serve".split()
+    )
     cluster.boot(options.nodes)
     time.sleep(8)
     victims = range(1, 1 + min(options.runs, options.nodes - 2))
@@ -196,7 +237,9 @@ def loss(cluster, options):
     time.sleep(3)
     for percent in (10, 25):
         deaths, suspicions = cluster.logged(cluster.system.death), cluster.logged(cluster.system.suspicion)
-        nft(f"add rule inet bench input meta l4proto {{ tcp, udp }} th dport {GOSSIP}-{GOSSIP + 999} numgen random mod 100 < {percent} drop")
+        nft(
+            f"add rule inet bench input meta l4proto {{ tcp, udp }} th dport {GOSSIP}-{GOSSIP + 999} numgen random mod 100 < {percent} drop"
+        )
         time.sleep(60)
         nft("flush chain inet bench input")
         yield f"false deaths, {percent} %", cluster.logged(cluster.system.death) - deaths
@@ -220,6 +263,7 @@ def split(cluster, options):
 
 # ---- The command ----
 
+
 def nft(command, *flags):
     return subprocess.run(["nft", *flags, command], capture_output=True, text=True, check=True).stdout
 
@@ -241,7 +285,10 @@ def measure(part, system, options):
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     nft("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
     figures = {}
-    with tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory, contextlib.closing(Cluster(system, directory)) as cluster:
+    with (
+        tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory,
+        contextlib.closing(Cluster(system, directory)) as cluster,
+    ):
         for title, value in part(cluster, options):
             figures.setdefault(title, []).append(value)
     for title, values in figures.items():

@@ -22,10 +22,24 @@ class Node:
         self.name, self.log, self.out = name, directory / f"{name}.log", directory / name
         self.begun = time.monotonic()
         environment = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
-        command = [*host, hogwild, "node", "--name", name, "--gossip", gossip, "--http", "127.0.0.1:0", "--out", self.out, *flags]
+        command = [
+            *host,
+            hogwild,
+            "node",
+            "--name",
+            name,
+            "--gossip",
+            gossip,
+            "--http",
+            "127.0.0.1:0",
+            "--out",
+            self.out,
+            *flags,
+        ]
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen([str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=environment)
+            self.process = subprocess.Popen(
+                [str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment
+            )
         try:
             self.where, self.http = self.wait_for(r' event=started .*?gossip=(\S+) http="?(http[^\s"]+)').groups()
         except Failure:
@@ -76,7 +90,9 @@ class Swarm(list):
         try:
             for number in range(1, count + 1):
                 join = ["--join", self[0].where] if self else []
-                self.append(Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, **where(number)))
+                self.append(
+                    Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, **where(number))
+                )
         except BaseException:
             self.__exit__()
             raise

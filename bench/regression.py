@@ -22,9 +22,13 @@ def main():
     def objective(data, form, count, seed):
         flags = ["--train", data, "--loss", "squared", "--epochs", options.epochs, "--seed", str(seed)]
         if form == "threads":
-            return json.loads(subprocess.check_output([options.hogwild, "train", *flags, f"--threads={count}", "--report=-"]))["objective"]
+            return json.loads(
+                subprocess.check_output([options.hogwild, "train", *flags, f"--threads={count}", "--report=-"])
+            )["objective"]
         with tempfile.TemporaryDirectory() as directory:
-            with Swarm(options.hogwild, pathlib.Path(directory), count, *flags, "--mode", form, "--threads", 1) as swarm:
+            with Swarm(
+                options.hogwild, pathlib.Path(directory), count, *flags, "--mode", form, "--threads", 1
+            ) as swarm:
                 return results(swarm)[0]["objective"]
 
     seeds = range(1, options.runs + 1)

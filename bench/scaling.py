@@ -24,10 +24,26 @@ TARGET = 1.01 * OPTIMUM
 
 def run_once(options, directory, count, updates):
     """Seconds from the first update to the stop, updates, and the objective."""
+
     def where(number):
         return {"host": [options.netlab, "exec", number], "gossip": f"10.77.0.{number}:7420"} if options.netlab else {}
-    with Swarm(options.hogwild, directory, count, "--train", directory / "train.hwd", "--threads", 1, "--rate", options.rate,
-               "--updates", updates, *(["--insecure"] if options.netlab else []), *options.more, where=where) as swarm:
+
+    with Swarm(
+        options.hogwild,
+        directory,
+        count,
+        "--train",
+        directory / "train.hwd",
+        "--threads",
+        1,
+        "--rate",
+        options.rate,
+        "--updates",
+        updates,
+        *(["--insecure"] if options.netlab else []),
+        *options.more,
+        where=where,
+    ) as swarm:
         result = results(swarm)[0]
     return result["elapsed_seconds"], result["updates"], result["objective"]
 
@@ -58,6 +74,7 @@ def main():
     def netlab(*arguments):
         if options.netlab:
             subprocess.run([options.netlab, *arguments], check=True, stdout=subprocess.DEVNULL)
+
     with tempfile.TemporaryDirectory(prefix="hogwild-scaling-") as directory:
         directory = pathlib.Path(directory)
         make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")

@@ -58,7 +58,9 @@ def main():
         print(f"{data}: {len(y)} rows")
         for name, figures in runs.items():
             seconds, alphas, accuracies = zip(*figures)
-            print(f"  {name:12} {np.median(seconds):6.2f} CPU s, accuracy {np.mean(accuracies):.2%}, alpha {sorted(set(alphas))}")
+            print(
+                f"  {name:12} {np.median(seconds):6.2f} CPU s, accuracy {np.mean(accuracies):.2%}, alpha {sorted(set(alphas))}"
+            )
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ measured and taken off. The ratio is the peer's median wall over ours with two t
 With --train the rows are those of FILE, such as bench/wide.py writes them, and only hogwild and Vowpal Wabbit train,
 with 2^BITS weights. The error is then that on the training rows.
 """
+
 import argparse
 import json
 import os
@@ -84,11 +85,27 @@ def vowpal_wabbit(vw, bits, train, test):
             for line in lines:
                 label, _, rest = line.rstrip("\n").partition(" ")
                 converted.write(f"{'1' if float(label) > 0 else '-1'} | {rest}\n")
-    command = [*vw, "-d", f"{train.stem}.vw", "--loss_function", "hinge", "-b", bits, "--holdout_off", "-l", 0.1, "--quiet", "-f", "vw.model"]
+    command = [
+        *vw,
+        "-d",
+        f"{train.stem}.vw",
+        "--loss_function",
+        "hinge",
+        "-b",
+        bits,
+        "--holdout_off",
+        "-l",
+        0.1,
+        "--quiet",
+        "-f",
+        "vw.model",
+    ]
     run(command)
     run([*vw, "-d", f"{test.stem}.vw", "-t", "-i", "vw.model", "-p", "vw.out", "--quiet"])
     with open("vw.out") as scores, open(test) as rows:
-        error = 100 * statistics.mean((float(score) > 0) != (float(row.split(" ", 1)[0]) > 0) for score, row in zip(scores, rows))
+        error = 100 * statistics.mean(
+            (float(score) > 0) != (float(row.split(" ", 1)[0]) > 0) for score, row in zip(scores, rows)
+        )
     return command, error, [statistics.median(each) for each in zip(*(run([*vw, "--version"]) for _ in range(5)))]
 
 
@@ -99,8 +116,25 @@ def trainers_of(options, train, test):
     if not cache.exists():
         run([options.hogwild, "data", "convert", train, cache])
     for name, rows, threads in ("2 threads", train, 2), ("1 thread", train, 1), ("from its cache", cache, 2):
-        command = [options.hogwild, "train", "--train", rows, "--bias", "--epochs", 1, "--threads", threads, "--seed", 1,
-                   "--lambda", LAMBDA, "--log-level", 0, "--model", "model"]
+        command = [
+            options.hogwild,
+            "train",
+            "--train",
+            rows,
+            "--bias",
+            "--epochs",
+            1,
+            "--threads",
+            threads,
+            "--seed",
+            1,
+            "--lambda",
+            LAMBDA,
+            "--log-level",
+            0,
+            "--model",
+            "model",
+        ]
         yield f"hogwild, {name}", command, error_after(command, predict), (0, 0)
     if options.vw:
         yield "Vowpal Wabbit", *vowpal_wabbit(options.vw, options.bits, train, test)
@@ -135,13 +169,24 @@ def measure(options):
             if options.warm:
                 run(command)
             times[name].append([spent - other for spent, other in zip(run(command), overhead)])
-    print(f"{train.name}, {train.stat().st_size / 1e6:.0f} MB of text, {os.cpu_count()} CPUs, {options.runs} runs each, in turn")
+    print(
+        f"{train.name}, {train.stat().st_size / 1e6:.0f} MB of text, {os.cpu_count()} CPUs, {options.runs} runs each, in turn"
+    )
     print(f"{'':26}{'wall s':>9}{'least':>9}{'CPU s':>9}{'peak MiB':>10}{'error %':>9}{'ratio':>8}")
     rows = []
     for name, command, error, _ in trainers:
         wall, cpu = map(statistics.median, zip(*times[name]))
-        rows.append({"trainer": name, "wall_s": wall, "least_s": min(times[name])[0], "cpu_s": cpu, "peak_mib": peak_of(command),
-                     "error_percent": error, "ratio": wall / rows[0]["wall_s"] if rows else 1.0})
+        rows.append(
+            {
+                "trainer": name,
+                "wall_s": wall,
+                "least_s": min(times[name])[0],
+                "cpu_s": cpu,
+                "peak_mib": peak_of(command),
+                "error_percent": error,
+                "ratio": wall / rows[0]["wall_s"] if rows else 1.0,
+            }
+        )
         print("{:26}{:9.3f}{:9.3f}{:9.3f}{:10.0f}{:9.2f}{:8.2f}".format(*rows[-1].values()))
     Path("start_to_model.json").write_text(json.dumps(rows, indent=1))
 
@@ -155,13 +200,22 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hogwild", type=os.path.abspath, default="build/daemon/hogwild")
     parser.add_argument("--rows", type=int, default=200000)
-    parser.add_argument("--train", type=lambda path: Path(path).resolve(), help="svmlight text to train on in place of synth:rcv1")
+    parser.add_argument(
+        "--train", type=lambda path: Path(path).resolve(), help="svmlight text to train on in place of synth:rcv1"
+    )
     parser.add_argument("--bits", type=int, default=18, help="of Vowpal Wabbit's table of weights")
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--warm", action="store_true", help="run each trainer twice and time the second run: a virtual "
-                        "machine may give free memory back to its host, and the first run then waits for it")
-    parser.add_argument("--vw", type=lambda text: list(map(program, shlex.split(text))),
-                        help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'")
+    parser.add_argument(
+        "--warm",
+        action="store_true",
+        help="run each trainer twice and time the second run: a virtual "
+        "machine may give free memory back to its host, and the first run then waits for it",
+    )
+    parser.add_argument(
+        "--vw",
+        type=lambda text: list(map(program, shlex.split(text))),
+        help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'",
+    )
     parser.add_argument("--python", type=program, default=sys.executable, help="a Python that has scikit-learn")
     parser.add_argument("--work", default="bench.work", help="where data and models go")
     options = parser.parse_args()

@@ -31,8 +31,24 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[1]
 
 def measure(options, mode, replicas, number):
     """One run: its figures and its curve of (seconds, test loss)."""
-    flags = ["--cluster", f"sweep-{os.getpid()}", "--mode", mode, "--threads", options.threads, "--train", options.train, "--test",
-             options.test, "--epochs", options.epochs, "--loss-interval", options.loss_interval, "--log-level", 1]
+    flags = [
+        "--cluster",
+        f"sweep-{os.getpid()}",
+        "--mode",
+        mode,
+        "--threads",
+        options.threads,
+        "--train",
+        options.train,
+        "--test",
+        options.test,
+        "--epochs",
+        options.epochs,
+        "--loss-interval",
+        options.loss_interval,
+        "--log-level",
+        1,
+    ]
     if options.rate != "none":
         flags += ["--rate", options.rate]
     with Swarm(options.hogwild, options.out / f"{mode}-{replicas}-{number}", replicas, *flags, *options.more) as nodes:
@@ -40,10 +56,19 @@ def measure(options, mode, replicas, number):
     with (nodes[0].out / "val_stats.csv").open() as rows:
         curve = [(float(row["t_seconds"]), float(row["loss"] or "nan")) for row in csv.DictReader(rows)]
     seconds = result["elapsed_seconds"] or (curve[-1][0] if curve else math.nan)
-    return {"mode": mode, "replicas": replicas, "run": number, "seconds": seconds, "updates": result["updates"],
-            "epochs": result["epochs"], "updates_per_second": result["updates"] / seconds if seconds else math.nan,
-            "test_loss": result["test_loss"], "test_accuracy": result["test_accuracy"],
-            "stop_reason": result["stop_reason"], "curve": curve}
+    return {
+        "mode": mode,
+        "replicas": replicas,
+        "run": number,
+        "seconds": seconds,
+        "updates": result["updates"],
+        "epochs": result["epochs"],
+        "updates_per_second": result["updates"] / seconds if seconds else math.nan,
+        "test_loss": result["test_loss"],
+        "test_accuracy": result["test_accuracy"],
+        "stop_reason": result["stop_reason"],
+        "curve": curve,
+    }
 
 
 def time_to(curve, target):
@@ -104,8 +129,12 @@ COLOURS, DASHES = 6, ["none", "7 3", "2 3"]
 def ticks(least, most):
     """Round numbers: as few as there can be, but three."""
     for factors in [1, 2, 5], [1, 1.5, 2, 3, 4, 5, 6, 8], [part / 10 for part in range(10, 100)]:
-        shown = [factor * 10.0 ** exponent for exponent in range(-12, 13) for factor in factors
-                 if least <= factor * 10.0 ** exponent <= most]
+        shown = [
+            factor * 10.0**exponent
+            for exponent in range(-12, 13)
+            for factor in factors
+            if least <= factor * 10.0**exponent <= most
+        ]
         if len(shown) > 2:
             break
     return shown
@@ -120,7 +149,10 @@ def short(value):
 
 def chart(title, x_label, curves, *, ideal=(), x_ticks=None):
     """An <svg> with logarithmic axes of curves [(name, style, [(x, y)...])...]; nothing if there is nothing to draw."""
-    curves = [(name, style, [(x, y) for x, y in points if 0 < x < math.inf and 0 < y < math.inf]) for name, style, points in curves]
+    curves = [
+        (name, style, [(x, y) for x, y in points if 0 < x < math.inf and 0 < y < math.inf])
+        for name, style, points in curves
+    ]
     curves = [curve for curve in curves if curve[2]]
     if not curves:
         return ""
@@ -128,38 +160,65 @@ def chart(title, x_label, curves, *, ideal=(), x_ticks=None):
     (x0, x1), (y0, y1) = ((min(column) / 1.05, max(column) * 1.05) for column in zip(*every))
 
     def at(x, y):
-        return (LEFT + math.log(x / x0) / math.log(x1 / x0) * (WIDTH - RIGHT - LEFT),
-                HEIGHT - BOTTOM - math.log(y / y0) / math.log(y1 / y0) * (HEIGHT - BOTTOM - TOP))
+        return (
+            LEFT + math.log(x / x0) / math.log(x1 / x0) * (WIDTH - RIGHT - LEFT),
+            HEIGHT - BOTTOM - math.log(y / y0) / math.log(y1 / y0) * (HEIGHT - BOTTOM - TOP),
+        )
 
     def path(points):
         return "M" + "L".join("{:.1f} {:.1f}".format(*at(x, y)) for x, y in points)
 
-    parts = [f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img"><title>{html.escape(title)}</title>',
-             f'<text class="title" x="{LEFT}" y="18">{html.escape(title)}</text>']
+    parts = [
+        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img"><title>{html.escape(title)}</title>',
+        f'<text class="title" x="{LEFT}" y="18">{html.escape(title)}</text>',
+    ]
     for tick in ticks(y0, y1):
         y = at(x0, tick)[1]
-        parts.append(f'<line class="grid" x1="{LEFT}" x2="{WIDTH - RIGHT}" y1="{y:.1f}" y2="{y:.1f}"/>'
-                     f'<text x="{LEFT - 6}" y="{y + 4:.1f}" text-anchor="end">{short(tick)}</text>')
+        parts.append(
+            f'<line class="grid" x1="{LEFT}" x2="{WIDTH - RIGHT}" y1="{y:.1f}" y2="{y:.1f}"/>'
+            f'<text x="{LEFT - 6}" y="{y + 4:.1f}" text-anchor="end">{short(tick)}</text>'
+        )
     for tick in x_ticks or ticks(x0, x1):
-        parts.append(f'<text x="{at(tick, y0)[0]:.1f}" y="{HEIGHT - BOTTOM + 16}" text-anchor="middle">{short(tick)}</text>')
-    parts.append(f'<text x="{(LEFT + WIDTH - RIGHT) / 2}" y="{HEIGHT - 6}" text-anchor="middle">{html.escape(x_label)}</text>')
+        parts.append(
+            f'<text x="{at(tick, y0)[0]:.1f}" y="{HEIGHT - BOTTOM + 16}" text-anchor="middle">{short(tick)}</text>'
+        )
+    parts.append(
+        f'<text x="{(LEFT + WIDTH - RIGHT) / 2}" y="{HEIGHT - 6}" text-anchor="middle">{html.escape(x_label)}</text>'
+    )
     if ideal:
         parts.append(f'<path class="ideal" d="{path(ideal)}"><title>ideal</title></path>')
     for row, (name, style, points) in enumerate(curves):
         colour = f"var(--c{style % COLOURS})"
-        parts.append(f'<path style="stroke:{colour};stroke-dasharray:{DASHES[style // COLOURS % len(DASHES)]}" d="{path(points)}">'
-                     f"<title>{html.escape(name)}</title></path>")
-        parts.append(f'<text x="{WIDTH - RIGHT}" y="{TOP + 12 + 14 * row}" text-anchor="end" style="fill:{colour}">'
-                     f"{html.escape(name)}</text>")
+        parts.append(
+            f'<path style="stroke:{colour};stroke-dasharray:{DASHES[style // COLOURS % len(DASHES)]}" d="{path(points)}">'
+            f"<title>{html.escape(name)}</title></path>"
+        )
+        parts.append(
+            f'<text x="{WIDTH - RIGHT}" y="{TOP + 12 + 14 * row}" text-anchor="end" style="fill:{colour}">'
+            f"{html.escape(name)}</text>"
+        )
         if x_ticks:
-            parts += ['<circle cx="{:.1f}" cy="{:.1f}" r="3.5" style="fill:{}"><title>{} at {}</title></circle>'.format(
-                *at(x, y), colour, short(y), short(x)) for x, y in points]
+            parts += [
+                '<circle cx="{:.1f}" cy="{:.1f}" r="3.5" style="fill:{}"><title>{} at {}</title></circle>'.format(
+                    *at(x, y), colour, short(y), short(x)
+                )
+                for x, y in points
+            ]
     return "\n".join([*parts, "</svg>"])
 
 
-COLUMNS = {"mode": "{mode}", "nodes": "{replicas}", "runs": "{runs}", "s to target": "{time_to_target:.3f}", "speed-up": "{speed_up:.2f}",
-           "updates/s": "{updates_per_second:.0f}", "s in all": "{seconds:.2f}", "epochs": "{epochs:.2f}",
-           "test loss": "{test_loss:.5f}", "accuracy": "{test_accuracy:.2%}"}
+COLUMNS = {
+    "mode": "{mode}",
+    "nodes": "{replicas}",
+    "runs": "{runs}",
+    "s to target": "{time_to_target:.3f}",
+    "speed-up": "{speed_up:.2f}",
+    "updates/s": "{updates_per_second:.0f}",
+    "s in all": "{seconds:.2f}",
+    "epochs": "{epochs:.2f}",
+    "test loss": "{test_loss:.5f}",
+    "accuracy": "{test_accuracy:.2%}",
+}
 
 
 def cells(row):
@@ -171,17 +230,32 @@ def page(options, runs, rows, target, failures):
     counts = sorted({row["replicas"] for row in rows})
 
     def nodes_chart(title, key, **more):
-        curves = [(mode, index, [(row["replicas"], row[key]) for row in rows if row["mode"] == mode]) for index, mode in enumerate(modes)]
+        curves = [
+            (mode, index, [(row["replicas"], row[key]) for row in rows if row["mode"] == mode])
+            for index, mode in enumerate(modes)
+        ]
         return chart(title, "nodes", curves, x_ticks=counts, **more)
 
-    curves = [(f"{run['mode']} {run['replicas']}", counts.index(run["replicas"]) + COLOURS * modes.index(run["mode"]), run["curve"])
-              for run in runs if run["run"] == 1]
-    charts = [chart("Test loss over time", "seconds", curves),
-              nodes_chart(f"Seconds to test loss {target:.5f}", "time_to_target"),
-              nodes_chart("Speed-up to the same loss (dotted: ideal)", "speed_up",
-                          ideal=[(count, count) for count in counts] if len(counts) > 1 else ()),
-              nodes_chart("Updates a second, all nodes", "updates_per_second")]
-    head = "".join(f"<th scope=\"col\">{html.escape(name)}</th>" for name in COLUMNS)
+    curves = [
+        (
+            f"{run['mode']} {run['replicas']}",
+            counts.index(run["replicas"]) + COLOURS * modes.index(run["mode"]),
+            run["curve"],
+        )
+        for run in runs
+        if run["run"] == 1
+    ]
+    charts = [
+        chart("Test loss over time", "seconds", curves),
+        nodes_chart(f"Seconds to test loss {target:.5f}", "time_to_target"),
+        nodes_chart(
+            "Speed-up to the same loss (dotted: ideal)",
+            "speed_up",
+            ideal=[(count, count) for count in counts] if len(counts) > 1 else (),
+        ),
+        nodes_chart("Updates a second, all nodes", "updates_per_second"),
+    ]
+    head = "".join(f'<th scope="col">{html.escape(name)}</th>' for name in COLUMNS)
     body = "\n".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in cells(row)) + "</tr>" for row in rows)
     said = "".join(f"<p><strong>{html.escape(failure)}</strong></p>\n" for failure in failures)
     said_more = "; " + " ".join(options.more) if options.more else ""
@@ -196,16 +270,21 @@ def page(options, runs, rows, target, failures):
 </head>
 <body>
 <h1>A sweep over nodes and modes</h1>
-<p class="soft">{html.escape(f"{options.named_train}, test {options.named_test}; each node: {options.threads} "
-                             f"{'thread' if options.threads == 1 else 'threads'}, {rate}; {options.epochs} epochs, evaluated "
-                             f"each {options.loss_interval}; {os.cpu_count()} cores in all{said_more}")}</p>
+<p class="soft">{
+        html.escape(
+            f"{options.named_train}, test {options.named_test}; each node: {options.threads} "
+            f"{'thread' if options.threads == 1 else 'threads'}, {rate}; {options.epochs} epochs, evaluated "
+            f"each {options.loss_interval}; {os.cpu_count()} cores in all{said_more}"
+        )
+    }</p>
 {said}<div class="charts">
 {chr(10).join(charts)}
 </div>
 <div class="table"><table><thead><tr>{head}</tr></thead><tbody>
 {body}
 </tbody></table></div>
-<p class="soft">Medians of the runs. The target is a test loss of {target:.5f}. A speed-up is the time of the fewest nodes of
+<p class="soft">Medians of the runs. The target is a test loss of {
+        target:.5f}. A speed-up is the time of the fewest nodes of
 that mode, times their number, over the time of these.</p>
 </body>
 </html>
@@ -222,9 +301,17 @@ def numbers(text):
 
 
 def parse_arguments():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0], formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__.split("\n\n")[0], formatter_class=argparse.ArgumentDefaultsHelpFormatter
+    )
     parser.add_argument("--replicas", type=numbers, default="1,2,4,8", help="numbers of nodes")
-    parser.add_argument("--mode", choices=["async", "sync", "async,sync", "sync,async"], default="async", metavar="async,sync", help="one or both")
+    parser.add_argument(
+        "--mode",
+        choices=["async", "sync", "async,sync", "sync,async"],
+        default="async",
+        metavar="async,sync",
+        help="one or both",
+    )
     parser.add_argument("--runs", type=int, default=1, help="of each; figures are medians")
     parser.add_argument("--rate", default="20000", help="updates a second of each node, or none")
     parser.add_argument("--epochs", default="3", help="over all nodes together")
@@ -264,11 +351,18 @@ def main():
     with tempfile.TemporaryDirectory(prefix="hogwild-sweep-") as scratch:
         options.train = cached(options, options.train, "train", scratch)
         options.test = cached(options, options.test, "test", scratch)
-        for number, mode, replicas in itertools.product(range(1, options.runs + 1), options.mode.split(","), options.replicas):
+        for number, mode, replicas in itertools.product(
+            range(1, options.runs + 1), options.mode.split(","), options.replicas
+        ):
             name = f"{mode}, {replicas} node{'' if replicas == 1 else 's'}, run {number}"
             try:
                 runs.append(measure(options, mode, replicas, number))
-                print("{}: {seconds:.2f} s, {updates_per_second:.0f} updates/s, test loss {test_loss}".format(name, **runs[-1]), flush=True)
+                print(
+                    "{}: {seconds:.2f} s, {updates_per_second:.0f} updates/s, test loss {test_loss}".format(
+                        name, **runs[-1]
+                    ),
+                    flush=True,
+                )
             except Failure as failure:
                 failures.append(f"{name}: {failure}")
                 print(failures[-1], file=sys.stderr, flush=True)

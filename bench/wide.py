@@ -8,6 +8,7 @@ Each row has so many different features of ids up to FEATURES, and norm 1. How o
 no cache helps against. Two features in five lean to a class, and come there four times as often as in the other; one label
 in twenty-five is the other way round.
 """
+
 import argparse
 import math
 import random

@@ -10,17 +10,22 @@ import hashlib
 import pathlib
 import sys
 
-TYPES = {".css": "text/css; charset=utf-8", ".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8",
-         ".json": "application/json", ".svg": "image/svg+xml"}
+TYPES = {
+    ".css": "text/css; charset=utf-8",
+    ".html": "text/html; charset=utf-8",
+    ".js": "text/javascript; charset=utf-8",
+    ".json": "application/json",
+    ".svg": "image/svg+xml",
+}
 
-HEAD = '''// Made by embed.py.
+HEAD = """// Made by embed.py.
 #include "http/body.hpp"
 
 namespace hogwild::http {
 namespace {
 
 extern "C" {
-'''
+"""
 
 
 def quoted(path):
@@ -39,17 +44,37 @@ def main():
         packed.write_bytes(gzip.compress(content, 9, mtime=0))
         for form, path in [("plain", file), ("packed", packed)]:
             name = f"hogwild_asset_{number}_{form}"
-            symbols.append(f'asm(".pushsection .rodata\\n.global {name}, {name}_end\\n{name}:\\n'
-                           f'.incbin \\"{quoted(path)}\\"\\n{name}_end:\\n.byte 0\\n.popsection");')
+            symbols.append(
+                f'asm(".pushsection .rodata\\n.global {name}, {name}_end\\n{name}:\\n'
+                f'.incbin \\"{quoted(path)}\\"\\n{name}_end:\\n.byte 0\\n.popsection");'
+            )
             declarations.append(f"extern const char {name}[], {name}_end[];")
         plain, packed_name = f"hogwild_asset_{number}_plain", f"hogwild_asset_{number}_packed"
         tag = hashlib.sha256(content).hexdigest()[:16]
-        rows.append(f'    {{"{file.name}", "{TYPES[file.suffix]}", "{tag}", {{{plain}, {plain}_end}}, '
-                    f"{{{packed_name}, {packed_name}_end}}}},")
-    output.write_text("\n".join([*symbols, HEAD + "\n".join(declarations), "}", "",
-                                 "const EmbeddedFile kFiles[] = {", *rows, "};", "", "}  // namespace", "",
-                                 "std::span<const EmbeddedFile> embedded_files() { return kFiles; }", "",
-                                 "}  // namespace hogwild::http", ""]))
+        rows.append(
+            f'    {{"{file.name}", "{TYPES[file.suffix]}", "{tag}", {{{plain}, {plain}_end}}, '
+            f"{{{packed_name}, {packed_name}_end}}}},"
+        )
+    output.write_text(
+        "\n".join(
+            [
+                *symbols,
+                HEAD + "\n".join(declarations),
+                "}",
+                "",
+                "const EmbeddedFile kFiles[] = {",
+                *rows,
+                "};",
+                "",
+                "}  // namespace",
+                "",
+                "std::span<const EmbeddedFile> embedded_files() { return kFiles; }",
+                "",
+                "}  // namespace hogwild::http",
+                "",
+            ]
+        )
+    )
 
 
 main()

@@ -36,7 +36,9 @@ def _mix(bits):
 def _repeated(X, labels, weights):
     """Each row as often as its weight, sorted by a hash: neither whole weights nor the order then change the model."""
     entries = _mix((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
-    hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _mix(labels.view(np.uint32).astype(np.uint64))
+    hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _mix(
+        labels.view(np.uint32).astype(np.uint64)
+    )
     order = hashes.argsort()
     rows = order.repeat(weights[order].astype(int))
     return X[rows], labels[rows], np.ones(len(rows))
@@ -80,7 +82,11 @@ class _LinearModel(BaseEstimator):
 
     def _epochs(self, default=None):
         """The passes of a fit. None lets the program choose."""
-        return default if self.max_iter is None or (self.tol is not None and self.max_iter >= _MOST_PASSES) else self.max_iter
+        return (
+            default
+            if self.max_iter is None or (self.tol is not None and self.max_iter >= _MOST_PASSES)
+            else self.max_iter
+        )
 
     def _run(self, X, labels, weights, alphas, epochs, start=None, options=(), folds=None):
         """Trains on checked rows, whose labels are numbers. Returns the report."""
@@ -257,7 +263,9 @@ class HogwildClassifierCV(_LinearClassifier):
             search = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)["search"]
             self.scores_ = np.array([setting["accuracies"] for setting in search["settings"]])
         else:  # the program knows only its own folds
-            shared = {name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")}
+            shared = {
+                name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")
+            }
             one = HogwildClassifier(**shared).set_params(max_iter=epochs)
             grid = GridSearchCV(one, {"alpha": self.alphas}, cv=self.cv, refit=False, error_score="raise")
             results = grid.fit(X, y, sample_weight=sample_weight).cv_results_

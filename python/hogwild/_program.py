@@ -20,7 +20,13 @@ def write_rows(file, rows, labels, weights):
     """Writes rows in canonical CSR form. The arrays are copied only if their types differ from the file's."""
     weights = weights if np.any(weights != 1) else []
     file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<3Q", rows.shape[0], rows.nnz, len(weights) > 0))
-    for numbers, kind in (rows.indptr, "<u8"), (rows.indices, "<u4"), (rows.data, "<f4"), (labels, "<f4"), (weights, "<f4"):
+    for numbers, kind in (
+        (rows.indptr, "<u8"),
+        (rows.indices, "<u4"),
+        (rows.data, "<f4"),
+        (labels, "<f4"),
+        (weights, "<f4"),
+    ):
         file.write(np.ascontiguousarray(numbers, kind))
     file.flush()
 
@@ -64,7 +70,9 @@ def _run(arguments, verbose=False, **options):
         raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
     environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
     output = ""
-    with Popen([program, *arguments], env=environment, stdout=PIPE, stderr=STDOUT, text=True, errors="replace", **options) as process:
+    with Popen(
+        [program, *arguments], env=environment, stdout=PIPE, stderr=STDOUT, text=True, errors="replace", **options
+    ) as process:
         try:
             for line in process.stdout:
                 output += line
@@ -74,7 +82,9 @@ def _run(arguments, verbose=False, **options):
         finally:
             process.terminate()  # after Ctrl-C
     if process.returncode != 0:
-        raise (ValueError if process.returncode in (2, 3) else RuntimeError)(output.strip() or f"exit code {process.returncode}")
+        raise (ValueError if process.returncode in (2, 3) else RuntimeError)(
+            output.strip() or f"exit code {process.returncode}"
+        )
 
 
 def check_model(path):

@@ -14,8 +14,12 @@ def made_rows(count, seed, share):
     lines = []
     for _ in range(count):
         is_positive = draw.random() < share
-        ids = {draw.randrange(1, 11) + (10 if draw.random() < 0.3 else 0) if is_positive and draw.random() < 0.8
-               else draw.randrange(11, 31) for _ in range(4)}
+        ids = {
+            draw.randrange(1, 11) + (10 if draw.random() < 0.3 else 0)
+            if is_positive and draw.random() < 0.8
+            else draw.randrange(11, 31)
+            for _ in range(4)
+        }
         ids |= {31 + draw.randrange(90) for _ in range(6)}
         lines.append(("1" if is_positive else "-1") + "".join(f" {i}:0.35" for i in sorted(ids)) + "\n")
     return "".join(lines)
@@ -34,7 +38,9 @@ class Measures(SwarmTest):
     def predict(self, form, model="m"):
         """The predicted labels, the score or the probability of the positive class in each row, and the measures."""
         report = self.directory / "predicted.json"
-        lines = hogwild("predict", "--model", self.directory / model, "--data", self.test, "--report", report, form).stdout.splitlines()
+        lines = hogwild(
+            "predict", "--model", self.directory / model, "--data", self.test, "--report", report, form
+        ).stdout.splitlines()
         labels, numbers = zip(*((int(words[0]), float(words[1].removeprefix("1:"))) for words in map(str.split, lines)))
         return labels, numbers, json.loads(report.read_text())["measures"]
 
@@ -55,33 +61,41 @@ class Measures(SwarmTest):
             self.skipTest("scikit-learn is not here")
         self.assertEqual(measures["confusion"], metrics.confusion_matrix(self.labels, said).tolist())
         self.assertGreater(measures["recall"], 0)
-        for name, value in [("precision", metrics.precision_score(self.labels, said)),
-                            ("recall", metrics.recall_score(self.labels, said)),
-                            ("f1", metrics.f1_score(self.labels, said)),
-                            ("macro_f1", metrics.f1_score(self.labels, said, average="macro")),
-                            ("balanced_accuracy", metrics.balanced_accuracy_score(self.labels, said)),
-                            ("majority_accuracy", self.labels.count(-1) / 2000),
-                            ("roc_auc", metrics.roc_auc_score(self.labels, scores)),
-                            ("log_loss", metrics.log_loss(self.labels, probabilities))]:
+        for name, value in [
+            ("precision", metrics.precision_score(self.labels, said)),
+            ("recall", metrics.recall_score(self.labels, said)),
+            ("f1", metrics.f1_score(self.labels, said)),
+            ("macro_f1", metrics.f1_score(self.labels, said, average="macro")),
+            ("balanced_accuracy", metrics.balanced_accuracy_score(self.labels, said)),
+            ("majority_accuracy", self.labels.count(-1) / 2000),
+            ("roc_auc", metrics.roc_auc_score(self.labels, scores)),
+            ("log_loss", metrics.log_loss(self.labels, probabilities)),
+        ]:
             self.assertAlmostEqual(measures[name], value, places=7, msg=name)
 
     def test_a_hinge_model_gets_probabilities_from_rows_that_it_never_saw(self):
         self.assertIsNone(self.fit()["measures"]["log_loss"])
         for model in ["m", "m.bin"]:
             facts = self.fit("--probabilities", model=model)
-        self.assertEqual((facts["rows"], facts["calibration_rows"], facts["updates"]), (8000, 800, round(facts["epochs"]) * 7200))
+        self.assertEqual(
+            (facts["rows"], facts["calibration_rows"], facts["updates"]), (8000, 800, round(facts["epochs"]) * 7200)
+        )
         _, probabilities, measures = self.predict("--probabilities")
         self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, facts["measures"]))
         self.assertAlmostEqual(measures["log_loss"], self.log_loss(probabilities), places=6)
         share = self.labels.count(1) / 2000
-        self.assertLess(measures["log_loss"], 0.8 * self.log_loss([share] * 2000))  # 1 / (1 + e^-score) is worse than that
+        self.assertLess(
+            measures["log_loss"], 0.8 * self.log_loss([share] * 2000)
+        )  # 1 / (1 + e^-score) is worse than that
         self.assertAlmostEqual(statistics.mean(probabilities), share, delta=0.02)
 
     def test_nodes_hold_one_calibrated_model(self):
         arguments = [*self.data, "--epochs", 5, "--on-finish", "serve"]
-        nodes = self.start_together([*arguments, "--probabilities"], arguments)  # the second one takes the run's setting
+        nodes = self.start_together(
+            [*arguments, "--probabilities"], arguments
+        )  # the second one takes the run's setting
         result, _ = (node.await_finished()["result"] for node in nodes)
-        answer, = {node.text("/v1/predict?probabilities", "POST", made_rows(50, 3, 0.5)) for node in nodes}
+        (answer,) = {node.text("/v1/predict?probabilities", "POST", made_rows(50, 3, 0.5)) for node in nodes}
         self.assertRegex(answer, r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z")
         for node in nodes:
             node.signal(SIGTERM)

@@ -10,8 +10,24 @@ import subprocess
 import sys
 from array import array
 
-from support import (ANY_PORTS, AT_ONCE, HOGWILD, REPOSITORY, SIGHUP, SIGINT, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, hogwild,
-                   needs_root, shell, synthetic_rows, wait_until)
+from support import (
+    ANY_PORTS,
+    AT_ONCE,
+    HOGWILD,
+    REPOSITORY,
+    SIGHUP,
+    SIGINT,
+    SIGTERM,
+    TEST,
+    TRAIN,
+    SwarmTest,
+    clean_environment,
+    hogwild,
+    needs_root,
+    shell,
+    synthetic_rows,
+    wait_until,
+)
 from support.terminal import Terminal
 
 signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
@@ -27,7 +43,11 @@ class Endings(SwarmTest):
     def test_a_signal_ends_each_command_and_leaves_no_file(self):
         hogwild("train", self.data, "--model", self.model, "--epochs", 1)
         for number in [SIGINT, SIGTERM, SIGHUP]:
-            for command in ["predict --model model --data - --output labels", "data convert - c.svm.gz", "train - --model m"]:
+            for command in [
+                "predict --model model --data - --output labels",
+                "data convert - c.svm.gz",
+                "train - --model m",
+            ]:
                 process = self.spawn(*command.split(), cwd=self.directory)
                 print(2 * ROWS, file=process.stdin, flush=True)  # more than a pipe holds: it reads
                 process.send_signal(number)
@@ -35,8 +55,11 @@ class Endings(SwarmTest):
         self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
 
     def test_ctrl_c_keeps_the_model_so_far_and_says_what_is_saved(self):
-        for arguments, said in [(["train", "-", "--model", self.model], "nothing was saved"), (self.endless, "the model was not saved"),
-                                ([*self.endless, "--model", self.model], f"{self.model} has the model so far")]:
+        for arguments, said in [
+            (["train", "-", "--model", self.model], "nothing was saved"),
+            (self.endless, "the model was not saved"),
+            ([*self.endless, "--model", self.model], f"{self.model} has the model so far"),
+        ]:
             process = self.spawn(*arguments)
             if "-" in arguments:
                 process.stdin.write(2 * ROWS)  # more than a pipe holds: it reads
@@ -49,8 +72,12 @@ class Endings(SwarmTest):
     @needs_root
     def test_the_first_process_of_a_container_can_be_stopped(self):
         for number in [SIGINT, SIGTERM]:
-            with subprocess.Popen(["unshare", "--pid", "--kill-child", HOGWILD, *self.endless], stdout=subprocess.PIPE,
-                                  stderr=subprocess.DEVNULL, env=clean_environment()) as outer:
+            with subprocess.Popen(
+                ["unshare", "--pid", "--kill-child", HOGWILD, *self.endless],
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                env=clean_environment(),
+            ) as outer:
                 outer.stdout.readline()  # it trains
                 os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
                 self.assertEqual(outer.wait(AT_ONCE), 128 + number)
@@ -58,8 +85,12 @@ class Endings(SwarmTest):
     def test_ends_with_its_parent_if_asked(self):
         for command in [["train"], ["node", *ANY_PORTS]]:
             words = [HOGWILD, *command, "--train", TEST, "--max-time", "60s", "--exit-with-parent"]
-            with subprocess.Popen(["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *words], stdout=subprocess.PIPE,
-                                  env=clean_environment(), cwd=self.directory) as parent:
+            with subprocess.Popen(
+                ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *words],
+                stdout=subprocess.PIPE,
+                env=clean_environment(),
+                cwd=self.directory,
+            ) as parent:
                 process = pathlib.Path(f"/proc/{int(parent.stdout.readline())}")
                 wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "it is past its start")
                 self.assertTrue(process.exists(), "it ended before its parent")
@@ -85,13 +116,18 @@ class Reading(SwarmTest):
         slowly = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
         with Terminal(["sh", "-c", f"{slowly} >/dev/null"]) as terminal:
             self.assertEqual(terminal.end(), 0)
-            self.assertRegex(terminal.read(), r"\rloading: 0\.00 GB, 0\.0 million rows, 0\.0\d GB/s\x1b\[K(?s:.*)\r\x1b\[K$")
+            self.assertRegex(
+                terminal.read(), r"\rloading: 0\.00 GB, 0\.0 million rows, 0\.0\d GB/s\x1b\[K(?s:.*)\r\x1b\[K$"
+            )
         self.assertRegex(shell(f"{slowly} 2>&1"), r"\Aname .*\nrows 3000\n")
 
     def test_training_takes_the_memory_that_is_stated_and_not_much_less(self):
         """The refusal of what does not fit stands on this figure: docs/data.md, "Memory"."""
         features = 1_000_000
-        rows = self.write("rows.svm", [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)])
+        rows = self.write(
+            "rows.svm",
+            [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)],
+        )
         held_by_rows = features * (8 + 8 + 8)  # each feature comes once: an entry, its number, its mean square
         program = 50 << 20  # and what the allocator holds
         # A process counts the memory that its parent had at the start, so the parent is a small one.
@@ -110,14 +146,22 @@ class Reading(SwarmTest):
             features.extend(int(entry.split(":")[0]) - 1 for entry in entries)
             values.extend(float(entry.split(":")[1]) for entry in entries)
             starts.append(len(features))
-        content = b"".join([b"\x89HWR\r\n\x1a\n", struct.pack("<3Q", len(labels), len(values), 0), starts, features, values, labels])
+        content = b"".join(
+            [b"\x89HWR\r\n\x1a\n", struct.pack("<3Q", len(labels), len(values), 0), starts, features, values, labels]
+        )
         text, binary, model = self.write("t.svm", lines), self.write("t.csr", content), self.directory / "m"
         training = ["--seed", 1, "--threads", 1, "--epochs", 2, "--model"]
         hogwild("train", text, "--test", text, *training, model)
         with open(os.memfd_create("rows"), "w+b", 0) as rows:
             rows.write(content)
             source = f"/dev/fd/{rows.fileno()}"
-            self.assertEqual(hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()]).stdout, model.read_text())
+            self.assertEqual(
+                hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()]).stdout,
+                model.read_text(),
+            )
         self.assertEqual(*(hogwild("predict", "--model", model, "--data", data).stdout for data in (text, binary)))
         self.assertEqual(*(hogwild("data", "info", data).stdout.split("\n")[1:] for data in (text, binary)))
-        self.assertIn(b"must be the only DATA, in a regular, unpacked file", hogwild("train", "-", input=content, text=False, code=3).stderr)
+        self.assertIn(
+            b"must be the only DATA, in a regular, unpacked file",
+            hogwild("train", "-", input=content, text=False, code=3).stderr,
+        )

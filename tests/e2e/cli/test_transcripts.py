@@ -39,8 +39,17 @@ def content_of(lines, form):
 
 
 def check(test, command, lines):
-    ended = subprocess.run(command, shell=True, cwd=test.directory, env=clean_environment(), stdin=subprocess.DEVNULL,
-                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_SECONDS, check=False)
+    ended = subprocess.run(
+        command,
+        shell=True,
+        cwd=test.directory,
+        env=clean_environment(),
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=LIMIT_SECONDS,
+        check=False,
+    )
     lines = [line for line in lines if line]
     code = int(lines.pop()[1:-1]) if lines and re.fullmatch(r"\[\d+\]", lines[-1]) else 0
     printed = ended.stdout.decode(errors="replace")

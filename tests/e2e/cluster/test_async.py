@@ -26,15 +26,23 @@ class Undisturbed(SwarmTest):
         self.assertGreaterEqual(report["result"]["updates"], 5 * 20000)
         self.assertEqual(report["result"]["stop_reason"], "epochs")
         self.assertEqual({node["name"] for node in report["nodes"]}, {node.name for node in nodes})
-        self.assertEqual([report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]], [5, None, True, 1e-4])
+        self.assertEqual(
+            [report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]], [5, None, True, 1e-4]
+        )
         for node in nodes:
             self.assertEqual(sorted(os.listdir(node.out)), FILES)
-            validation, training, weights = ((node.out / f"{name}.csv").read_text().splitlines() for name in ["val_stats", "train_stats", "weights"])
-            self.assertEqual([validation[0], training[0], weights[0]],
-                             ["t_seconds,updates,loss,accuracy", "t_seconds,updates,loss,accuracy,batch", "id,weight"])
+            validation, training, weights = (
+                (node.out / f"{name}.csv").read_text().splitlines() for name in ["val_stats", "train_stats", "weights"]
+            )
+            self.assertEqual(
+                [validation[0], training[0], weights[0]],
+                ["t_seconds,updates,loss,accuracy", "t_seconds,updates,loss,accuracy,batch", "id,weight"],
+            )
             self.assertLessEqual({"run", "settings", "result", "nodes", "members", "links"}, set(node.report()))
             result = node.report()["result"]
-            self.assertAlmostEqual(float(validation[1 + result["best_row"]].split(",")[3]), result["test_accuracy"], places=6)
+            self.assertAlmostEqual(
+                float(validation[1 + result["best_row"]].split(",")[3]), result["test_accuracy"], places=6
+            )
             self.assertNotRegex(pathlib.Path(f"{node.out}.log").read_bytes(), b"[\r\x1b]", "a file got a live line")
             page = (node.out / "report.html").read_text()
             self.assertGreaterEqual(page.count("<svg "), 2)
@@ -42,8 +50,10 @@ class Undisturbed(SwarmTest):
 
     def test_one_thread_with_a_seed_repeats_bit_for_bit_under_any_name(self):
         for more in [], ["--epochs", 7, "--broadcast-interval", "200i"], ["--epochs", 3, "--split"]:
-            nodes = [self.start(name, *DATA, "--threads", 1, "--loss-interval", "60s", "--seed", seed, *more)
-                     for name, seed in [("a", 3), ("b", 3), ("c", 4)]]
+            nodes = [
+                self.start(name, *DATA, "--threads", 1, "--loss-interval", "60s", "--seed", seed, *more)
+                for name, seed in [("a", 3), ("b", 3), ("c", 4)]
+            ]
             for node in nodes:
                 node.assert_ends()
             first, second, other = ((node.out / "model.bin").read_bytes() for node in nodes)
@@ -71,7 +81,9 @@ class Undisturbed(SwarmTest):
         self.assertFalse(idle.out.exists())
 
     def test_updates_stop_a_run_whose_interval_is_longer_than_a_node_may_run_ahead(self):
-        result = self.assert_same_result(self.start_swarm(2, "--updates", 60000, "--broadcast-interval", "100000i"))["result"]
+        result = self.assert_same_result(self.start_swarm(2, "--updates", 60000, "--broadcast-interval", "100000i"))[
+            "result"
+        ]
         self.assertEqual(result["stop_reason"], "updates")
         self.assertGreaterEqual(result["updates"], 60000)
 
@@ -79,7 +91,9 @@ class Undisturbed(SwarmTest):
         plain = self.write("t.svm", synthetic_rows(2000, "test"))
         packed = self.write("t.svm.gz", gzip.compress(plain.read_bytes()))
         forms = [(plain, packed), (packed, TEST), (TEST, plain)]
-        self.assert_same_result(self.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in forms)))
+        self.assert_same_result(
+            self.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in forms))
+        )
 
     def test_the_cluster_logs_each_join_and_death_once_at_the_default_level(self):
         first, second, third = self.start_swarm(3, "--mode", "idle", data=())
@@ -90,7 +104,10 @@ class Undisturbed(SwarmTest):
         third.await_members(dead=1)
         second.await_log("event=member_failed name=node-1")
         logged = [re.findall(r"event=(member_\w+) name=(\S+)", node.log) for node in (first, second, third)]
-        self.assertEqual(list(map(sorted, logged)), [[("member_joined", "node-2"), ("member_joined", "node-3")], [("member_failed", "node-1")], []])
+        self.assertEqual(
+            list(map(sorted, logged)),
+            [[("member_joined", "node-2"), ("member_joined", "node-3")], [("member_failed", "node-1")], []],
+        )
 
     def test_logs_hold_what_the_level_let_through_and_all(self):
         nodes = self.start_swarm(2, "--epochs", 2, "--log-level", 0)
@@ -100,8 +117,11 @@ class Undisturbed(SwarmTest):
         self.assertIn("event=evaluation", everything)
         self.assertIn("event=member_joined", everything)
         # The rate of an evaluation is what was made since the one before.
-        points = [[float(re.search(rf" {name}=(\S+)", line)[1]) for name in ["t_seconds", "updates", "updates_per_second"]]
-                  for line in everything.splitlines() if "event=evaluation" in line]
+        points = [
+            [float(re.search(rf" {name}=(\S+)", line)[1]) for name in ["t_seconds", "updates", "updates_per_second"]]
+            for line in everything.splitlines()
+            if "event=evaluation" in line
+        ]
         for (t, updates, _), (later, more, rate) in zip([[0, 0, 0], *points], points):
             self.assertAlmostEqual(rate * (later - t), more - updates, delta=1)
         measures = re.search("event=result_measures .*", everything)[0]
@@ -143,6 +163,8 @@ class Disturbed(SwarmTest):
         self.launch("other", "--join", first.gossip, "--lambda", 0.25).assert_ends(4, "0.25 here and 1e-04")
         self.launch("first", "--join", first.gossip).assert_ends(4)
         for seed in [first.gossip, "127.0.0.1:9"]:
-            self.launch("stranger", "--train", TRAIN, "--cluster", "other", "--join", seed, "--join-timeout", "1s").assert_ends(4)
+            self.launch(
+                "stranger", "--train", TRAIN, "--cluster", "other", "--join", seed, "--join-timeout", "1s"
+            ).assert_ends(4)
         first.stop_run()
         self.assert_same_result([first])

@@ -8,7 +8,16 @@ import shutil
 from support import IDLE, SIGTERM, TEST, SwarmTest, cache, synthetic_rows, wait_until
 
 ROWS = 8000
-TRAINING = ["--train", cache(f"synth:rcv1?n={ROWS}&part=train", "checkpoint.hwd"), "--test", TEST, "--rate", 8000, "--log-level", 3]
+TRAINING = [
+    "--train",
+    cache(f"synth:rcv1?n={ROWS}&part=train", "checkpoint.hwd"),
+    "--test",
+    TEST,
+    "--rate",
+    8000,
+    "--log-level",
+    3,
+]
 SLOW = [*TRAINING, "--updates", 10**9, "--checkpoint-interval", "200ms"]
 RESUMED = r"event=run_resumed from=(\w+) run=(\w+) updates=(\d+) digest=(\w+)"
 
@@ -21,7 +30,10 @@ class Checkpoint(SwarmTest):
     def power_cut(self, mode):
         first = self.begin("a", *SLOW, "--mode", mode, "--expect", 2)
         before = [first, self.begin("b", *SLOW, "--mode", mode, "--expect", 2, "--join", first.gossip)]
-        saved = max(node.await_status(lambda s: (s["checkpoint"]["updates"] or 0) > ROWS, "saved")["checkpoint"]["updates"] for node in before)
+        saved = max(
+            node.await_status(lambda s: (s["checkpoint"]["updates"] or 0) > ROWS, "saved")["checkpoint"]["updates"]
+            for node in before
+        )
         run_id = first.status()["run"]["id"]
         rows = len(first.json("/v1/training/history")["points"])
         self.kill_nodes()
@@ -30,7 +42,9 @@ class Checkpoint(SwarmTest):
         first = self.begin("a", *TRAINING, "--mode", mode, "--epochs", 6)
         nodes = [first, self.begin("b", "--join", first.gossip, "--rate", 8000, "--epochs", 6)]
         # The other one may have saved less, and take its state.
-        resumer = wait_until(lambda: next((node for node in nodes if re.search(RESUMED, node.log)), None), "a node resumes")
+        resumer = wait_until(
+            lambda: next((node for node in nodes if re.search(RESUMED, node.log)), None), "a node resumes"
+        )
         from_run, new_run, updates, _ = resumer.await_log(RESUMED).groups()
         self.assertEqual(from_run, run_id)
         self.assertNotEqual(new_run, run_id)
@@ -54,7 +68,10 @@ class Checkpoint(SwarmTest):
         first.await_own_updates()
         first.signal(SIGTERM)
         first.end()
-        self.begin("a").await_status(lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data, see --train", "it says so")
+        self.begin("a").await_status(
+            lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data, see --train",
+            "it says so",
+        )
 
     def test_so_it_is_in_rounds(self):
         self.power_cut("sync")
@@ -116,8 +133,16 @@ class Checkpoint(SwarmTest):
         node.signal(SIGTERM)
         node.end()
         assert_refused(4, "belongs to cluster tests-", *SLOW, "--cluster", "other")
-        assert_refused(4, "--state has a checkpoint of another run: --lambda is 0.001 here and 1e-04 in the run", *SLOW, "--lambda", "1e-3")
-        assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", "--train", TEST)
+        assert_refused(
+            4,
+            "--state has a checkpoint of another run: --lambda is 0.001 here and 1e-04 in the run",
+            *SLOW,
+            "--lambda",
+            "1e-3",
+        )
+        assert_refused(
+            4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", "--train", TEST
+        )
         other = self.start("other", *SLOW)  # the cluster trains another run meanwhile
         other.await_training()
         assert_refused(4, "the checkpoint in --state is of run", "--join", other.gossip)

@@ -8,7 +8,6 @@ from support.terminal import Terminal, without_controls
 
 
 class OneNode(SwarmTest):
-
     def setUp(self):
         super().setUp()
         self.node = self.start_finished()
@@ -75,7 +74,18 @@ class OneNode(SwarmTest):
 
 class OnATerminal(SwarmTest):
     def node(self, *arguments, **options):
-        command = [HOGWILD, "node", "--name", "node-1", *ANY_PORTS, "--threads", 1, "--out", self.directory / "out", *arguments]
+        command = [
+            HOGWILD,
+            "node",
+            "--name",
+            "node-1",
+            *ANY_PORTS,
+            "--threads",
+            1,
+            "--out",
+            self.directory / "out",
+            *arguments,
+        ]
         return self.enterContext(Terminal(command, **options))
 
     def interrupted(self, terminal, when):
@@ -88,11 +98,18 @@ class OnATerminal(SwarmTest):
     def test_a_node_shows_the_run_as_people_read_it(self):
         terminal = self.node(*DATA, "--rate", 20000, "--max-time", "60s", "--loss-interval", "300ms", columns=100)
         terminal.await_text(r"\x1b\[Ktraining  epoch \d+\.\d+ .*?left")
-        hogwild("stop", re.search(r"node-1  http://([\d.:]+)", without_controls(terminal.read()))[1], "--reason", "seen enough")
+        hogwild(
+            "stop",
+            re.search(r"node-1  http://([\d.:]+)", without_controls(terminal.read()))[1],
+            "--reason",
+            "seen enough",
+        )
         self.assertEqual(terminal.end(), 0)
         self.assertRegex(terminal.read(), r"accuracy +9\d\.\d\d %")
         self.assertNotIn("event=", terminal.read())
-        self.assertEqual(json.loads((self.directory / "out/report.json").read_text())["result"]["stop_reason"], "seen enough")
+        self.assertEqual(
+            json.loads((self.directory / "out/report.json").read_text())["result"]["stop_reason"], "seen enough"
+        )
 
     def test_a_node_that_is_interrupted_alone_has_the_model_so_far(self):
         screen = self.interrupted(self.node(*DATA, *ENDLESS, "--on-finish", "serve"), r"\x1b\[Ktraining  epoch")
@@ -104,7 +121,9 @@ class OnATerminal(SwarmTest):
         out.mkdir()
         self.write("out/model.liblinear", "of an earlier run")
         other = self.start("node-2", *IDLE)
-        screen = self.interrupted(self.node(*DATA, *ENDLESS, "--join", other.gossip), r"\x1b\[Ktraining  epoch.* 2 nodes")
+        screen = self.interrupted(
+            self.node(*DATA, *ENDLESS, "--join", other.gossip), r"\x1b\[Ktraining  epoch.* 2 nodes"
+        )
         self.assertRegex(screen, rf"node-1 left before the run was over.*\n.*{out}")
         self.assertEqual((out / "earlier" / "model.liblinear").read_text(), "of an earlier run")
         self.assertFalse((out / "model.liblinear").exists())

@@ -6,7 +6,12 @@ from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
 class DataTravels(SwarmTest):
     def start_donors(self, count, *more):
         """They have text files, which no joiner can make by itself."""
-        data = ["--train", self.write("train.svm", synthetic_rows(4000)), "--test", self.write("test.svm", synthetic_rows(500, "test"))]
+        data = [
+            "--train",
+            self.write("train.svm", synthetic_rows(4000)),
+            "--test",
+            self.write("test.svm", synthetic_rows(500, "test")),
+        ]
         return self.start_swarm(count, *ENDLESS, *more, data=data)
 
     def join(self, donor, *more):
@@ -31,14 +36,16 @@ class DataTravels(SwarmTest):
 
     def test_test_rows_of_a_class_that_training_never_had_travel_too(self):
         train = self.write("train.svm", [f"{i % 3} {i % 3 + 1}:1 {i % 7 + 4}:0.5\n" for i in range(4000)])
-        donor = self.start("donor", "--train", train, "--test", self.write("test.svm", "0 1:1\n1 2:1\n2 3:1\n9 1:1\n9 2:1\n"), *ENDLESS)
+        donor = self.start(
+            "donor", "--train", train, "--test", self.write("test.svm", "0 1:1\n1 2:1\n2 3:1\n9 1:1\n9 2:1\n"), *ENDLESS
+        )
         joiner = self.join(donor)
         self.finish(donor, joiner)
         measures = joiner.report()["result"]["measures"]
         self.assertEqual((measures["balanced_accuracy"], measures["majority_accuracy"]), (0.75, 0.4))
 
     def test_a_joiner_evaluates_when_its_donor_is_gone(self):
-        donor, = self.start_donors(1, "--loss-interval", "200ms")
+        (donor,) = self.start_donors(1, "--loss-interval", "200ms")
         joiner = self.join(donor)
         joiner.await_own_updates()
         donor.signal(SIGKILL)
@@ -46,21 +53,23 @@ class DataTravels(SwarmTest):
         self.finish(joiner)
 
     def test_a_joiner_with_test_data_alone_needs_those_of_the_run(self):
-        donor, = self.start_donors(1)
+        (donor,) = self.start_donors(1)
         donor.await_training()
         other = self.join(donor, "--test", self.directory / "train.svm")
         other.assert_ends(4, "the test data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
         self.finish(donor, self.join(donor, "--test", self.directory / "test.svm"))
 
     def test_a_joiner_makes_the_data_that_a_cache_was_made_from(self):
-        donor = self.start("donor", "--train", TRAIN, "--test", self.write("test.svm", synthetic_rows(500, "test")), *ENDLESS)
+        donor = self.start(
+            "donor", "--train", TRAIN, "--test", self.write("test.svm", synthetic_rows(500, "test")), *ENDLESS
+        )
         donor.await_training()
         joiner = self.join(donor)
         joiner.await_log(" event=data_loaded ")
         self.assertEqual(self.finish(donor, joiner)["settings"]["train"], "synth:rcv1?n=20000&seed=1&part=train")
 
     def test_state_keeps_the_data_for_the_next_start(self):
-        donor, = self.start_donors(1)
+        (donor,) = self.start_donors(1)
         state = self.directory / "state"
         for is_first in [True, False]:
             joiner = self.join(donor, "--state", state)

@@ -7,8 +7,25 @@ import pathlib
 import re
 import subprocess
 
-from support import (DATA, ENDLESS, HOGWILD, SIGHUP, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, clean_environment, free_port, hogwild, run,
-                   shell, synthetic_rows, wait_until)
+from support import (
+    DATA,
+    ENDLESS,
+    HOGWILD,
+    SIGHUP,
+    SIGINT,
+    SIGKILL,
+    SIGTERM,
+    TEST,
+    TRAIN,
+    SwarmTest,
+    clean_environment,
+    free_port,
+    hogwild,
+    run,
+    shell,
+    synthetic_rows,
+    wait_until,
+)
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
 
@@ -28,8 +45,14 @@ class Started:
     def __init__(self, test, words, environment):
         path = test.directory / f"screen-{len(list(test.directory.glob('screen-*')))}"
         with path.open("wb") as screen:
-            self.process = subprocess.Popen([HOGWILD, *map(str, words)], stdout=screen, stderr=subprocess.STDOUT, env=environment,
-                                            stdin=subprocess.DEVNULL, start_new_session=True)
+            self.process = subprocess.Popen(
+                [HOGWILD, *map(str, words)],
+                stdout=screen,
+                stderr=subprocess.STDOUT,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                start_new_session=True,
+            )
         self._path = path
         test.addCleanup(self.process.wait, 60)
         test.addCleanup(self.process.terminate)
@@ -46,7 +69,6 @@ class Started:
 
 
 class Local(SwarmTest):
-
     def words(self, command, *arguments, train=TRAIN, test=TEST, out="out"):
         data = [*(["--train", train] if train else []), *(["--test", test] if test else [])]
         return [command, *arguments, *data, "--out", self.directory / out]
@@ -70,7 +92,9 @@ class Local(SwarmTest):
             self.assertRegex(ended.stdout, r"accuracy +9\d\.\d\d %")
             self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 3 nodes")
             self.assertRegex(ended.stdout, ROW)
-            self.assertRegex(ended.stdout, r"time_s +epoch +updates +Mnnz/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+){7}%")
+            self.assertRegex(
+                ended.stdout, r"time_s +epoch +updates +Mnnz/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+){7}%"
+            )
             models = {(self.directory / mode / f"node-{i}" / "model.liblinear").read_bytes() for i in [1, 2, 3]}
             self.assertEqual(len(models), 1)
             for file in [model, weights]:
@@ -82,12 +106,19 @@ class Local(SwarmTest):
         self.assertNotRegex(ended.stdout, ROW)
         self.assertRegex(ended.stdout, r"accuracy +unknown without test data, see --test")
         out = self.directory / "out" / "node-1"
-        for text in [(out / "report.html").read_text(), (out / "all_logs.txt").read_text(), run("report", out).stdout,
-                     run("train", TRAIN, "--epochs", "1").stdout]:
+        for text in [
+            (out / "report.html").read_text(),
+            (out / "all_logs.txt").read_text(),
+            run("report", out).stdout,
+            run("train", TRAIN, "--epochs", "1").stdout,
+        ]:
             self.assertIn("unknown without test data", text)
 
     def test_rows_from_standard_input_reach_all_nodes(self):
-        self.assertIn("identical on all 2 nodes", self.run_to_end("async", 2, train="-", input="".join(synthetic_rows(1000))).stdout)
+        self.assertIn(
+            "identical on all 2 nodes",
+            self.run_to_end("async", 2, train="-", input="".join(synthetic_rows(1000))).stdout,
+        )
 
     def test_a_child_that_it_inherits_is_no_node(self):
         command = f"exec hogwild local async 2 --epochs 1 --out {self.directory}/out --train <(hogwild data synth synth:rcv1?n=3000)"
@@ -100,7 +131,9 @@ class Local(SwarmTest):
         first.process.send_signal(SIGINT)
         first.process.wait(60)
         self.run_to_end("async", 2, *state, "--updates", 100_000)
-        self.assertTrue(any(json.loads(file.read_text())["run"]["resumed_from"] for file in self.directory.rglob("report.json")))
+        self.assertTrue(
+            any(json.loads(file.read_text())["run"]["resumed_from"] for file in self.directory.rglob("report.json"))
+        )
 
     def test_two_runs_at_once_do_not_collide(self):
         first = self.begin("local", "async", "2", "--rate", "10000", "--max-time", "4s")
@@ -146,7 +179,9 @@ class Local(SwarmTest):
                 self.assert_nothing_is_left()
 
     def test_too_little_memory_is_told_before_anything_starts(self):
-        ended = self.run_to_end("async", "1000", train="synth:rcv1?n=1000", test="synth:rcv1?n=400000&part=test", code=1)
+        ended = self.run_to_end(
+            "async", "1000", train="synth:rcv1?n=1000", test="synth:rcv1?n=400000&part=test", code=1
+        )
         self.assertRegex(ended.stderr, r"1000 nodes with \d+ features.* available")
         self.assertNotIn("http://", ended.stdout)
 
@@ -157,11 +192,20 @@ class Local(SwarmTest):
         command = swarm.await_text(r"More nodes join with: (.*)").group(1)
         self.assertIn("--key-file '", command)
         # As a person would paste it.
-        joined = subprocess.run(["sh", "-c", f"exec {command} --out '{self.directory}/late' --threads 1"], env=clean_environment(),
-                                capture_output=True, text=True, timeout=60, stdin=subprocess.DEVNULL, check=False)
+        joined = subprocess.run(
+            ["sh", "-c", f"exec {command} --out '{self.directory}/late' --threads 1"],
+            env=clean_environment(),
+            capture_output=True,
+            text=True,
+            timeout=60,
+            stdin=subprocess.DEVNULL,
+            check=False,
+        )
         self.assertEqual(joined.returncode, 0, joined.stderr)
         self.assertEqual(swarm.end(), 0, swarm.screen)
-        models = {(self.directory / name / "model.liblinear").read_bytes() for name in ["out/node-1", "out/node-2", "late"]}
+        models = {
+            (self.directory / name / "model.liblinear").read_bytes() for name in ["out/node-1", "out/node-2", "late"]
+        }
         self.assertEqual(len(models), 1)
 
     def test_the_demo_says_how_to_kill_a_node_goes_on_without_it_and_serves_until_ctrl_c(self):
@@ -181,7 +225,6 @@ class Local(SwarmTest):
 
 
 class Watch(SwarmTest):
-
     def test_it_goes_on_with_another_node_when_the_one_that_it_follows_dies(self):
         nodes = self.start_swarm(3, "--rate", "5000", "--max-time", "6s", "--loss-interval", "500ms")
         nodes[0].await_training()
@@ -215,7 +258,9 @@ class Watch(SwarmTest):
         self.assertFalse(idle.out.exists())
 
     def test_a_model_that_only_guesses_is_named_wherever_the_result_is_shown(self):
-        rows = self.write("rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)])  # the column has no information
+        rows = self.write(
+            "rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)]
+        )  # the column has no information
         advice = "the model is no better than always predicting the largest class"
         self.assertIn(advice, run("train", rows, "--test", rows, "--epochs", 20).stdout)
         node = self.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")

@@ -11,7 +11,9 @@ class Membership(SwarmTest):
         victim.signal(SIGKILL)
         for node in [first, second]:
             node.await_members(dead=1, limit=5)
-        self.assertRegex(first.log + second.log, "event=member_(suspect|failed) name=node-3 .*(refused|nobody listens|reset)")
+        self.assertRegex(
+            first.log + second.log, "event=member_(suspect|failed) name=node-3 .*(refused|nobody listens|reset)"
+        )
         first.text(f"/v1/members/{full_id[:7]}", "DELETE", status=404)  # too few digits
         first.text(f"/v1/members/{full_id[:8]}", "DELETE")
         for node in [first, second]:
@@ -33,7 +35,9 @@ class Membership(SwarmTest):
 
     def test_members_read_well(self):
         lines = hogwild("members", self.start_idle(3)[1].http).stdout.splitlines()
-        self.assertEqual(lines[0].split(), ["name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"])
+        self.assertEqual(
+            lines[0].split(), ["name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"]
+        )
         self.assertRegex(lines[1], r"^node-1 +alive +\d+s +[-\d.]+ +127\.0\.0\.1:\d+ +:\d+ ")
         self.assertRegex(lines[2], r"^node-2 +alive +\d+s +this node ")
         self.assertRegex(lines[3], r"^node-3 ")

@@ -9,9 +9,12 @@ OTHER = HOGWILD.with_name("hogwild-other-version")  # 9.9.9
 
 @unittest.skipUnless(OTHER.exists(), "the program of another version is not built")
 class Upgrade(SwarmTest):
-
     def versions(self, node):
-        return {member["name"]: member["version"] for member in node.json("/v1/members")["members"] if member["state"] == "alive"}
+        return {
+            member["name"]: member["version"]
+            for member in node.json("/v1/members")["members"]
+            if member["state"] == "alive"
+        }
 
     def test_nodes_are_replaced_one_by_one_in_a_run_that_goes_on(self):
         train = [*DATA, *ENDLESS, "--log-level", 2]
@@ -31,7 +34,9 @@ class Upgrade(SwarmTest):
 
     def test_another_protocol_is_kept_out_and_both_sides_say_so(self):
         node = self.start("node", *IDLE)
-        other = self.start("other", *IDLE, "--join", node.gossip, "--join-timeout", "2s", program=[OTHER], env={"E2E_PROTOCOL": "99"})
+        other = self.start(
+            "other", *IDLE, "--join", node.gossip, "--join-timeout", "2s", program=[OTHER], env={"E2E_PROTOCOL": "99"}
+        )
         other.assert_ends(4, r"event=join_fails .*speaks version \d+ of the protocol, this node version 99", limit=20)
         node.await_log("event=traffic_refused .*other_version")
         self.assertEqual(node.status()["cluster"]["members"]["alive"], 1)

@@ -12,8 +12,12 @@ ROWS = synthetic_rows(9000)
 class Shard(SwarmTest):
     def start_parts(self, parts, *arguments):
         """A node for each list of rows."""
-        return self.start_together(*(["--shard", "--train", self.write(f"part-{number}.svm", rows), "--log-level", 2, *arguments]
-                                     for number, rows in enumerate(parts)))
+        return self.start_together(
+            *(
+                ["--shard", "--train", self.write(f"part-{number}.svm", rows), "--log-level", 2, *arguments]
+                for number, rows in enumerate(parts)
+            )
+        )
 
     def start_thirds(self, count, *arguments):
         return self.start_parts([ROWS[:3000], ROWS[3000:6000], ROWS[6000:]][:count], "--test", TEST, *arguments)
@@ -34,8 +38,10 @@ class Shard(SwarmTest):
         # Each row has a feature of its own, whose weight says how much the row was learned from.
         rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(3000)]
         common = ["--shard", "--loss", "logistic", "--lambda", 1e-7, "--epochs", 5]
-        nodes = self.start_together([*common, "--train", self.write("large.svm", rows[:2500]), "--rate", 3000],
-                                    [*common, "--train", self.write("small.svm", rows[2500:]), "--rate", 6000])
+        nodes = self.start_together(
+            [*common, "--train", self.write("large.svm", rows[:2500]), "--rate", 3000],
+            [*common, "--train", self.write("small.svm", rows[2500:]), "--rate", 6000],
+        )
         self.assert_same_result(nodes, accuracy=None)
         weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
         weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(3000)]
@@ -43,8 +49,16 @@ class Shard(SwarmTest):
         self.assertAlmostEqual(statistics.median(weights[2500:]) / statistics.median(weights[:2500]), 1, delta=0.3)
 
     def test_a_later_part_may_have_the_features_and_labels_that_were_declared(self):
-        first, = self.start_parts([[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]], *ENDLESS,
-                                  "--test", self.write("test.svm", "1 1:1\n2 2:1\n3 20:1\n"), "--features", 25, "--labels", "1,2,3")
+        (first,) = self.start_parts(
+            [[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]],
+            *ENDLESS,
+            "--test",
+            self.write("test.svm", "1 1:1\n2 2:1\n3 20:1\n"),
+            "--features",
+            25,
+            "--labels",
+            "1,2,3",
+        )
         first.await_training()
         rows = self.write("later.svm", [f"3 20:1 {3 + i % 7}:0.5\n" for i in range(400)])
         later = self.start("later", "--shard", "--train", rows, "--join", first.gossip)
@@ -54,31 +68,48 @@ class Shard(SwarmTest):
         report = self.assert_same_result([first, later])
         self.assertEqual((report["run"]["features"], report["run"]["labels"]), (25, 3))
         self.assertIn("nr_feature 25\n", (later.out / "model.liblinear").read_text())
-        self.launch("narrow", "--shard", "--train", rows, "--features", 5).assert_ends(3, "has feature 20, and --features is 5")
+        self.launch("narrow", "--shard", "--train", rows, "--features", 5).assert_ends(
+            3, "has feature 20, and --features is 5"
+        )
 
     def test_every_loss_is_learned_from_parts(self):
         for loss in [["--loss", "squared-hinge", "--l1", 1e-5], ["--loss", "logistic", "--lambda", "1e-5,1e-4,10"]]:
             with self.subTest(loss):
-                report = self.assert_same_result(self.start_thirds(2, "--epochs", 3, "--rate", 10000, *loss), accuracy=0.9)
+                report = self.assert_same_result(
+                    self.start_thirds(2, "--epochs", 3, "--rate", 10000, *loss), accuracy=0.9
+                )
                 self.assertEqual(report["run"]["rows"], 6000)
                 self.assertNotEqual(report["result"].get("lambda"), 10)
 
     def test_a_part_that_is_lost_is_counted_and_a_later_one_must_fit(self):
         def await_all_parts(node):
-            node.await_status(lambda s: s["training"]["node_updates_total"] and s["run"]["rows_missing"] == 0, "all parts train")
+            node.await_status(
+                lambda s: s["training"]["node_updates_total"] and s["run"]["rows_missing"] == 0, "all parts train"
+            )
 
         first, second, third = self.start_thirds(3, *ENDLESS)
         for node in [first, second, third]:
             await_all_parts(node)
         third.signal(SIGKILL)
-        self.assertEqual(first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a part is missing")["run"]["rows"], 9000)
+        self.assertEqual(
+            first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a part is missing")["run"]["rows"], 9000
+        )
         first.await_log("event=part_gone")
         self.assertIn("hogwild_rows_missing 3000", first.text("/metrics"))
 
         # Other rows than it had are welcome if they fit; these do not. A node with the whole set is no part.
-        strange = self.launch("strange", "--shard", "--train", self.write("strange.svm", "+1 999999:0.5\n-1 999999:1\n"), "--join", first.gossip)
+        strange = self.launch(
+            "strange",
+            "--shard",
+            "--train",
+            self.write("strange.svm", "+1 999999:0.5\n-1 999999:1\n"),
+            "--join",
+            first.gossip,
+        )
         strange.assert_ends(3, "feature 999999 that no part had when the run began")
-        self.launch("whole", "--train", self.write("whole.svm", ROWS), "--join", first.gossip).assert_ends(4, "expected --shard here, too")
+        self.launch("whole", "--train", self.write("whole.svm", ROWS), "--join", first.gossip).assert_ends(
+            4, "expected --shard here, too"
+        )
 
         again = self.start("node-3", "--shard", "--train", self.directory / "part-2.svm", "--join", second.gossip)
         await_all_parts(again)
@@ -87,8 +118,19 @@ class Shard(SwarmTest):
 
     def test_a_saved_run_waits_for_its_parts_unless_fewer_are_expected(self):
         def start(part, *more):
-            rows = self.write(f"part-{part}.svm", ROWS[3000 * part:3000 * (part + 1)])
-            return self.start(f"node-{part}", "--shard", "--train", rows, "--test", TEST, *ENDLESS, "--state", self.directory / f"state-{part}", *more)
+            rows = self.write(f"part-{part}.svm", ROWS[3000 * part : 3000 * (part + 1)])
+            return self.start(
+                f"node-{part}",
+                "--shard",
+                "--train",
+                rows,
+                "--test",
+                TEST,
+                *ENDLESS,
+                "--state",
+                self.directory / f"state-{part}",
+                *more,
+            )
 
         def interrupt(*nodes):
             for node in nodes:
@@ -100,19 +142,35 @@ class Shard(SwarmTest):
         first = start(0, "--expect", 2)
         interrupt(first, start(1, "--join", first.gossip))
         first = start(0)
-        status = first.await_status(lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""), "it waits")
+        status = first.await_status(
+            lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""), "it waits"
+        )
         self.assertIsNone(status["run"]["id"])
         interrupt(first, start(1, "--join", first.gossip))
 
         alone = start(0, "--expect", 1)
         alone.await_own_updates()
         alone.stop_run()
-        self.assertIn("3000 of the 6000 training rows were missing", self.assert_same_result([alone], accuracy=None)["result"]["advice"])
+        self.assertIn(
+            "3000 of the 6000 training rows were missing",
+            self.assert_same_result([alone], accuracy=None)["result"]["advice"],
+        )
 
     def test_a_saved_run_that_is_over_waits_for_no_part(self):
         def start(part, *more):
-            rows = self.write(f"part-{part}.svm", ROWS[3000 * part:3000 * (part + 1)])
-            return self.start(f"node-{part}", "--shard", "--train", rows, *ENDLESS, "--expect", 2, "--state", self.directory / f"state-{part}", *more)
+            rows = self.write(f"part-{part}.svm", ROWS[3000 * part : 3000 * (part + 1)])
+            return self.start(
+                f"node-{part}",
+                "--shard",
+                "--train",
+                rows,
+                *ENDLESS,
+                "--expect",
+                2,
+                "--state",
+                self.directory / f"state-{part}",
+                *more,
+            )
 
         first = start(0)
         second = start(1, "--join", first.gossip)
@@ -128,7 +186,9 @@ class Shard(SwarmTest):
         self.assertNotIn("missing", again.report()["result"]["advice"] or "")
 
     def test_a_part_of_classes_cannot_join_a_run_of_numbers(self):
-        first, = self.start_parts([[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared")
+        (first,) = self.start_parts([[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared")
         first.await_training()
-        later = self.launch("later", "--shard", "--train", self.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip)
+        later = self.launch(
+            "later", "--shard", "--train", self.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip
+        )
         later.assert_ends(3, "the run predicts numbers; expected its --loss here, too")

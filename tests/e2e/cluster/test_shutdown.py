@@ -10,8 +10,29 @@ import signal
 import socket
 import time
 
-from support import (ANY_PORTS, AT_ONCE, DATA, ENDLESS, FILES, HOGWILD, IDLE, REPOSITORY, SIGHUP, SIGTERM, TEST, TRAIN, SwarmTest,
-                   clean_environment, connect, control_group, enter_own_network, hogwild, shell, synthetic_rows, wait_until)
+from support import (
+    ANY_PORTS,
+    AT_ONCE,
+    DATA,
+    ENDLESS,
+    FILES,
+    HOGWILD,
+    IDLE,
+    REPOSITORY,
+    SIGHUP,
+    SIGTERM,
+    TEST,
+    TRAIN,
+    SwarmTest,
+    clean_environment,
+    connect,
+    control_group,
+    enter_own_network,
+    hogwild,
+    shell,
+    synthetic_rows,
+    wait_until,
+)
 
 signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
 
@@ -43,7 +64,11 @@ class Endings(SwarmTest):
         node.assert_ends(143, limit=AT_ONCE)
 
     def test_unusable_data_end_a_node_at_once(self):
-        for data, reason in [("/nonexistent", "No such file"), ("/dev/null", "no rows"), (self.write("bad.svm", "1 1:1\n1 1:x\n"), "bad.svm:2:5")]:
+        for data, reason in [
+            ("/nonexistent", "No such file"),
+            ("/dev/null", "no rows"),
+            (self.write("bad.svm", "1 1:1\n1 1:x\n"), "bad.svm:2:5"),
+        ]:
             self.launch("node", "--train", data).assert_ends(3, reason, limit=AT_ONCE)
 
     def test_a_port_that_is_taken_is_named(self):
@@ -73,7 +98,11 @@ class Endings(SwarmTest):
     def test_a_terminal_that_is_closed_is_a_goodbye(self):
         child, terminal = pty.fork()
         if child == 0:
-            os.execve(HOGWILD, list(map(str, [HOGWILD, "node", *ANY_PORTS, *DATA, *ENDLESS, "--out", self.directory])), clean_environment())
+            os.execve(
+                HOGWILD,
+                list(map(str, [HOGWILD, "node", *ANY_PORTS, *DATA, *ENDLESS, "--out", self.directory])),
+                clean_environment(),
+            )
         seen = b""
         while b"accuracy" not in seen:  # the head of the table of evaluations
             seen += os.read(terminal, 4096)
@@ -86,8 +115,21 @@ class Endings(SwarmTest):
     def test_a_reader_of_the_log_may_go_away_or_stall(self):
         for reader in ["goes", "stalls"]:
             out = self.directory / reader
-            process = self.spawn("node", *ANY_PORTS, *DATA, "--threads", 1, "--out", out, "--log-level", 3, "--max-time", "1s",
-                                 "--loss-interval", "1ms")
+            process = self.spawn(
+                "node",
+                *ANY_PORTS,
+                *DATA,
+                "--threads",
+                1,
+                "--out",
+                out,
+                "--log-level",
+                3,
+                "--max-time",
+                "1s",
+                "--loss-interval",
+                "1ms",
+            )
             process.stderr.readline()
             if reader == "goes":
                 process.stderr.close()
@@ -122,7 +164,9 @@ class Endings(SwarmTest):
         shell(f"mount --bind {self.write('resolv.conf', 'nameserver 127.0.0.1')} /etc/resolv.conf")
         started = time.monotonic()
         client = self.spawn("status", "seed.example")
-        node = self.start("node", "--insecure", "--gossip", "0.0.0.0:0", "--join", "a.example:1", "--join", "b.example:1")
+        node = self.start(
+            "node", "--insecure", "--gossip", "0.0.0.0:0", "--join", "a.example:1", "--join", "b.example:1"
+        )
         node.signal(SIGTERM)
         node.assert_ends(143, "event=left exit_code=143")
         self.assertLess(time.monotonic() - started, AT_ONCE)
@@ -169,8 +213,14 @@ class Machines(SwarmTest):
         train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2, "--loss-interval", "200ms"]
         first = self.start("first", *train)
         # HOGWILD may be a static program, which takes no other clock.
-        stepped = self.start("stepped", *train, "--join", first.gossip, program=[HOGWILD.with_name("hogwild-other-version")],
-                             env={"E2E_CLOCK": clock, "LD_PRELOAD": library})
+        stepped = self.start(
+            "stepped",
+            *train,
+            "--join",
+            first.gossip,
+            program=[HOGWILD.with_name("hogwild-other-version")],
+            env={"E2E_CLOCK": clock, "LD_PRELOAD": library},
+        )
         first.await_training()
         start = time.monotonic()
         clock.write_text(str(40 * 365 * 24 * 60 * 60))

@@ -17,12 +17,13 @@ def table(rows, label_of, seed):
     for row in range(rows):
         a, b, c = (draw.gauss(0, 1) for _ in range(3))
         huge = " 4:1e9" if row >= 59_990 else ""
-        lines.append(f"{label_of(a + b - c + draw.gauss(0, 0.3))} 1:{2000 + 5 * a:.3f} 2:{b:.3f} 3:{1e5 * c:.0f}{huge}\n")
+        lines.append(
+            f"{label_of(a + b - c + draw.gauss(0, 0.3))} 1:{2000 + 5 * a:.3f} 2:{b:.3f} 3:{1e5 * c:.0f}{huge}\n"
+        )
     return lines
 
 
 class Split(SwarmTest):
-
     def write(self, name, lines):
         return super().write(name, gzip.compress("".join(lines).encode(), 1) if name.endswith(".gz") else lines)
 
@@ -49,7 +50,9 @@ class Split(SwarmTest):
                 for node in others:
                     node.await_training()
                 first.signal(SIGKILL)
-                late = self.start("late", "--split", "--train", train, "--join", others[0].gossip, "--on-finish", "serve")
+                late = self.start(
+                    "late", "--split", "--train", train, "--join", others[0].gossip, "--on-finish", "serve"
+                )
                 self.assert_same_result(others, accuracy=0.9)
                 training = late.await_finished()["training"]
                 self.assertGreater(training["node_updates_total"], 0)
@@ -57,8 +60,14 @@ class Split(SwarmTest):
                 self.kill_nodes()
 
     def test_unlike_columns_give_the_model_of_one_machine(self):
-        for loss, label_of in [("squared", lambda z: round(500 + 100 * z, 2)), ("logistic", lambda z: 1 + (z > -1) + (z > 1))]:
-            text, test = self.write("table.svm", table(60_000, label_of, 1)), self.write("test.svm", table(2000, label_of, 2))
+        for loss, label_of in [
+            ("squared", lambda z: round(500 + 100 * z, 2)),
+            ("logistic", lambda z: 1 + (z > -1) + (z > 1)),
+        ]:
+            text, test = (
+                self.write("table.svm", table(60_000, label_of, 1)),
+                self.write("test.svm", table(2000, label_of, 2)),
+            )
             cache = self.directory / "table.hwd"
             hogwild("data", "convert", text, cache)
             expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
@@ -72,19 +81,28 @@ class Split(SwarmTest):
 
     def test_a_bad_row_is_named_by_its_line_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:
-            node = self.launch("one", "--split", "--train", self.write("bad.svm", [*ROWS[:15_000], bad, *ROWS[15_000:]]))
+            node = self.launch(
+                "one", "--split", "--train", self.write("bad.svm", [*ROWS[:15_000], bad, *ROWS[15_000:]])
+            )
             node.assert_ends(3, f"bad.svm:{reason}")
 
     def test_a_node_with_other_files_does_not_train(self):
-        first, = self.split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
+        (first,) = self.split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
         first.await_training()
-        for rows, code, reason in [(ROWS[:1999], 4, "differ from those of the run"), (ROWS[1999::-1], 3, "are not those of the run")]:
-            other = self.launch(f"other-{code}", "--split", "--train", self.write("other.svm", rows), "--join", first.gossip)
+        for rows, code, reason in [
+            (ROWS[:1999], 4, "differ from those of the run"),
+            (ROWS[1999::-1], 3, "are not those of the run"),
+        ]:
+            other = self.launch(
+                f"other-{code}", "--split", "--train", self.write("other.svm", rows), "--join", first.gossip
+            )
             other.assert_ends(code, reason)
 
     def test_the_later_one_of_unlike_nodes_leaves_before_the_survey_and_test_data_may_be_missing(self):
         text = self.write("right.svm", ROWS[:4000])
-        first = self.start("first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2)
+        first = self.start(
+            "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
+        )
         first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "its text is listed")
         other = self.launch("other", "--train", text, "--join", first.gossip)
         other.assert_ends(4, "expected the same --split")

@@ -11,8 +11,13 @@ class Sync(SwarmTest):
 
     def await_round(self, node, number, limit=20):
         # Rounds are counted while the founders gather, too. Those have no contributors.
-        return node.await_status(lambda s: (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"],
-                                 f"round {number}", limit)
+        return node.await_status(
+            lambda s: (
+                (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"]
+            ),
+            f"round {number}",
+            limit,
+        )
 
     def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
         nodes = self.start_sync(4, "--epochs", 5, "--on-finish", "serve")
@@ -48,13 +53,17 @@ class Sync(SwarmTest):
         status = self.await_round(nodes[0], 20)
         for _ in range(2):
             killed = status["cluster"]["coordinator"]
-            coordinator, = (node for node in nodes if node.name == killed["name"])
+            (coordinator,) = (node for node in nodes if node.name == killed["name"])
             coordinator.signal(SIGKILL)
             nodes.remove(coordinator)
-            status = nodes[0].await_status(lambda s, term=killed["term"]: (s["cluster"]["coordinator"] or killed)["term"] > term, "a new term", 6)
+            status = nodes[0].await_status(
+                lambda s, term=killed["term"]: (s["cluster"]["coordinator"] or killed)["term"] > term, "a new term", 6
+            )
             status = self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
         nodes.append(self.start("late", "--join", nodes[0].gossip))
-        nodes[-1].await_status(lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1, "member of the roster")
+        nodes[-1].await_status(
+            lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1, "member of the roster"
+        )
         nodes[-1].stop_run()
         self.assert_same_result(nodes)
 

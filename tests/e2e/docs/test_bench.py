@@ -6,24 +6,50 @@ import sys
 import unittest
 import xml.etree.ElementTree
 
-from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, synthetic_rows
-from support import HAS_SKLEARN
+from support import HAS_SKLEARN, HOGWILD, REPOSITORY, SwarmTest, clean_environment, synthetic_rows
 
 
 class Bench(SwarmTest):
-
     def bench(self, tool, *arguments):
-        return subprocess.run([sys.executable, REPOSITORY / "bench" / f"{tool}.py", "--hogwild", HOGWILD, *arguments], cwd=self.directory,
-                              capture_output=True, text=True, timeout=120, env=clean_environment(), check=False)
+        return subprocess.run(
+            [sys.executable, REPOSITORY / "bench" / f"{tool}.py", "--hogwild", HOGWILD, *arguments],
+            cwd=self.directory,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            env=clean_environment(),
+            check=False,
+        )
 
     @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
     def test_objectives_are_compared_with_those_of_peers(self):
-        ended = self.bench("against_peers", "--only", "logistic, L2", "--updates", "100000", self.write("rows.svm", synthetic_rows(1000)))
+        ended = self.bench(
+            "against_peers",
+            "--only",
+            "logistic, L2",
+            "--updates",
+            "100000",
+            self.write("rows.svm", synthetic_rows(1000)),
+        )
         self.assertEqual([ended.returncode, ended.stdout.count("| ok |")], [0, 2], ended.stdout + ended.stderr)
 
     def test_runs_are_measured_and_drawn(self):
-        ended = self.bench("sweep", "--replicas", "2,1", "--train", "synth:rcv1?n=20000", "--epochs", "1.5", "--rate", "30000",
-                           "--target", "0.4", "--", "--lambda", "1e-3")
+        ended = self.bench(
+            "sweep",
+            "--replicas",
+            "2,1",
+            "--train",
+            "synth:rcv1?n=20000",
+            "--epochs",
+            "1.5",
+            "--rate",
+            "30000",
+            "--target",
+            "0.4",
+            "--",
+            "--lambda",
+            "1e-3",
+        )
         self.assertEqual(ended.returncode, 0, ended.stderr)
         with (self.directory / "sweep" / "sweep.csv").open() as file:
             rows = list(csv.DictReader(file))
@@ -37,7 +63,7 @@ class Bench(SwarmTest):
         self.assertEqual(len(drawings), 4)
         for drawing in drawings:
             xml.etree.ElementTree.fromstring("<svg " + drawing.split("</svg>")[0] + "</svg>")
-        self.assertNotRegex(page, r'(src|href)=')
+        self.assertNotRegex(page, r"(src|href)=")
         self.assertNotIn("nan", page)
 
     def test_a_run_that_fails_is_said_and_fails_the_sweep(self):

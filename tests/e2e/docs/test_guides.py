@@ -5,9 +5,20 @@ import os
 import re
 import unittest
 
-from support import HOGWILD, REPOSITORY, SIGINT, SIGTERM, SwarmTest, enter_own_network, run, shell, synthetic_rows, wait_until
+from support import (
+    HAS_SKLEARN,
+    HOGWILD,
+    REPOSITORY,
+    SIGINT,
+    SIGTERM,
+    SwarmTest,
+    enter_own_network,
+    run,
+    shell,
+    synthetic_rows,
+    wait_until,
+)
 from support.terminal import Terminal, without_controls
-from support import HAS_SKLEARN
 
 # Blocks without commands, by how they begin.
 NO_COMMANDS = ("LABEL ID:VALUE", "scrape_configs:", "node-4 died")
@@ -24,12 +35,24 @@ NOT_RUN = {
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
 }
 TESTED_ELSEWHERE = {"kubernetes": "test_cluster.py"}
-OPTIONS_OF_OTHERS = {"--ignore-errors", "--tail", "--data-binary", "--dry-run", "--from-file", "--now"}  # curl, kubectl, systemctl
+OPTIONS_OF_OTHERS = {
+    "--ignore-errors",
+    "--tail",
+    "--data-binary",
+    "--dry-run",
+    "--from-file",
+    "--now",
+}  # curl, kubectl, systemctl
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # of the table of evaluations
 # Programs that run on, and what they show when the next command can be typed.
-RUNS_ON = {"hogwild node --train train.svm --http": ROW, "hogwild node": "https?://", "hogwild demo": "http://", "hogwild watch": ROW,
-           "curl -N": "data"}
+RUNS_ON = {
+    "hogwild node --train train.svm --http": ROW,
+    "hogwild node": "https?://",
+    "hogwild demo": "http://",
+    "hogwild watch": ROW,
+    "curl -N": "data",
+}
 ROWS = synthetic_rows(10000)
 
 
@@ -39,7 +62,10 @@ def sections(document):
     for part in re.split(r"(?m)^#+ (?=.*\n\n)", (REPOSITORY / document).read_text())[1:]:
         heading, text = part.split("\n", 1)
         blocks = re.findall(r"(?m)^```python\n((?:.*\n)*?)```|((?:^ {4}.*\n|^\n(?= {4}))+)", text)
-        blocks = [("python", python) if python else ("sh", re.sub("(?m)^    ", "", lines).strip("\n")) for python, lines in blocks]
+        blocks = [
+            ("python", python) if python else ("sh", re.sub("(?m)^    ", "", lines).strip("\n"))
+            for python, lines in blocks
+        ]
         if blocks:
             found[heading] = blocks
     return found
@@ -47,23 +73,35 @@ def sections(document):
 
 def pattern(shown):
     """Matches a screen with that text. Numbers, ids and widths may differ; `…` stands for any text, a line `...` for any lines."""
-    kinds = {r"\.\.\.": r"[^\0]*?", "…": ".*", " [kMG](?=B|/s)": " ?[kMG]?", r"\s+": r"\s+", r"\b[0-9a-f]*\d[0-9a-f.]*\b": "[0-9a-f.]+"}
+    kinds = {
+        r"\.\.\.": r"[^\0]*?",
+        "…": ".*",
+        " [kMG](?=B|/s)": " ?[kMG]?",
+        r"\s+": r"\s+",
+        r"\b[0-9a-f]*\d[0-9a-f.]*\b": "[0-9a-f.]+",
+    }
 
     def part(found):
         return next((stands for kind, stands in zip(found.groups(), kinds.values()) if kind), re.escape(found.group()))
+
     return re.sub("|".join(f"({kind})" for kind in kinds) + r"|[^\W\d]+|.", part, shown)
 
 
 class Guides(SwarmTest):
-
     def setUp(self):
         super().setUp()
         enter_own_network(self)
         shell(f"mount --bind {self.write('hosts', '127.0.0.1 localhost alpha node')} /etc/hosts")
         os.chdir(self.directory)
         self.write_data()
-        self.environment = {"HOME": str(self.directory), "BINARY": str(HOGWILD), "HOGWILD_CLUSTER": "", "UPLOAD": "none",
-                            "TRAIN": "train.svm", "TEST": "test.svm"}
+        self.environment = {
+            "HOME": str(self.directory),
+            "BINARY": str(HOGWILD),
+            "HOGWILD_CLUSTER": "",
+            "UPLOAD": "none",
+            "TRAIN": "train.svm",
+            "TEST": "test.svm",
+        }
         self.screens = {}
         self.running = []
         self.names = {}  # of Python blocks
@@ -71,15 +109,28 @@ class Guides(SwarmTest):
     def write_data(self):
         """The files that the guides name."""
         words = [("bad", "negative"), ("great", "positive")]
-        table = [f"{words[i % 2][0]} thing number {i},{1 + 3 * (i % 2) + i % 3 // 2},{words[i % 2][1]}" for i in range(400)]
+        table = [
+            f"{words[i % 2][0]} thing number {i},{1 + 3 * (i % 2) + i % 3 // 2},{words[i % 2][1]}" for i in range(400)
+        ]
         texts = [f"{words[i % 2][1]}\t{words[i % 2][0]} thing number {i}" for i in range(400)]
         prices = [f"{i % 97 + 20},{3000 * (i % 97) + i}" for i in range(400)]
-        for name, lines in {"reviews.csv": ["review,stars,sentiment", *table], "new.csv": ["review,stars", "great thing,5", "bad thing,1"],
-                            "mails.txt": texts, "later.txt": texts[100:200], "new.txt": [text.split("\t")[1] for text in texts[:9]],
-                            "prices.csv": ["area,price", *prices]}.items():
+        for name, lines in {
+            "reviews.csv": ["review,stars,sentiment", *table],
+            "new.csv": ["review,stars", "great thing,5", "bad thing,1"],
+            "mails.txt": texts,
+            "later.txt": texts[100:200],
+            "new.txt": [text.split("\t")[1] for text in texts[:9]],
+            "prices.csv": ["area,price", *prices],
+        }.items():
             (self.directory / name).write_text("\n".join(lines) + "\n")
-        for name, rows in {"train": ROWS[:8000], "test": ROWS[8000:], "new": ROWS[-50:], "monday": ROWS[:1000], "tuesday": ROWS[1000:2000],
-                           "mine": ROWS[2000:3000]}.items():
+        for name, rows in {
+            "train": ROWS[:8000],
+            "test": ROWS[8000:],
+            "new": ROWS[-50:],
+            "monday": ROWS[:1000],
+            "tuesday": ROWS[1000:2000],
+            "mine": ROWS[2000:3000],
+        }.items():
             (self.directory / f"{name}.svm").write_text("".join(rows))
         (self.directory / "clicks").mkdir()
         for part in range(2):
@@ -90,17 +141,25 @@ class Guides(SwarmTest):
     def type(self, command):
         """Runs a command to its end, or until the next one can be typed."""
         line = command.removesuffix(" &")
-        terminal = self.enterContext(Terminal(["sh", "-c", line if line.startswith("(") else f"exec {line}"], **self.environment))
+        terminal = self.enterContext(
+            Terminal(["sh", "-c", line if line.startswith("(") else f"exec {line}"], **self.environment)
+        )
         self.screens[command] = terminal
         sign = next((sign for start, sign in RUNS_ON.items() if command.startswith(start)), None)
         if sign is None:
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
         else:
             self.running.append((command, terminal))
-            self.await_shown(terminal, sign, 60 if command == "hogwild demo" else 20)  # the demo first makes 200,000 rows
+            self.await_shown(
+                terminal, sign, 60 if command == "hogwild demo" else 20
+            )  # the demo first makes 200,000 rows
 
     def await_shown(self, terminal, expected, limit=20):
-        wait_until(lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None, expected, limit)
+        wait_until(
+            lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None,
+            expected,
+            limit,
+        )
         self.assertRegex(without_controls(terminal.read()), expected)
 
     def end_what_runs(self):
@@ -155,25 +214,39 @@ class Guides(SwarmTest):
             terminal.process.send_signal(SIGINT)
 
         def look_at_predictions():
-            self.assertEqual((self.directory / "result.csv").read_text(),
-                             "review,stars,predicted_sentiment\ngreat thing,5,positive\nbad thing,1,negative\n")
+            self.assertEqual(
+                (self.directory / "result.csv").read_text(),
+                "review,stars,predicted_sentiment\ngreat thing,5,positive\nbad thing,1,negative\n",
+            )
 
         def look_at_nodes():
             self.await_shown(self.screens["hogwild watch"], "model identical on all 2 nodes")
-            self.assertRegex(self.screens["curl --data-binary @new.csv 'localhost:8080/v1/predict?from=csv'"].read(),
-                             r"^positive \S+\nnegative \S+\n$")
-        self.follow("README.md", after={demo: kill_a_node, "Train on your own data": look_at_predictions,
-                                        "Start nodes yourself": look_at_nodes})
+            self.assertRegex(
+                self.screens["curl --data-binary @new.csv 'localhost:8080/v1/predict?from=csv'"].read(),
+                r"^positive \S+\nnegative \S+\n$",
+            )
+
+        self.follow(
+            "README.md",
+            after={
+                demo: kill_a_node,
+                "Train on your own data": look_at_predictions,
+                "Start nodes yourself": look_at_nodes,
+            },
+        )
 
     def test_data(self):
-        others = ["hogwild node --name a --shard --train monday.svm --expect 3",
-                  "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha"]
+        others = [
+            "hogwild node --name a --shard --train monday.svm --expect 3",
+            "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha",
+        ]
         self.follow("docs/data.md", {"Private parts": others}, {"Private parts": lambda: self.await_same_models(3)})
 
     def test_install(self):
         def start_the_third():
             self.type("hogwild node --key-file cluster.key --join alpha")
             self.await_same_models(3)
+
         self.follow("docs/install.md", after={"Three machines, step by step": start_the_third})
 
     def test_large(self):
@@ -186,43 +259,66 @@ class Guides(SwarmTest):
                 self.type(self.running[1][0])
             self.await_same_models(4)
             self.await_shown(self.running[0][1], r"accuracy +100\.00 %")
-        self.follow("docs/large.md", {"Prepare the files": ["mkdir days", "(umask 077; hogwild keygen > cluster.key)"]},
-                    {"Train": start_two_more})
+
+        self.follow(
+            "docs/large.md",
+            {"Prepare the files": ["mkdir days", "(umask 077; hogwild keygen > cluster.key)"]},
+            {"Train": start_two_more},
+        )
 
     def test_results(self):
-        self.follow("docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]})
+        self.follow(
+            "docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]}
+        )
 
     def test_operations(self):
         def start_the_second():
             self.type("hogwild node --state s2 --join localhost")
             self.await_same_models(2)
-        self.follow("docs/operations.md", {"Check that a run is healthy": ["hogwild node --train train.svm --test test.svm --rate 5000"]},
-                    {"Stop and restart the whole cluster": start_the_second})
+
+        self.follow(
+            "docs/operations.md",
+            {"Check that a run is healthy": ["hogwild node --train train.svm --test test.svm --rate 5000"]},
+            {"Stop and restart the whole cluster": start_the_second},
+        )
 
     def test_security(self):
         keys = []
 
         def look_at_the_key():
             keys.append((self.directory / "cluster.key").read_text())
-        self.follow("docs/security.md", after={"Keys": look_at_the_key, "Change the key of a running cluster": look_at_the_key})
+
+        self.follow(
+            "docs/security.md", after={"Keys": look_at_the_key, "Change the key of a running cluster": look_at_the_key}
+        )
         self.assertNotEqual(*keys)
         self.assertEqual(*[len(text.splitlines()) for text in keys])  # the old key is gone
 
     def test_http(self):
         self.environment.update(HOGWILD_NAME="node", HOGWILD_RATE="5000", HOGWILD_SEED="1")
         trains = ["hogwild node --train train.svm --test test.svm"]
-        certificate = ["openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
-                       "-addext subjectAltName=DNS:node -keyout key.pem -out cert.pem", "cp cert.pem ca.pem"]
-        models = ["hogwild train --train train.svm --model other.model", "hogwild node --mode idle --init other.model",
-                  "hogwild train --train reviews.csv --label sentiment --model my.model",
-                  "hogwild node --mode idle --init my.model --http localhost:8080"]
-        self.follow("docs/http.md", {"HTTP API": trains, "HTTPS": certificate, "Predictions": models, "Events": trains, "Logs": trains})
+        certificate = [
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
+            "-addext subjectAltName=DNS:node -keyout key.pem -out cert.pem",
+            "cp cert.pem ca.pem",
+        ]
+        models = [
+            "hogwild train --train train.svm --model other.model",
+            "hogwild node --mode idle --init other.model",
+            "hogwild train --train reviews.csv --label sentiment --model my.model",
+            "hogwild node --mode idle --init my.model --http localhost:8080",
+        ]
+        self.follow(
+            "docs/http.md",
+            {"HTTP API": trains, "HTTPS": certificate, "Predictions": models, "Events": trains, "Logs": trains},
+        )
 
     @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
     def test_python(self):
         def fit_on_all_machines():
             rows, labels = self.names["rows"], self.names["labels"]
             self.assertGreater(self.names["fit_on_all_machines"](rows, labels).score(rows, labels), 0.9)
+
         self.follow("docs/python.md", after={"Several machines": fit_on_all_machines})
 
 

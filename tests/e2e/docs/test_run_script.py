@@ -8,15 +8,27 @@ from support import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environme
 
 
 class RunScript(SwarmTest):
-
     def environment(self, **more):
-        settings = {"OUT": str(self.directory / "out"), "TMPDIR": str(self.directory), "UPLOAD": "none", "TRAIN": TRAIN,
-                    "TEST": TEST, "BINARY": str(HOGWILD)}
+        settings = {
+            "OUT": str(self.directory / "out"),
+            "TMPDIR": str(self.directory),
+            "UPLOAD": "none",
+            "TRAIN": TRAIN,
+            "TEST": TEST,
+            "BINARY": str(HOGWILD),
+        }
         return clean_environment(**{**settings, **more})
 
     def run_script(self, *arguments, **more):
-        return subprocess.run(["sh", REPOSITORY / "run.sh", *arguments], env=self.environment(**more), capture_output=True,
-                              text=True, timeout=120, stdin=subprocess.DEVNULL, check=False)
+        return subprocess.run(
+            ["sh", REPOSITORY / "run.sh", *arguments],
+            env=self.environment(**more),
+            capture_output=True,
+            text=True,
+            timeout=120,
+            stdin=subprocess.DEVNULL,
+            check=False,
+        )
 
     def test_a_run_takes_its_settings_from_the_environment(self):
         ended = self.run_script("sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
@@ -32,8 +44,13 @@ class RunScript(SwarmTest):
         self.assertNotIn("transfer.sh", ended.stdout + ended.stderr)
 
     def test_wrong_arguments_are_2_with_words(self):
-        for arguments, word in [(["asinc"], "asinc"), (["async", "0"], "REPLICAS"), (["async", "x"], "REPLICAS"),
-                                (["async", "1", "4"], "LOGLEVEL"), (["down", "now"], "usage")]:
+        for arguments, word in [
+            (["asinc"], "asinc"),
+            (["async", "0"], "REPLICAS"),
+            (["async", "x"], "REPLICAS"),
+            (["async", "1", "4"], "LOGLEVEL"),
+            (["down", "now"], "usage"),
+        ]:
             with self.subTest(arguments=arguments):
                 ended = self.run_script(*arguments)
                 self.assertEqual(ended.returncode, 2)
@@ -45,16 +62,29 @@ class RunScript(SwarmTest):
         programs.mkdir()
 
         def git(*arguments):
-            return subprocess.run(["git", "-C", checkout, "-c", "user.name=a", "-c", "user.email=a@b", *arguments], check=True,
-                                  capture_output=True, text=True).stdout.strip()
+            return subprocess.run(
+                ["git", "-C", checkout, "-c", "user.name=a", "-c", "user.email=a@b", *arguments],
+                check=True,
+                capture_output=True,
+                text=True,
+            ).stdout.strip()
 
         def run_with(program, **more):
-            program.write_text(f'#!/bin/sh\n[ "$1" = --version ] && echo "hogwild 0.1.0 ({commit})" || exec {HOGWILD} "$@"\n')
+            program.write_text(
+                f'#!/bin/sh\n[ "$1" = --version ] && echo "hogwild 0.1.0 ({commit})" || exec {HOGWILD} "$@"\n'
+            )
             program.chmod(0o755)
             settings = self.environment(PATH=f"{programs}:{os.environ['PATH']}", **more)
             del settings["BINARY"]
-            ended = subprocess.run(["sh", checkout / "run.sh", "async", "1", "0"], env=settings, capture_output=True, text=True,
-                                   timeout=60, stdin=subprocess.DEVNULL, check=False)
+            ended = subprocess.run(
+                ["sh", checkout / "run.sh", "async", "1", "0"],
+                env=settings,
+                capture_output=True,
+                text=True,
+                timeout=60,
+                stdin=subprocess.DEVNULL,
+                check=False,
+            )
             program.unlink()
             return ended
 

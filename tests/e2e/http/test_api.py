@@ -4,7 +4,21 @@ import json
 import pathlib
 import shlex
 
-from support import DATA, ENDLESS, IDLE, SIGHUP, SIGTERM, SwarmTest, hogwild, needs_root, needs_tool, run, shell, synthetic_rows, wait_until
+from support import (
+    DATA,
+    ENDLESS,
+    IDLE,
+    SIGHUP,
+    SIGTERM,
+    SwarmTest,
+    hogwild,
+    needs_root,
+    needs_tool,
+    run,
+    shell,
+    synthetic_rows,
+    wait_until,
+)
 
 
 class Finished(SwarmTest):
@@ -12,7 +26,10 @@ class Finished(SwarmTest):
         node = self.start_finished()
         status = node.status()
         self.assertEqual(status["cluster"]["members"], {"alive": 1, "suspect": 0, "dead": 0, "left": 0})
-        self.assertEqual([status["node"]["name"], status["training"]["stop_reason"], status["replica"]["pending_updates"]], ["node-1", "epochs", 0])
+        self.assertEqual(
+            [status["node"]["name"], status["training"]["stop_reason"], status["replica"]["pending_updates"]],
+            ["node-1", "epochs", 0],
+        )
         self.assertEqual(status["replica"]["state_digest"], node.json("/v1/model")["state_digest"])
         self.assertIsInstance(status["run"]["seed"], str)
         _, headers, model = node.request("/v1/model.liblinear")
@@ -42,7 +59,9 @@ class Finished(SwarmTest):
 
     @needs_tool("promtool")
     def test_metrics_are_clean_for_promtool_and_begin_at_zero(self):
-        self.assertEqual(shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), "")
+        self.assertEqual(
+            shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), ""
+        )
         metrics = self.start("idle", *IDLE).text("/metrics")
         for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
             self.assertIn(f"\nhogwild_{name} 0\n", metrics)
@@ -89,7 +108,9 @@ class Tokens(SwarmTest):
     @needs_root
     def test_another_user_of_the_machine_stops_nothing(self):
         node = self.start("node", *IDLE)
-        self.assertRegex(shell(f"{shlex.join(self.as_nobody())} leave {node.http} 2>&1; echo $?"), r"(?s)--http-token-file.*\n4\n$")
+        self.assertRegex(
+            shell(f"{shlex.join(self.as_nobody())} leave {node.http} 2>&1; echo $?"), r"(?s)--http-token-file.*\n4\n$"
+        )
         node.await_alive(1)
 
     def test_without_a_private_place_for_it_changes_are_refused(self):
@@ -110,11 +131,18 @@ class Https(SwarmTest):
     def test_the_name_is_checked_only_of_nodes_that_the_user_names(self):
         authority, signing = self.certificate()
         certificate, key = self.directory / "leaf.pem", self.directory / "leaf.key"
-        shell(f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -CA {authority} -CAkey {signing} -keyout {key} -out {certificate}")
+        shell(
+            f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -CA {authority} -CAkey {signing} -keyout {key} -out {certificate}"
+        )
         https = ["--http-cert", certificate, "--http-key", key]
-        self.assertIn("identical on all 2 nodes", hogwild("local", "async", 2, *DATA, *https, "--out", self.directory / "out").stdout)
+        self.assertIn(
+            "identical on all 2 nodes",
+            hogwild("local", "async", 2, *DATA, *https, "--out", self.directory / "out").stdout,
+        )
         first, second = self.start_swarm(2, *ENDLESS, *https)
-        self.assertIn("IP address mismatch", hogwild("watch", f"https://{first.http}", "--ca-file", authority, code=1).stderr)
+        self.assertIn(
+            "IP address mismatch", hogwild("watch", f"https://{first.http}", "--ca-file", authority, code=1).stderr
+        )
         watch = self.spawn("watch", f"https://localhost:{first.http.split(':')[1]}", "--ca-file", authority)
         watch.stdout.readline()
         first.process.kill()
@@ -127,14 +155,20 @@ class Https(SwarmTest):
         certificate, key = self.certificate()
         node = self.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
         url = f"https://{node.http}"
-        self.assertEqual(json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"], "node-1")
+        self.assertEqual(
+            json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"], "node-1"
+        )
         self.assertIn("--ca-file", run("status", url).stderr)  # no known authority vouches for it
         self.assertNotIn("node-1", shell(f"curl -s -m 5 http://{node.http}/v1/status || :"))
         # Pages over 16 KiB, a connection that serves several requests, and a new certificate without a restart.
         for _ in range(2):
-            self.assertEqual(shell(f"curl -sS --cacert {certificate} {url}/v1/openapi.json {url}/livez")[-5:], "}\nok\n")
+            self.assertEqual(
+                shell(f"curl -sS --cacert {certificate} {url}/v1/openapi.json {url}/livez")[-5:], "}\nok\n"
+            )
             self.certificate()
             node.signal(SIGHUP)
-            wait_until(lambda: run("status", url, "--ca-file", certificate).returncode == 0, "the new certificate is used")
+            wait_until(
+                lambda: run("status", url, "--ca-file", certificate).returncode == 0, "the new certificate is used"
+            )
         hogwild("leave", url, "--ca-file", certificate)
         node.assert_ends(limit=15)

@@ -32,7 +32,6 @@ def closed(schema):
 
 @unittest.skipIf(jsonschema is None, "python3-jsonschema is not installed")
 class Description(SwarmTest):
-
     def check(self, node, doc, operation, url, method="GET", body=None):
         """One real answer against what the document says of it."""
         status, headers, text = node.request(url, method=method, body=body)
@@ -56,7 +55,9 @@ class Description(SwarmTest):
         for path, methods in doc["paths"].items():
             for method, operation in methods.items():
                 with self.subTest(node=node.name, method=method, path=path):
-                    url = path.replace("{file}", "page.css" if "assets" in path else "report.json").replace("{id}", "0" * 32)
+                    url = path.replace("{file}", "page.css" if "assets" in path else "report.json").replace(
+                        "{id}", "0" * 32
+                    )
                     if path == "/v1/events" or method != "get":
                         continue
                     seen.add(self.check(node, doc, operation, url))
@@ -65,10 +66,15 @@ class Description(SwarmTest):
                         for value in parameter["schema"].get("enum", []) if parameter["in"] == "query" else []:
                             self.check(node, doc, operation, f"{url}?{parameter['name']}={value}")
         members = [member["id"] for member in node.json("/v1/members")["members"]]
-        for method, url, body in [("POST", "/v1/predict", "1 5:1\n"), ("POST", "/v1/predict", "1 0:1\n"), ("POST", "/v1/stop", None),
-                                  ("POST", "/v1/join", "{}"), ("POST", "/v1/join", '{"address":"127.0.0.1:1"}'),
-                                  ("PUT", "/v1/log-level?level=1", None),
-                                  *(("DELETE", f"/v1/members/{member}", None) for member in [*members, "nobody"])]:
+        for method, url, body in [
+            ("POST", "/v1/predict", "1 5:1\n"),
+            ("POST", "/v1/predict", "1 0:1\n"),
+            ("POST", "/v1/stop", None),
+            ("POST", "/v1/join", "{}"),
+            ("POST", "/v1/join", '{"address":"127.0.0.1:1"}'),
+            ("PUT", "/v1/log-level?level=1", None),
+            *(("DELETE", f"/v1/members/{member}", None) for member in [*members, "nobody"]),
+        ]:
             path = "/v1/members/{id}" if method == "DELETE" else url.split("?")[0]
             self.check(node, doc, doc["paths"][path][method.lower()], url, method, body)
         self.check_events(node, doc)
@@ -92,7 +98,9 @@ def events(node, last_event_id, is_enough):
     """What /v1/events says, [(type, data)], until is_enough(that)."""
     seen = []
     with connect(node.http) as connection:
-        connection.sendall(f"GET /v1/events HTTP/1.1\r\nHost: {node.http}\r\nLast-Event-ID: {last_event_id}\r\n\r\n".encode())
+        connection.sendall(
+            f"GET /v1/events HTTP/1.1\r\nHost: {node.http}\r\nLast-Event-ID: {last_event_id}\r\n\r\n".encode()
+        )
         stream = connection.makefile("r", encoding="utf-8", newline="\n")
         kind = None
         for line in stream:
@@ -106,7 +114,6 @@ def events(node, last_event_id, is_enough):
 
 
 class Events(SwarmTest):
-
     def test_a_run_is_told_from_its_first_evaluation_to_its_end(self):
         nodes = self.start_swarm(2, "--epochs", "3", "--on-finish", "serve")
         first = nodes[1].status()["node"]["id"] + "-0"
@@ -127,7 +134,6 @@ class Events(SwarmTest):
 
 
 class Logs(SwarmTest):
-
     def test_levels_are_what_they_say_and_change_while_it_runs(self):
         nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
@@ -136,7 +142,11 @@ class Logs(SwarmTest):
             return f" event={event} " in nodes[0].log
 
         def kept(level, event):
-            return any(f" event={event} " in line["text"] for line in nodes[0].json(f"/v1/logs?level={level}&limit=10000")["lines"])
+            return any(
+                f" event={event} " in line["text"]
+                for line in nodes[0].json(f"/v1/logs?level={level}&limit=10000")["lines"]
+            )
+
         wait_until(lambda: shown("evaluation"), "evaluations are shown")
         wait_until(lambda: kept(3, "sent") and kept(3, "received") and kept(2, "member_joined"), "all of it is kept")
         self.assertFalse(shown("sent") or "event=member_joined" in nodes[1].log or kept(2, "sent"))
@@ -146,13 +156,16 @@ class Logs(SwarmTest):
 
 
 class Waiting(SwarmTest):
-
     def test_a_node_that_waits_says_what_for_and_how_to_end_it(self):
         other = self.start("other", "--mode", "idle", "--cluster", "other")
         nobody = f"127.0.0.1:{free_port()}"
-        for number, (arguments, words) in enumerate([
-                (["--expect", 3], "2 more nodes (1 of 3, see --expect)"), (["--join", nobody], f"{nobody}"),
-                (["--join", other.gossip], "--cluster")]):
+        for number, (arguments, words) in enumerate(
+            [
+                (["--expect", 3], "2 more nodes (1 of 3, see --expect)"),
+                (["--join", nobody], f"{nobody}"),
+                (["--join", other.gossip], "--cluster"),
+            ]
+        ):
             with self.subTest(arguments=arguments):
                 node = self.start(f"node-{number}", "--train", TRAIN, "--lambda", "1e-3", *arguments)
                 node.await_status(lambda status, words=words: words in (status["node"]["waiting_for"] or ""), words)
@@ -163,29 +176,43 @@ class Waiting(SwarmTest):
 
 
 class RealPrometheus(SwarmTest):
-
     @needs_tool("prometheus")
     def test_it_scrapes_a_swarm_without_an_error(self):
         nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
         targets = json.dumps([node.http for node in nodes])
-        config = self.write("prometheus.yml", "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
-                                              f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n")
+        config = self.write(
+            "prometheus.yml",
+            "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
+            f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n",
+        )
         port = free_port()
-        process = self.enterContext(subprocess.Popen(["prometheus", f"--config.file={config}", f"--web.listen-address=127.0.0.1:{port}",
-                                                      "--log.level=error", f"--storage.tsdb.path={self.directory}/tsdb"]))
+        process = self.enterContext(
+            subprocess.Popen(
+                [
+                    "prometheus",
+                    f"--config.file={config}",
+                    f"--web.listen-address=127.0.0.1:{port}",
+                    "--log.level=error",
+                    f"--storage.tsdb.path={self.directory}/tsdb",
+                ]
+            )
+        )
         self.addCleanup(process.kill)
 
         def query(expression):
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
                 connection.request("GET", "/api/v1/query?query=" + urllib.parse.quote(expression))
-                return [float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]]
+                return [
+                    float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]
+                ]
 
         def is_scraped():
             self.assertIsNone(process.poll())
             with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
                 return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
             return None
+
         rates = wait_until(is_scraped, "Prometheus has a rate")
         self.assertEqual(query("up"), [1, 1])
         self.assertEqual(query('hogwild_members{state="alive"}'), [2, 2])
@@ -196,10 +223,11 @@ class RealPrometheus(SwarmTest):
 
 
 class Hostile(SwarmTest):
-
     def test_short_rows_have_no_endless_answer(self):
         # Each row of two bytes would get a line of 60 scores.
-        node = self.start_finished(data=["--train", self.write("classes.svm", [f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)])])
+        node = self.start_finished(
+            data=["--train", self.write("classes.svm", [f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)])]
+        )
         self.assertEqual(node.text("/v1/predict", "POST", "1\n" * 8738).count("\n"), 8738)
         self.assertIn("expected 8738 rows at most", node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400))
 
@@ -215,13 +243,22 @@ class Hostile(SwarmTest):
         def memory():
             return float(re.search(r"(?m)^process_resident_memory_bytes (\S+)", node.text("/metrics"))[1])
 
-        resident, longest = memory(), 1 + 20 * max(latency() for _ in range(5))  # on this machine, with whatever else it does now
+        resident, longest = (
+            memory(),
+            1 + 20 * max(latency() for _ in range(5)),
+        )  # on this machine, with whatever else it does now
         with contextlib.ExitStack() as held:
             for what, count, sent in [
-                    ("nothing sent", 150, b""), ("half a header", 150, b"GET / HTTP/1.1\r\nHost: 1"),
-                    ("half a body", 150, b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000000\r\n\r\n1 1:1"),
-                    ("answers not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
-                    ("many at once", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50)]:
+                ("nothing sent", 150, b""),
+                ("half a header", 150, b"GET / HTTP/1.1\r\nHost: 1"),
+                (
+                    "half a body",
+                    150,
+                    b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000000\r\n\r\n1 1:1",
+                ),
+                ("answers not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
+                ("many at once", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50),
+            ]:
                 for _ in range(count):
                     held.enter_context(connect(node.http)).sendall(sent)
                 self.assertLess(latency(), longest, what)

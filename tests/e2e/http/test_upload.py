@@ -6,8 +6,19 @@ import re
 import ssl
 import subprocess
 
+from support import (
+    DATA,
+    FILES,
+    SIGKILL,
+    SwarmTest,
+    clean_environment,
+    enter_own_network,
+    hogwild,
+    needs_tool,
+    run,
+    wait_until,
+)
 from support.upload_server import Target
-from support import DATA, FILES, SIGKILL, SwarmTest, clean_environment, enter_own_network, hogwild, needs_tool, run, wait_until
 
 CONFIGURATION = """
 daemon off;
@@ -34,12 +45,13 @@ http {{
 
 @needs_tool("nginx")
 class Nginx(SwarmTest):
-
     def setUp(self):
         super().setUp()
         enter_own_network(self)
         configuration = self.write("nginx.conf", CONFIGURATION.format(directory=self.directory))
-        self.addCleanup(self.enterContext(subprocess.Popen(["nginx", "-p", self.directory, "-c", configuration])).terminate)
+        self.addCleanup(
+            self.enterContext(subprocess.Popen(["nginx", "-p", self.directory, "-c", configuration])).terminate
+        )
         wait_until((self.directory / "nginx.pid").exists, "nginx listens")
 
     def test_every_file_arrives_and_its_link_is_printed(self):
@@ -57,7 +69,6 @@ class Nginx(SwarmTest):
 
 
 class Faults(SwarmTest):
-
     def train(self, *arguments):
         node = self.start("node-1", *DATA, "--epochs", "1", *arguments)
         node.assert_ends(limit=40)
@@ -110,8 +121,14 @@ class Faults(SwarmTest):
     def test_a_proxy_of_the_environment_is_used_and_said(self):
         with Target() as proxy:
             node = self.train()
-            ended = hogwild("report", node.out, "--upload", "http://upload.invalid/x", "--upload-model",
-                        env=clean_environment(http_proxy=proxy.url))
+            ended = hogwild(
+                "report",
+                node.out,
+                "--upload",
+                "http://upload.invalid/x",
+                "--upload-model",
+                env=clean_environment(http_proxy=proxy.url),
+            )
             self.assertIn(f"through the proxy {proxy.url[7:]}", ended.stderr)
             self.assertEqual(proxy.requests[0], "http://upload.invalid/x/model.liblinear")
 
@@ -128,7 +145,14 @@ class Faults(SwarmTest):
             unknown = run("report", node.out, "--upload", url, "--upload-model")
             self.assertEqual((unknown.returncode, target.stored), (1, {}))
             self.assertIn("certificate that is not trusted", unknown.stderr)
-            hogwild("report", node.out, "--upload", url, "--upload-model", env=clean_environment(SSL_CERT_FILE=str(certificate)))
+            hogwild(
+                "report",
+                node.out,
+                "--upload",
+                url,
+                "--upload-model",
+                env=clean_environment(SSL_CERT_FILE=str(certificate)),
+            )
             self.assertEqual(sorted(target.stored), FILES)
 
     def test_where_nobody_answers_the_statistics_are_printed_and_the_run_is_well(self):
@@ -155,7 +179,9 @@ class Faults(SwarmTest):
         with Target(["stall"]) as target:
             nodes = self.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
             self.assertTrue(target.stalled.wait(40))
-            uploader = wait_until(lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader")
+            uploader = wait_until(
+                lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader"
+            )
             uploader.signal(SIGKILL)
             rest = [node for node in nodes if node is not uploader]
             report = self.assert_same_result(rest, accuracy=0.5)

@@ -10,8 +10,7 @@ import time
 import unittest
 import urllib.request
 
-from support import browser
-from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild
+from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, browser, hogwild
 
 AXE = "axe-core@4.10.3"
 PREFIX = "/clusters/rain/"  # of the proxy
@@ -21,7 +20,6 @@ PICTURES = os.environ.get("E2E_PICTURES")
 
 @unittest.skipIf(browser.find() is None, "chromium is not installed")
 class ThePage(SwarmTest):
-
     def setUp(self):
         super().setUp()
         self.browser = browser.Browser()
@@ -57,7 +55,9 @@ class ThePage(SwarmTest):
         page = self.open(f"http://{node.http}/")
         page.wait("document.querySelector('#headline').innerText.startsWith('Waiting for 2 more nodes (1 of 3')")
         self.assertIn(f"--join {node.gossip}", page.text("#command"))
-        self.assertFalse(page.evaluate("document.querySelector('#figures').checkVisibility()"), "empty figures are shown")
+        self.assertFalse(
+            page.evaluate("document.querySelector('#figures').checkVisibility()"), "empty figures are shown"
+        )
         self.picture(page, "waiting")
         self.check_clean(page, f"http://{node.http}/")
 
@@ -82,7 +82,9 @@ class ThePage(SwarmTest):
         self.check_clean(page, url)
 
         nodes[0].signal(SIGKILL)
-        page.wait(f"location.host === '{nodes[2].http}' && document.querySelector('#headline').innerText.startsWith('Training: epoch')")
+        page.wait(
+            f"location.host === '{nodes[2].http}' && document.querySelector('#headline').innerText.startsWith('Training: epoch')"
+        )
         nodes[2].signal(SIGKILL)
         page.wait("document.querySelector('#problems').innerText.startsWith('This node has not answered since')")
         self.picture(page, "gone")
@@ -98,16 +100,35 @@ class ThePage(SwarmTest):
         self.picture(page, "serving")
 
     def test_numbers_have_the_size_of_the_labels(self):
-        data = self.write("prices.csv", "area,price\n" + "".join(f"{i % 97 + 20},{300000 + 3000 * (i % 97) + i}\n" for i in range(2000)))
-        node = self.start("a-very-long-name-of-a-machine.example.internal", "--train", data, "--label", "price", "--loss", "squared",
-                          "--test", "10%", "--on-finish", "serve")
+        data = self.write(
+            "prices.csv",
+            "area,price\n" + "".join(f"{i % 97 + 20},{300000 + 3000 * (i % 97) + i}\n" for i in range(2000)),
+        )
+        node = self.start(
+            "a-very-long-name-of-a-machine.example.internal",
+            "--train",
+            data,
+            "--label",
+            "price",
+            "--loss",
+            "squared",
+            "--test",
+            "10%",
+            "--on-finish",
+            "serve",
+        )
         page = self.open(f"http://{node.http}/")
         page.wait("document.querySelector('#headline').innerText.startsWith('Finished: RMSE')")
         self.assertEqual(page.text("#first-curve"), "RMSE")
         self.assertLess(page.evaluate("Chart.getChart('loss-chart').scales.y.max"), 1e6)
         page.resize(390, 800)
-        self.assertEqual(page.evaluate("document.querySelector('#nodes-table').scrollWidth - document.querySelector('#nodes-table').clientWidth"),
-                         0, "columns are out of sight")
+        self.assertEqual(
+            page.evaluate(
+                "document.querySelector('#nodes-table').scrollWidth - document.querySelector('#nodes-table').clientWidth"
+            ),
+            0,
+            "columns are out of sight",
+        )
         self.picture(page, "numbers")
 
     def test_it_works_in_many_tabs_and_below_a_path_of_a_proxy(self):
@@ -129,8 +150,10 @@ class ThePage(SwarmTest):
         page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
         self.assertEqual(page.evaluate("document.documentElement.scrollWidth"), 360, "it scrolls to the side")
         self.assertEqual(page.evaluate("getComputedStyle(document.body).backgroundColor"), "rgb(15, 18, 22)")
-        out_of_reach = page.evaluate("[...document.querySelectorAll('.scroll, pre, a, summary')]"
-                                     ".filter((each) => each.offsetParent && each.tabIndex < 0).map((each) => each.outerHTML)")
+        out_of_reach = page.evaluate(
+            "[...document.querySelectorAll('.scroll, pre, a, summary')]"
+            ".filter((each) => each.offsetParent && each.tabIndex < 0).map((each) => each.outerHTML)"
+        )
         self.assertEqual(out_of_reach, [], "the keyboard does not reach it")
         self.picture(page, "finished")
         self.check_clean(page, url)
@@ -145,7 +168,9 @@ class ThePage(SwarmTest):
         page.call("Network.setBlockedURLs", {"urls": ["*chart.min.js"]})
         page.call("Page.navigate", {"url": url})
         page.wait("document.querySelector('#evaluations pre').innerText.includes('test_loss')")
-        self.assertEqual(page.evaluate("[...document.querySelectorAll('figure')].filter((each) => each.offsetParent).length"), 0)
+        self.assertEqual(
+            page.evaluate("[...document.querySelectorAll('figure')].filter((each) => each.offsetParent).length"), 0
+        )
 
     def test_axe_finds_nothing(self):
         url = self.finished_url()
@@ -157,20 +182,25 @@ class ThePage(SwarmTest):
             page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
             page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
             page.evaluate(axe)
-            found = page.evaluate("axe.run().then((result) => result.violations.map("
-                                  "(each) => `${each.impact}: ${each.help}: ${each.nodes.map((node) => node.html)}`))")
+            found = page.evaluate(
+                "axe.run().then((result) => result.violations.map("
+                "(each) => `${each.impact}: ${each.help}: ${each.nodes.map((node) => node.html)}`))"
+            )
             self.assertEqual(found, [], f"dark: {dark}")
 
 
 def proxy_to(url):
     """Serves what is at `url` below PREFIX."""
+
     class Proxy(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
         def do_GET(self):  # pylint: disable=invalid-name
             if not self.path.startswith(PREFIX):
                 return self.send_error(404)
-            request = urllib.request.Request(url + self.path.removeprefix(PREFIX), headers={"Accept": self.headers["Accept"]})
+            request = urllib.request.Request(
+                url + self.path.removeprefix(PREFIX), headers={"Accept": self.headers["Accept"]}
+            )
             with urllib.request.urlopen(request, timeout=10) as answer:
                 body = answer.read()
                 self.send_response(answer.status)
@@ -183,6 +213,7 @@ def proxy_to(url):
 
         def log_message(self, *_):  # pylint: disable=arguments-differ
             pass
+
     return Proxy
 
 
@@ -190,8 +221,13 @@ def axe_source():
     """The text of axe.min.js, or None where it cannot be had."""
     with tempfile.TemporaryDirectory(prefix="hogwild-axe.") as directory:
         try:
-            ended = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", AXE], cwd=directory, timeout=120,
-                                   capture_output=True, check=False)
+            ended = subprocess.run(
+                ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", AXE],
+                cwd=directory,
+                timeout=120,
+                capture_output=True,
+                check=False,
+            )
         except (OSError, subprocess.TimeoutExpired):
             return None
         source = pathlib.Path(directory, "node_modules/axe-core/axe.min.js")

@@ -19,10 +19,15 @@ GUIDE = (REPOSITORY / "docs" / "kubernetes.md").read_text()
 IMAGE = re.search(r"IMAGE=(\S+)", GUIDE).group(1)
 FORMS = ["async", "sync", "job", "secure", "monitoring"]
 # A run of ten minutes that needs little CPU. The tests end it earlier.
-SETTINGS = {"HOGWILD_TRAIN": "synth:rcv1?n=4000", "HOGWILD_TEST": "synth:rcv1?n=500&part=test", "HOGWILD_RATE": "200",
-            "HOGWILD_MAX_TIME": "10m"}
+SETTINGS = {
+    "HOGWILD_TRAIN": "synth:rcv1?n=4000",
+    "HOGWILD_TEST": "synth:rcv1?n=500&part=test",
+    "HOGWILD_RATE": "200",
+    "HOGWILD_MAX_TIME": "10m",
+}
 # The kinds of the Prometheus operator, which itself would take minutes to install.
-OPERATOR = "\n---\n".join(f"""
+OPERATOR = "\n---\n".join(
+    f"""
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {{name: {kind.lower()}s.monitoring.coreos.com}}
@@ -32,7 +37,9 @@ spec:
   names: {{kind: {kind}, plural: {kind.lower()}s}}
   versions:
     - {{name: v1, served: true, storage: true, schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}
-""" for kind in ["PodMonitor", "PrometheusRule"])
+"""
+    for kind in ["PodMonitor", "PrometheusRule"]
+)
 STOP = re.search(r"`(kubectl exec .* stop)`", GUIDE).group(1)
 PATIENCE_SECONDS = 240  # only a test that fails waits so long
 WAIT = f"kubectl wait --timeout={PATIENCE_SECONDS}s"
@@ -53,13 +60,17 @@ APPLY, STATUS, WATCH = commands("Deploy it yourself")[-3:]
 
 def kustomization(form, pods, *additions):
     """The file of the guide with what other sections add to it, for so many pods."""
-    text = "".join(re.search(r"(?m)(^    .*\n)+", section(heading)).group() for heading in ["Deploy it yourself", *additions])
+    text = "".join(
+        re.search(r"(?m)(^    .*\n)+", section(heading)).group() for heading in ["Deploy it yourself", *additions]
+    )
     text = re.sub(r"(?m)^    ", "", text).replace("manifests/async", f"manifests/{form}")
     setting = "        HOGWILD_LOSS: logistic\n"
     assert setting in text
     text = text.replace(setting, setting + "".join(f'        {key}: "{value}"\n' for key, value in SETTINGS.items()))
     if "claimName" in text:
-        text = re.sub(r'(HOGWILD_(TRAIN|TEST)): .*', r"\1: /data/\2", text).replace(setting, setting + '        HOGWILD_SPLIT: "true"\n')
+        text = re.sub(r"(HOGWILD_(TRAIN|TEST)): .*", r"\1: /data/\2", text).replace(
+            setting, setting + '        HOGWILD_SPLIT: "true"\n'
+        )
     if form == "job":
         text = re.sub(r"replicas:\n.*\n.*\n", "", text)
         text += "components: [../manifests/components/key, ../manifests/components/monitoring]\n"
@@ -72,7 +83,6 @@ def side_by_side(action, cases, at_once=None):
 
 
 class Cluster(SwarmTest):
-
     @classmethod
     def setUpClass(cls):
         if not LAB.exists():
@@ -84,12 +94,22 @@ class Cluster(SwarmTest):
         cls.addClassCleanup(cls.lab, "down")
         loaded = cls.lab("image", HOGWILD, IMAGE)
         assert loaded.returncode == 0, loaded.stderr
-        shown = subprocess.run(["sh", "-c", started.stdout + "\nprintf '%s\\n' \"$KUBECONFIG\" \"$PATH\""], capture_output=True,
-                               text=True, check=True)
+        shown = subprocess.run(
+            ["sh", "-c", started.stdout + '\nprintf \'%s\\n\' "$KUBECONFIG" "$PATH"'],
+            capture_output=True,
+            text=True,
+            check=True,
+        )
         cls.config, path = shown.stdout.splitlines()
         cls.path = f"{HOGWILD.parent}:{path}"
-        subprocess.run(["kubectl", "apply", "-f", "-"], input=OPERATOR, text=True, check=True, capture_output=True,
-                       env=clean_environment(KUBECONFIG=cls.config, PATH=cls.path))
+        subprocess.run(
+            ["kubectl", "apply", "-f", "-"],
+            input=OPERATOR,
+            text=True,
+            check=True,
+            capture_output=True,
+            env=clean_environment(KUBECONFIG=cls.config, PATH=cls.path),
+        )
 
     @staticmethod
     def lab(*arguments):
@@ -99,23 +119,43 @@ class Cluster(SwarmTest):
         """The environment in which kubectl uses a new namespace that takes restricted pods only."""
         name = f"{name}-{os.getpid()}"
         config = shutil.copy(self.config, self.directory / name)
-        environment = clean_environment(KUBECONFIG=str(config), PATH=self.path, TMPDIR=str(self.directory), UPLOAD="none")
-        self.shell(environment, f"""kubectl create namespace {name}
+        environment = clean_environment(
+            KUBECONFIG=str(config), PATH=self.path, TMPDIR=str(self.directory), UPLOAD="none"
+        )
+        self.shell(
+            environment,
+            f"""kubectl create namespace {name}
             kubectl label namespace {name} pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted
-            kubectl config set-context --current --namespace={name}""")
+            kubectl config set-context --current --namespace={name}""",
+        )
         self.addCleanup(self.shell, environment, f"kubectl delete namespace {name} --wait=false")
         return environment
 
     def shell(self, environment, lines, code=0, directory=REPOSITORY):
         """What the lines print."""
-        ended = subprocess.run(["sh", "-ec", lines], env=environment, cwd=directory, capture_output=True, text=True, check=False,
-                               timeout=PATIENCE_SECONDS, stdin=subprocess.DEVNULL)
+        ended = subprocess.run(
+            ["sh", "-ec", lines],
+            env=environment,
+            cwd=directory,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=PATIENCE_SECONDS,
+            stdin=subprocess.DEVNULL,
+        )
         self.assertEqual(ended.returncode, code, f"{lines}\n{ended.stdout}{ended.stderr}")
         return ended.stdout + ended.stderr
 
     def start_line(self, environment, line, **more):
-        process = subprocess.Popen(["sh", "-c", f"exec env {line}"], env=environment, cwd=REPOSITORY, text=True,
-                                   stdin=subprocess.DEVNULL, start_new_session=True, **more)
+        process = subprocess.Popen(
+            ["sh", "-c", f"exec env {line}"],
+            env=environment,
+            cwd=REPOSITORY,
+            text=True,
+            stdin=subprocess.DEVNULL,
+            start_new_session=True,
+            **more,
+        )
 
         def end():  # what it started, too
             with contextlib.suppress(ProcessLookupError):
@@ -130,9 +170,14 @@ class Cluster(SwarmTest):
 
         During the drain, the pods that stay must fit on one machine of two CPUs. That is eight: 2 + 3 + 2 + 1.
         """
-        stories = [self.job_replaces_evicted_pods_and_ends_with_a_result, self.followed_run_outlives_restart_scaling_and_drain,
-                   self.one_pod_grows_and_a_bad_update_stops_at_the_first, self.volumes_outlive_their_pods,
-                   self.a_start_that_cannot_succeed_shows_the_reason, self.every_form_is_valid_and_restricted]
+        stories = [
+            self.job_replaces_evicted_pods_and_ends_with_a_result,
+            self.followed_run_outlives_restart_scaling_and_drain,
+            self.one_pod_grows_and_a_bad_update_stops_at_the_first,
+            self.volumes_outlive_their_pods,
+            self.a_start_that_cannot_succeed_shows_the_reason,
+            self.every_form_is_valid_and_restricted,
+        ]
         side_by_side(lambda story: story(), stories, at_once=4)
 
     def every_form_is_valid_and_restricted(self):
@@ -152,27 +197,33 @@ class Cluster(SwarmTest):
 
     def a_start_that_cannot_succeed_shows_the_reason(self):
         few = "kubectl create quota few --hard=pods=0"
-        cases = {"image": ("IMAGE=registry.example/hogwild:none", 1, "registry.example/hogwild:none cannot be pulled: "),
-                 "option": ("HOGWILD_LAMBDA=x", 1, "ended: hogwild: HOGWILD_LAMBDA 'x'"),
-                 "data": ("TRAIN=synth:rcv1?n=x", 1, "ended: .* event=data_unusable reason="),
-                 "quota": (f"{few}; ", 1, "the cluster refuses the pods: .* exceeded quota"),
-                 "claim": ("TRAIN=/data/x.svm DATA_CLAIM=none", 2, 'DATA_CLAIM=none: .*"none" not found'),
-                 "no-claim": ("TRAIN=/data/x.svm", 2, "DATA_CLAIM names the PersistentVolumeClaim"),
-                 "file": ("TRAIN=x.svm", 2, "x.svm: pods do not see this machine's files"),
-                 "address": ("HOGWILD_GOSSIP=x:1", 2, "HOGWILD_GOSSIP is decided by manifests/"),
-                 "user": ("KUBECTL='kubectl --as=nobody'", 1, "you may not create a StatefulSet"),
-                 "tool": ("KUBECTL=nokubectl", 1, "nokubectl is not installed")}
+        cases = {
+            "image": ("IMAGE=registry.example/hogwild:none", 1, "registry.example/hogwild:none cannot be pulled: "),
+            "option": ("HOGWILD_LAMBDA=x", 1, "ended: hogwild: HOGWILD_LAMBDA 'x'"),
+            "data": ("TRAIN=synth:rcv1?n=x", 1, "ended: .* event=data_unusable reason="),
+            "quota": (f"{few}; ", 1, "the cluster refuses the pods: .* exceeded quota"),
+            "claim": ("TRAIN=/data/x.svm DATA_CLAIM=none", 2, 'DATA_CLAIM=none: .*"none" not found'),
+            "no-claim": ("TRAIN=/data/x.svm", 2, "DATA_CLAIM names the PersistentVolumeClaim"),
+            "file": ("TRAIN=x.svm", 2, "x.svm: pods do not see this machine's files"),
+            "address": ("HOGWILD_GOSSIP=x:1", 2, "HOGWILD_GOSSIP is decided by manifests/"),
+            "user": ("KUBECTL='kubectl --as=nobody'", 1, "you may not create a StatefulSet"),
+            "tool": ("KUBECTL=nokubectl", 1, "nokubectl is not installed"),
+        }
 
         empty = self.namespace("empty")
 
         def start(name):
             if name == "no-room":  # an autoscaler could help, so run.sh shows the reason and waits
-                waiting, output = self.start_run(self.namespace(name), f"HOGWILD_THREADS=9999 {commands('Try it')[0]}", until="Waiting up to")
+                waiting, output = self.start_run(
+                    self.namespace(name), f"HOGWILD_THREADS=9999 {commands('Try it')[0]}", until="Waiting up to"
+                )
                 waiting.terminate()
                 self.assertRegex(output.read_text(), "A pod fits on no machine: .* Insufficient cpu")
                 return
             setting, code, reason = cases[name]
-            place = self.namespace(name) if name in ["image", "option", "data", "quota"] else empty  # the others deploy nothing
+            place = (
+                self.namespace(name) if name in ["image", "option", "data", "quota"] else empty
+            )  # the others deploy nothing
             said = self.shell({"IMAGE": IMAGE, "TARGET": "kubernetes", **place}, f"{setting} sh run.sh async 1 1", code)
             self.assertRegex(said.splitlines()[-1], f"^run.sh: .*{reason}")
             if place is not empty:
@@ -195,18 +246,24 @@ class Cluster(SwarmTest):
         self.assertIn("sh run.sh down takes away", self.shell(place, start, 1))  # one at a time
 
         # The container ends, perhaps before the command does, and is restarted.
-        self.shell(place, f"""kubectl exec hogwild-0 -- /hogwild leave || :
+        self.shell(
+            place,
+            f"""kubectl exec hogwild-0 -- /hogwild leave || :
             kubectl scale statefulset hogwild --replicas=3
             kubectl delete pod hogwild-1
             {WAIT} --for=create pod/hogwild-1
             {WAIT} --for=delete pod/hogwild-3
-            {WAIT} '--for=jsonpath={{.status.containerStatuses[0].restartCount}}=1' pod/hogwild-0""")
+            {WAIT} '--for=jsonpath={{.status.containerStatuses[0].restartCount}}=1' pod/hogwild-0""",
+        )
         # The label spares the pods of the other stories.
         machine = self.shell(place, "kubectl get pod hogwild-2 -o jsonpath={.spec.nodeName}")
         self.addCleanup(self.shell, place, f"kubectl uncordon {machine}")
-        self.shell(place, f"""{STATUS}
+        self.shell(
+            place,
+            f"""{STATUS}
             kubectl label pods --all drained=yes
-            kubectl drain {machine} --pod-selector=drained=yes --delete-emptydir-data""")
+            kubectl drain {machine} --pod-selector=drained=yes --delete-emptydir-data""",
+        )
         self.assertNotIn(machine, self.shell(place, "kubectl get pods -o wide"))
         self.shell(place, f"kubectl uncordon {machine}\n{STATUS}")
 
@@ -219,7 +276,9 @@ class Cluster(SwarmTest):
         self.assertIn("model identical on all 3 nodes", output.read_text())
         self.assertEqual(output.read_text().count("\naccuracy "), 1, output.read_text())
         self.shell(place, down)
-        self.assertEqual(self.shell(place, "kubectl get statefulset,service,configmap,secret -l hogwild.deployed-by -o name"), "")
+        self.assertEqual(
+            self.shell(place, "kubectl get statefulset,service,configmap,secret -l hogwild.deployed-by -o name"), ""
+        )
 
     def job_replaces_evicted_pods_and_ends_with_a_result(self):
         place = self.namespace("job")
@@ -234,7 +293,10 @@ class Cluster(SwarmTest):
         def evict(*pods):  # as a drain does, so a disruption budget could refuse it
             for pod in pods:
                 eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}})
-                self.shell(place, f"echo '{eviction}' | kubectl create -f - --raw /api/v1/namespaces/job-{os.getpid()}/pods/{pod}/eviction")
+                self.shell(
+                    place,
+                    f"echo '{eviction}' | kubectl create -f - --raw /api/v1/namespaces/job-{os.getpid()}/pods/{pod}/eviction",
+                )
 
         first = training_pods()
         evict(*first)
@@ -243,7 +305,10 @@ class Cluster(SwarmTest):
         second = training_pods()
         self.assertFalse(set(first) & set(second))
         evict(second[0])  # so late that its replacement would find no run
-        self.shell(place, f"while kubectl get pod {second[0]} -o jsonpath={{.status.phase}} | grep -q Running; do sleep 1; done")
+        self.shell(
+            place,
+            f"while kubectl get pod {second[0]} -o jsonpath={{.status.phase}} | grep -q Running; do sleep 1; done",
+        )
         self.shell(place, f"{STOP.replace('statefulset', 'job')}\n{WAIT} --for=condition=complete job/hogwild")
         self.shell(place, re.search(r"`(kubectl logs .*)` shows the result", GUIDE).group(1))
 
@@ -268,11 +333,14 @@ class Cluster(SwarmTest):
         self.make_volumes(place)
         self.shell(place, APPLY, directory=self.folder("async", 1, "Your own data", "Checkpoints and results"))
         self.await_log(place, "hogwild-0", "event=evaluation")
-        self.shell(place, f"""kubectl scale statefulset hogwild --replicas=0
+        self.shell(
+            place,
+            f"""kubectl scale statefulset hogwild --replicas=0
             {WAIT} --for=delete pod/hogwild-0
             kubectl scale statefulset hogwild --replicas=1
             {STATUS}
-            {STOP}""")
+            {STOP}""",
+        )
         self.assertIn("model on 1 node", self.shell(place, WATCH))
         self.assertIn("event=run_resumed", self.shell(place, "kubectl logs hogwild-0"))
 
@@ -285,7 +353,11 @@ class Cluster(SwarmTest):
         output = self.directory / f"output-{time.monotonic_ns()}"
         with output.open("w") as file:
             process = self.start_line({**environment, **SETTINGS}, line, stdout=file, stderr=file)
-        wait_until(lambda: until in output.read_text() or process.poll() is not None, f"run.sh prints {until}", limit=PATIENCE_SECONDS)
+        wait_until(
+            lambda: until in output.read_text() or process.poll() is not None,
+            f"run.sh prints {until}",
+            limit=PATIENCE_SECONDS,
+        )
         self.assertIsNone(process.poll(), output.read_text())
         return process, output
 
@@ -297,12 +369,15 @@ class Cluster(SwarmTest):
         os.chown(work, 65532, 65532)
         for name in ["TRAIN", "TEST"]:
             (data / name).write_text(run("data", "synth", SETTINGS[f"HOGWILD_{name}"]).stdout)
-        volumes = "---".join(f"""
+        volumes = "---".join(
+            f"""
 apiVersion: v1
 kind: PersistentVolume
 metadata: {{name: {path.name}-{os.getpid()}}}
 spec: {{capacity: {{storage: 1Gi}}, accessModes: [{mode}], hostPath: {{path: {path}}}}}
-""" for path, mode in [(data, "ReadOnlyMany"), (work, "ReadWriteOnce")])
+"""
+            for path, mode in [(data, "ReadOnlyMany"), (work, "ReadWriteOnce")]
+        )
         claim = """
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -310,4 +385,8 @@ metadata: {name: data}
 spec: {accessModes: [ReadOnlyMany], resources: {requests: {storage: 1Gi}}}
 """
         self.shell(environment, f"kubectl apply -f - <<YAML{volumes}---{claim}YAML")
-        self.addCleanup(self.shell, environment, f"kubectl delete persistentvolume data-{os.getpid()} work-{os.getpid()} --wait=false")
+        self.addCleanup(
+            self.shell,
+            environment,
+            f"kubectl delete persistentvolume data-{os.getpid()} work-{os.getpid()} --wait=false",
+        )

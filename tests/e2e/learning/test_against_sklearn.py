@@ -49,7 +49,9 @@ class Ordinary(SwarmTest):
         train, test = self.split(name, seed)
         if loss == "huber":
             rows = [line.partition(" ") for line in train.read_text().splitlines()]
-            train = self.write("wrong.svm", [f"{float(y) * (1 if i % 20 else 10)} {x}\n" for i, (y, _, x) in enumerate(rows)])
+            train = self.write(
+                "wrong.svm", [f"{float(y) * (1 if i % 20 else 10)} {x}\n" for i, (y, _, x) in enumerate(rows)]
+            )
         model = self.directory / "model"
         if count == 1:
             hogwild("train", train, "--loss", loss, "--seed", seed + 1, "--model", model)
@@ -57,7 +59,9 @@ class Ordinary(SwarmTest):
             nodes = self.start_swarm(count, "--loss", loss, data=("--train", train))
             self.assert_same_result(nodes, accuracy=None)
             model = nodes[0].out / "model.liblinear"
-        return float(re.search(r"(?:accuracy|RMSE) ([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[1])
+        return float(
+            re.search(r"(?:accuracy|RMSE) ([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[1]
+        )
 
     def compare_classes(self, name, loss, splits, count):
         ours = mean(self.score(name, seed, loss, count) for seed in splits)
@@ -73,7 +77,11 @@ class Ordinary(SwarmTest):
 
     def test_the_stored_figures_are_of_these_sets(self):
         for name in MAKERS:
-            self.assertEqual(sets.fingerprint(*rows_of(name)), PEERS[name]["fingerprint"], f"{name}: see tests/e2e/learning/data/peers.py")
+            self.assertEqual(
+                sets.fingerprint(*rows_of(name)),
+                PEERS[name]["fingerprint"],
+                f"{name}: see tests/e2e/learning/data/peers.py",
+            )
 
     def test_one_node(self):
         for name in sets.SETS:
@@ -85,12 +93,16 @@ class Ordinary(SwarmTest):
         """Its weights are those of the data as they are; training goes on with columns centred and scaled."""
         for name in ["years", "scales"]:
             train, model = self.split(name, 0)[0], self.directory / "model"
-            first, more = (trained(train, "--seed", 1, *flags) for flags in [["--model", model], ["--init", model, "--updates", 1]])
+            first, more = (
+                trained(train, "--seed", 1, *flags) for flags in [["--model", model], ["--init", model, "--updates", 1]]
+            )
             self.assertAlmostEqual(more["train_loss"] / first["train_loss"], 1, delta=0.05, msg=name)
 
     def test_a_value_that_dwarfs_its_column_is_reported(self):
         for value, is_reported in [(30, False), (99999, True)]:
-            rows = self.write("rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n")
+            rows = self.write(
+                "rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n"
+            )
             said = run("train", rows, "--epochs", 1).stderr
             self.assertEqual("one value of feature 4 dwarfs" in said, is_reported, said)
 
@@ -104,7 +116,9 @@ class Ordinary(SwarmTest):
     def test_wrong_labels_do_little_harm_with_the_huber_loss(self):
         """Each twentieth training label is ten times too large. Least squares has the right labels."""
         for name, count in [("prices", 1), ("precise", 1), ("far from 0", 1), ("precise", 4)]:
-            self.compare_numbers(name, "huber", self.splits if self.is_full else range(2 if count == 1 else 1), count, factor=1.1)
+            self.compare_numbers(
+                name, "huber", self.splits if self.is_full else range(2 if count == 1 else 1), count, factor=1.1
+            )
 
     def test_columns_that_stay_as_they_are_get_a_warning(self):
         for name, is_reported in [("places", True), ("alike", False)]:

@@ -2,7 +2,21 @@
 
 import json
 
-from support import DATA, SHARED_DATA, TEST, TRAIN, SwarmTest, cache, hogwild, needs_reuters, needs_tool, run, shell, synthetic_rows, trained
+from support import (
+    DATA,
+    SHARED_DATA,
+    TEST,
+    TRAIN,
+    SwarmTest,
+    cache,
+    hogwild,
+    needs_reuters,
+    needs_tool,
+    run,
+    shell,
+    synthetic_rows,
+    trained,
+)
 
 REPEATABLE = ["--seed", 1, "--threads", 1]
 
@@ -10,14 +24,21 @@ REPEATABLE = ["--seed", 1, "--threads", 1]
 class Quality(SwarmTest):
     def test_objective_and_error_on_the_built_in_set(self):
         # At lambda 1e-4 the optimum is 0.25955 with an intercept and 0.25986 without (LIBLINEAR -s 3, -B 1 and -B -1).
-        data = ["--train", cache("synth:rcv1?part=train", "rcv1.hwd"), "--test", cache("synth:rcv1?part=test", "rcv1.test.hwd")]
+        data = [
+            "--train",
+            cache("synth:rcv1?part=train", "rcv1.hwd"),
+            "--test",
+            cache("synth:rcv1?part=test", "rcv1.test.hwd"),
+        ]
         for bias, objectives in [("--bias", [0.2615, 0.2602, 0.2600]), ("--bias=false", [0.2618, 0.2605, 0.2603])]:
             # Two workers that a busy machine keeps waiting see less of each other, so they have three tries.
             for threads, tries, margin in [(1, 1, 1), (2, 3, 1.0005)]:
                 for epochs, objective in enumerate(objectives, start=1):
                     with self.subTest(bias=bias, threads=threads, epochs=epochs):
                         for _ in range(tries):
-                            facts = trained(*data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1)
+                            facts = trained(
+                                *data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1
+                            )
                             if facts["objective"] <= margin * objective:
                                 break
                         self.assertEqual(facts["updates"], epochs * 200_000)
@@ -38,7 +59,10 @@ class Quality(SwarmTest):
     def test_liblinear_predicts_the_same_with_a_trained_model(self):
         model, rows = self.directory / "m", self.write("rows.svm", synthetic_rows(2000, "test"))
         hogwild("train", TRAIN, "--probabilities", "--model", model)
-        self.assertEqual(shell(f"liblinear-predict -q {rows} {model} /dev/stdout"), hogwild("predict", "--model", model, "--data", rows).stdout)
+        self.assertEqual(
+            shell(f"liblinear-predict -q {rows} {model} /dev/stdout"),
+            hogwild("predict", "--model", model, "--data", rows).stdout,
+        )
 
     def test_every_instruction_path_learns_alike(self):
         objectives = []
@@ -52,29 +76,42 @@ class Quality(SwarmTest):
 
     def test_a_file_sorted_by_label_trains_as_well_as_a_mixed_one(self):
         rows = synthetic_rows(20000)
-        mixed, by_label = (trained(self.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
-                           for lines in [rows, sorted(rows, key=lambda line: line[0])])
+        mixed, by_label = (
+            trained(self.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
+            for lines in [rows, sorted(rows, key=lambda line: line[0])]
+        )
         self.assertLess(by_label["objective"], 1.01 * mixed["objective"])
         self.assertGreater(by_label["test_accuracy"], mixed["test_accuracy"] - 0.003)
 
     @needs_reuters
     def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(self):
-        data = ["--train", SHARED_DATA / "reuters21578.train.svm.gz", "--test", SHARED_DATA / "reuters21578.test.svm.gz"]
+        data = [
+            "--train",
+            SHARED_DATA / "reuters21578.train.svm.gz",
+            "--test",
+            SHARED_DATA / "reuters21578.test.svm.gz",
+        ]
         self.assertGreaterEqual(trained(*data, "--epochs", 10, *REPEATABLE)["test_accuracy"], 0.987)
-        self.assert_same_result(self.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985)
+        self.assert_same_result(
+            self.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985
+        )
 
 
 class Objectives(SwarmTest):
     def test_two_nodes_come_as_near_to_each_objective_as_one(self):
-        for mode, flags in [("sync", ["--loss", "squared-hinge", "--class-weight", "-1=3", "--lambda", 1e-3]),
-                            ("async", ["--loss", "logistic", "--class-weight", "balanced", "--lambda", 0, "--l1", 3e-4])]:
+        for mode, flags in [
+            ("sync", ["--loss", "squared-hinge", "--class-weight", "-1=3", "--lambda", 1e-3]),
+            ("async", ["--loss", "logistic", "--class-weight", "balanced", "--lambda", 0, "--l1", 3e-4]),
+        ]:
             with self.subTest(flags=flags):
                 alone = trained(*DATA, "--epochs", 4, *REPEATABLE, *flags)
                 nodes = self.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
                 result = self.assert_same_result(nodes)["result"]
                 self.assertAlmostEqual(result["objective"] / alone["objective"], 1, delta=0.05)
                 # Beside the header and the intercept.
-                self.assertEqual(result["nonzero_weights"], len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2)
+                self.assertEqual(
+                    result["nonzero_weights"], len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
+                )
                 if "--l1" in flags:
                     self.assertLess(result["nonzero_weights"], alone["features"] // 2)
 
@@ -100,6 +137,8 @@ class Objectives(SwarmTest):
         nodes[0].await_training()
         nodes.append(self.start("late", "--join", nodes[0].gossip))
         self.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")
-        self.assertLess(self.assert_same_result(nodes)["result"]["objective"], 1.06 * optimum)  # from zeros it is 1.15 after so few rows
+        self.assertLess(
+            self.assert_same_result(nodes)["result"]["objective"], 1.06 * optimum
+        )  # from zeros it is 1.15 after so few rows
         for node in nodes:  # a node that does not have the start yet is no mismatch
             self.assertNotIn("digest_mismatch", node.log)

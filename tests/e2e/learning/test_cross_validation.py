@@ -17,7 +17,9 @@ def made_rows(count, seed):
     lines = []
     for _ in range(count):
         label = draw.choice([-1, 1])
-        ids = {1 + draw.randrange(20) + (20 if label > 0 else 0) for _ in range(2)} | {41 + draw.randrange(400) for _ in range(8)}
+        ids = {1 + draw.randrange(20) + (20 if label > 0 else 0) for _ in range(2)} | {
+            41 + draw.randrange(400) for _ in range(8)
+        }
         told = label if draw.random() > 0.2 else -label
         lines.append(str(told) + "".join(f" {i}:0.3" for i in sorted(ids)) + "\n")
     return lines
@@ -42,7 +44,10 @@ class Search(OnMadeRows):
         self.assertEqual(min(alone), alone[1])
         self.assertEqual((facts["lambda"], searched["best_lambda"], searched["folds"]), (0.001, 0.001, 0))
         self.assertEqual(facts["test_loss"], alone[1])
-        self.assertEqual(re.findall(r"(?m)^ *(\S+) .*best$", hogwild("train", *self.data, "--epochs", 20, *ALL_LAMBDAS).stdout), ["0.001"])
+        self.assertEqual(
+            re.findall(r"(?m)^ *(\S+) .*best$", hogwild("train", *self.data, "--epochs", 20, *ALL_LAMBDAS).stdout),
+            ["0.001"],
+        )
 
     def test_parts_are_measured_by_models_of_the_others(self):
         facts = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "2")
@@ -100,7 +105,19 @@ class Candidates(OnMadeRows):
         alone = self.fit("--test", self.test, "--loss", "logistic", *ALL_LAMBDAS)["test_loss"]
         for mode in ["async", "sync"]:
             with self.subTest(mode):
-                nodes = self.start_swarm(3, *ALL_LAMBDAS, "--epochs", 20, "--mode", mode, "--rate", 10000, "--loss", "logistic", data=self.data)
+                nodes = self.start_swarm(
+                    3,
+                    *ALL_LAMBDAS,
+                    "--epochs",
+                    20,
+                    "--mode",
+                    mode,
+                    "--rate",
+                    10000,
+                    "--loss",
+                    "logistic",
+                    data=self.data,
+                )
                 result = self.assert_best_is_chosen(nodes)
                 self.assertLess(result["test_loss"], alone + 0.02)
                 scored = hogwild("predict", "--data", self.test, "--model", nodes[2].out / "model.liblinear")

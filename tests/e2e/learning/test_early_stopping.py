@@ -11,7 +11,6 @@ OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test
 
 
 class BestState(SwarmTest):
-
     def test_a_run_stops_when_it_no_longer_improves(self):
         nodes = self.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
         report = self.assert_same_result(nodes, accuracy=0.8)
@@ -33,4 +32,6 @@ class BestState(SwarmTest):
             table = run("train", *OVERFITS, "--loss", "logistic", "--seed", "1", "--report", report, *limit).stdout
             losses = [float(line.split()[-2]) for line in table.splitlines() if line.endswith("%")]
             self.assertLess(min(losses), losses[-1])
-            self.assertAlmostEqual(json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4)
+            self.assertAlmostEqual(
+                json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4
+            )

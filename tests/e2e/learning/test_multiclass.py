@@ -36,7 +36,7 @@ class Labels(SwarmTest):
             facts = trained(*self.data(is_multilabel), "--seed", 1, "--threads", 1, "--model", model)
             ended = hogwild("predict", "--model", model, "--data", self.test, *arguments)
             predicted.add((ended.stdout, ended.stderr))
-        (lines, said), = predicted
+        ((lines, said),) = predicted
         self.assertEqual((facts["labels"], facts["multilabel"]), (5, is_multilabel))
         return facts, lines.splitlines(), said
 
@@ -45,13 +45,17 @@ class Labels(SwarmTest):
         nodes = self.start_swarm(count, "--epochs", 5, data=self.data(is_multilabel))
         report = self.assert_same_result(nodes, accuracy)
         self.assertEqual((report["run"]["labels"], report["run"]["multilabel"]), (5, is_multilabel))
-        return report["result"], hogwild("predict", "--model", nodes[0].out / "model.liblinear", "--data", self.test).stderr
+        return report["result"], hogwild(
+            "predict", "--model", nodes[0].out / "model.liblinear", "--data", self.test
+        ).stderr
 
     def test_a_model_of_five_classes_is_trained_and_used(self):
         facts, lines, said = self.train_and_predict(False, "--scores")
         self.assertGreater(facts["test_accuracy"], 0.85)
         self.assertNotIn("micro_f1", facts)
-        self.assertAlmostEqual(float(re.search(r"accuracy ([\d.]+)%", said).group(1)) / 100, facts["test_accuracy"], places=5)
+        self.assertAlmostEqual(
+            float(re.search(r"accuracy ([\d.]+)%", said).group(1)) / 100, facts["test_accuracy"], places=5
+        )
         for line in lines:
             label, *scores = line.split()
             scores = dict(score.split(":") for score in scores)
@@ -70,7 +74,10 @@ class Labels(SwarmTest):
         facts, lines, said = self.train_and_predict(True)
         self.assertEqual(facts["unknown_test_labels"], 0)
         self.assertGreater(min(facts["micro_f1"], facts["macro_f1"]), 0.85)
-        right = sum(set(line.split(",")) == set(row.split(" ")[0].split(",")) for line, row in zip(lines, self.test.read_text().splitlines(), strict=True))
+        right = sum(
+            set(line.split(",")) == set(row.split(" ")[0].split(","))
+            for line, row in zip(lines, self.test.read_text().splitlines(), strict=True)
+        )
         self.assertAlmostEqual(facts["test_accuracy"], right / 1000, places=12)
         self.assertIn(f"micro-F1 {facts['micro_f1']:.4f}, macro-F1 {facts['macro_f1']:.4f}", said)
 

@@ -8,7 +8,6 @@ from support import ENDLESS, SwarmTest, hogwild, synthetic_rows, trained
 
 
 class Numbers(SwarmTest):
-
     def houses(self, rows=900):
         """The lines of a table of houses; their prices have 20,000 dollars of noise."""
         random_ = random.Random(7)
@@ -19,7 +18,15 @@ class Numbers(SwarmTest):
 
     def setUp(self):
         super().setUp()
-        self.options = ["--train", self.write("houses.csv", ["area,year,price\n", *self.houses()]), "--label", "price", "--test", "20%", "--loss"]
+        self.options = [
+            "--train",
+            self.write("houses.csv", ["area,year,price\n", *self.houses()]),
+            "--label",
+            "price",
+            "--test",
+            "20%",
+            "--loss",
+        ]
 
     def assert_right(self, rmse):
         self.assertLess(abs(rmse - 20_000), 3_000)
@@ -46,7 +53,9 @@ class Numbers(SwarmTest):
 
     def test_the_best_lambda_is_searched_by_the_error(self):
         report = self.directory / "report.json"
-        shown = hogwild("train", *self.options, "squared", "--lambda", "1e-6,10", "--cv", "3", "--report", report).stdout
+        shown = hogwild(
+            "train", *self.options, "squared", "--lambda", "1e-6,10", "--cv", "3", "--report", report
+        ).stdout
         self.assertIn("RMSE", shown)
         found = json.loads(report.read_text())
         self.assertEqual(found["lambda"], 1e-6)
@@ -58,13 +67,17 @@ class Numbers(SwarmTest):
         serve = ["--on-finish", "serve"]
         for mode in ["async", "sync"]:
             with self.subTest(mode):
-                nodes = self.start_together([*self.options, "squared", "--mode", mode, "--epochs", 300, *serve], serve, serve)
+                nodes = self.start_together(
+                    [*self.options, "squared", "--mode", mode, "--epochs", 300, *serve], serve, serve
+                )
                 seen = [node.await_finished() for node in nodes]
                 self.assertEqual(len({status["replica"]["state_digest"] for status in seen}), 1)
                 for node, status in zip(nodes, seen):
                     self.assert_right(status["result"]["rmse"])
                     self.assertIsNone(status["training"]["test_accuracy"])
-                    self.assertAlmostEqual(float(node.text("/v1/predict?from=csv", "POST", "area,year\n100,1980\n")), 350_000, delta=5_000)
+                    self.assertAlmostEqual(
+                        float(node.text("/v1/predict?from=csv", "POST", "area,year\n100,1980\n")), 350_000, delta=5_000
+                    )
                 metrics = dict(re.findall(r'(?m)^hogwild_(\w+){set="test"} (\S+)', nodes[0].text("/metrics")))
                 self.assert_right(float(metrics["rmse"]))
                 self.assert_right(float(metrics["mae"]) / 0.8)
@@ -72,15 +85,28 @@ class Numbers(SwarmTest):
                 self.assert_right(nodes[0].json("/v1/training/history")["points"][-1]["test_rmse"])
 
     def test_six_nodes_do_not_overshoot_on_text(self):
-        options = ["--train", self.write("text.svm", synthetic_rows(8000)), "--loss", "squared", "--epochs", 2, "--seed", 1]
-        nodes = self.start_swarm(6, "--mode", "sync", "--broadcast-interval", "1000i", data=options)  # repeats bit for bit
+        options = [
+            "--train",
+            self.write("text.svm", synthetic_rows(8000)),
+            "--loss",
+            "squared",
+            "--epochs",
+            2,
+            "--seed",
+            1,
+        ]
+        nodes = self.start_swarm(
+            6, "--mode", "sync", "--broadcast-interval", "1000i", data=options
+        )  # repeats bit for bit
         result = self.assert_same_result(nodes, accuracy=None)["result"]
         self.assertLess(result["objective"], 1.01 * trained(*options, "--threads", 1)["objective"])
 
     def test_private_parts_make_one_model(self):
         draw = random.Random(8)
         houses = [(draw.random(), draw.random(), draw.gauss(0, 10)) for _ in range(1000)]
-        rows = [f"{1000 + 400 * size - 200 * age + noise:.6g} 1:{size:.4f} 2:{age:.4f}\n" for size, age, noise in houses]
+        rows = [
+            f"{1000 + 400 * size - 200 * age + noise:.6g} 1:{size:.4f} 2:{age:.4f}\n" for size, age, noise in houses
+        ]
         parts = [self.write("a.svm", rows[:500]), self.write("b.svm", rows[500:])]
         nodes = self.start_together(*(["--shard", "--train", part, "--loss", "squared"] for part in parts))
         self.assert_same_result(nodes, accuracy=None)

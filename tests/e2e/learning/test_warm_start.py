@@ -7,13 +7,14 @@ from support import SwarmTest, run, synthetic_rows
 
 
 class Rows(SwarmTest):
-
     def train(self, rows, *arguments, code=0):
         """The report of a run, whose model is then in self.model."""
         self.runs = getattr(self, "runs", 0) + 1
         self.model = self.directory / f"model-{self.runs}"
         report = self.directory / "report.json"
-        ended = run("train", "--train", rows, "--model", self.model, "--report", report, "--seed", 1, "--threads", 1, *arguments)
+        ended = run(
+            "train", "--train", rows, "--model", self.model, "--report", report, "--seed", 1, "--threads", 1, *arguments
+        )
         self.assertEqual(ended.returncode, code, ended.stderr)
         return json.loads(report.read_text()) if code == 0 else ended.stderr
 
@@ -22,7 +23,6 @@ class Rows(SwarmTest):
 
 
 class Weights(Rows):
-
     def test_whole_weights_are_repeated_rows(self):
         lines = synthetic_rows(4000)
         classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
@@ -35,7 +35,9 @@ class Weights(Rows):
                 with self.subTest(name, loss=loss):
                     options = ["--loss", loss, "--lambda", 1e-3, "--epochs", 60]
                     expected = self.train(repeated, *options)["objective"]
-                    self.assertAlmostEqual(self.train(weighted, *options)["objective"], expected, delta=0.001 * expected)
+                    self.assertAlmostEqual(
+                        self.train(weighted, *options)["objective"], expected, delta=0.001 * expected
+                    )
                     self.assertEqual(self.rows_of_model(), sum(weights))
 
     def test_nodes_share_weights_and_parts_have_none(self):
@@ -43,8 +45,11 @@ class Weights(Rows):
         rows = self.write("rows.svm", lines)
         self.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
         first = self.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, "--epochs", 5)
-        nodes = [first, self.start("node-2", "--join", first.gossip, "--expect", 3),
-                 self.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%")]
+        nodes = [
+            first,
+            self.start("node-2", "--join", first.gossip, "--expect", 3),
+            self.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%"),
+        ]
         self.assert_same_result(nodes, accuracy=0.7)
         alone = self.launch("alone", "--train", rows, "--shard", "--epochs", 1)
         self.assertEqual(alone.end(), 3)
@@ -52,7 +57,6 @@ class Weights(Rows):
 
 
 class Days(Rows):
-
     def test_train_advises_all_files_at_once_while_the_rows_are_few(self):
         rows = self.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
 
@@ -60,6 +64,7 @@ class Days(Rows):
             ended = run("train", rows, "--epochs", 1, "--model", self.directory / "next", *more)
             self.assertEqual(ended.returncode, 0, ended.stderr)
             return "all files at once" in ended.stdout
+
         self.assertFalse(is_advised())
         self.train(rows, "--epochs", 1)
         self.assertTrue(is_advised("--init", self.model))
@@ -106,15 +111,23 @@ class Days(Rows):
         draw = random.Random(1)
 
         def day(classes, rows):  # each class prefers a third of 60 features
-            return [f"{k} " + " ".join(f"{j}:1" for j in sorted({*draw.sample(range(1, 61), 10), *draw.sample(range(k, 61, 3), 4)})) + "\n"
-                    for k in draw.choices(classes, k=rows)]
+            return [
+                f"{k} "
+                + " ".join(f"{j}:1" for j in sorted({*draw.sample(range(1, 61), 10), *draw.sample(range(k, 61, 3), 4)}))
+                + "\n"
+                for k in draw.choices(classes, k=rows)
+            ]
+
         mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
         for loss in "hinge", "logistic":
             self.train_days([mixed, single], "--loss", loss, "--epochs", 5)
             self.assertLess(self.predicted(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
 
     def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(self):
-        old = self.write("old", "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n")
+        old = self.write(
+            "old",
+            "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n",
+        )
         day = ["-1 1:1\n"] * 2000 + ["1 2:1\n"] * 300 + ["1 1:0.7 3:0.7\n"] * 40  # feature 3 is new
         self.train(self.write("day.svm", day), "--init", old, "--bias=false", "--epochs", 5)
         self.assertGreater(float(self.model.read_text().split("\nw\n")[1].split()[2]), 0.5)
@@ -131,12 +144,15 @@ class Days(Rows):
         everything = self.write("all.svm", lines)
         self.train(everything)
         expected = self.objective(everything)
-        self.train_days([lines[first:first + 4000] for first in range(0, 40000, 4000)])
+        self.train_days([lines[first : first + 4000] for first in range(0, 40000, 4000)])
         self.assertEqual(self.rows_of_model(), 40000)
         self.assertLess(self.objective(everything), 1.005 * expected)
 
     def predicted(self, *lines):
-        return [float(number) for number in run("predict", "--model", self.model, "--data", self.write("new.svm", lines)).stdout.split()]
+        return [
+            float(number)
+            for number in run("predict", "--model", self.model, "--data", self.write("new.svm", lines)).stdout.split()
+        ]
 
     def test_numbers_of_the_last_day_count_as_much_as_the_others(self):
         def day(slope, level, rows):
@@ -152,7 +168,16 @@ class Days(Rows):
         self.train(self.write("old.svm", agreeing * 22500), "--loss", "squared")
         for lines in [agreeing, contrary]:
             before, self.model = self.model, self.model.with_name(self.model.name + "-next")
-            said = run("train", self.write("day.svm", lines * 2500), "--loss", "squared", "--init", before, "--model", self.model).stderr
+            said = run(
+                "train",
+                self.write("day.svm", lines * 2500),
+                "--loss",
+                "squared",
+                "--init",
+                before,
+                "--model",
+                self.model,
+            ).stderr
             self.assertEqual("worse on these rows than no model" in said, lines is contrary, said)
         self.assertGreater(self.predicted("0 1:1\n")[0], 0.3)  # least squares has 0.82
 
@@ -166,7 +191,7 @@ class Days(Rows):
         everything = self.write("all.svm", lines)
         self.train(everything, "--epochs", 1)
         expected = self.objective(everything)
-        self.train_days([lines[first:first + 1000] for first in range(0, 50000, 1000)], "--epochs", 1)
+        self.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], "--epochs", 1)
         self.assertLess(self.objective(everything), 1.005 * expected)
 
     def test_a_kept_state_makes_small_parts_as_good_as_one_pass_with_little_regularisation(self):
@@ -175,7 +200,7 @@ class Days(Rows):
         options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
         self.train(everything, *options)
         expected = self.objective(everything, 1e-6)
-        self.train_days([lines[first:first + 500] for first in range(0, 10000, 500)], *options)
+        self.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
         self.assertLess(self.objective(everything, 1e-6), 1.005 * expected)
 
     def test_a_kept_state_adds_up_what_speaks_for_a_weight_of_zero(self):
@@ -189,11 +214,15 @@ class Days(Rows):
         first = ["1 1:1 3:1\n", "-1 2:1 3:1\n"] * 50
         self.train_days([first, ["1 4:1\n", "-1 5:1\n"] * 20, ["1 6:1\n"] * 5])
         data = self.write("each.svm", ["1 1:1\n", "-1 2:1\n", "1 4:1\n", "-1 5:1\n", "1 6:1\n"])
-        self.assertEqual(run("predict", "--model", self.model, "--data", data).stdout.split(), ["1", "-1", "1", "-1", "1"])
+        self.assertEqual(
+            run("predict", "--model", self.model, "--data", data).stdout.split(), ["1", "-1", "1", "-1", "1"]
+        )
 
     def test_a_table_is_read_as_on_the_first_day(self):
         def day(name, sizes):
-            return self.write(name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes])
+            return self.write(
+                name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes]
+            )
 
         self.train(day("monday.csv", [*range(100)] * 2), "--label", "kind")
         start = ["--init", self.model]
@@ -201,7 +230,9 @@ class Days(Rows):
         self.assertIn("another --label", self.train(tuesday, *start, "--label", "size", code=2))
         self.assertIn("it predicts classes", self.train(tuesday, *start, "--loss", "squared", code=3))
         self.train(tuesday, *start)
-        self.assertEqual(run("predict", "--model", self.model, "--data", day("new.csv", [40, 60])).stdout.split(), ["small", "large"])
+        self.assertEqual(
+            run("predict", "--model", self.model, "--data", day("new.csv", [40, 60])).stdout.split(), ["small", "large"]
+        )
 
     def test_old_rows_can_be_forgotten(self):
         before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
@@ -215,10 +246,20 @@ class Days(Rows):
     def test_nodes_go_on_together(self):
         lines = synthetic_rows(6000)
         self.train(self.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
-        common = ["--train", self.write("new.svm", lines[4000:]), "--test", "synth:rcv1?n=2000&part=test", "--expect", 3]
+        common = [
+            "--train",
+            self.write("new.svm", lines[4000:]),
+            "--test",
+            "synth:rcv1?n=2000&part=test",
+            "--expect",
+            3,
+        ]
         first = self.start("node-1", *common, "--init", self.model, "--keep-state")
-        nodes = [first, self.start("node-2", *common, "--init", self.model, "--join", first.gossip),
-                 self.start("node-3", "--expect", 3, "--join", first.gossip)]
+        nodes = [
+            first,
+            self.start("node-2", *common, "--init", self.model, "--join", first.gossip),
+            self.start("node-3", "--expect", 3, "--join", first.gossip),
+        ]
         self.assert_same_result(nodes)
         self.model = first.out / "model.liblinear"
         self.assertEqual(self.rows_of_model(), 6000)

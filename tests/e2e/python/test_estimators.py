@@ -17,28 +17,35 @@ os.environ["PYTHONPATH"] = f"{REPOSITORY / 'python'}:{os.environ.get('PYTHONPATH
 
 try:
     import numpy as np
-    import sklearn
-    from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
     from scipy import sparse
     from sklearn.datasets import dump_svmlight_file, make_classification
     from sklearn.linear_model import SGDClassifier
+
+    from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
+
     HAS_SKLEARN = True
 except ImportError:
     HAS_SKLEARN = False
 
 
 class Package(unittest.TestCase):
-
     def test_needs_no_other_package_until_a_classifier_is_used(self):
         code = "import hogwild, sys; assert 'numpy' not in sys.modules; print(hogwild.__all__)"
-        ended = subprocess.run([sys.executable, "-S", "-c", code], capture_output=True, text=True, timeout=60, check=False,
-                               env=clean_environment(PYTHONPATH=str(REPOSITORY / "python")))
-        self.assertEqual(ended.stdout, "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor']\n", ended.stderr)
+        ended = subprocess.run(
+            [sys.executable, "-S", "-c", code],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+            env=clean_environment(PYTHONPATH=str(REPOSITORY / "python")),
+        )
+        self.assertEqual(
+            ended.stdout, "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor']\n", ended.stderr
+        )
 
 
 @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
 class Estimator(SwarmTest):
-
     @classmethod
     def setUpClass(cls):
         X, y = make_classification(2000, 50, n_informative=20, n_classes=3, random_state=0)
@@ -46,6 +53,7 @@ class Estimator(SwarmTest):
 
     def check(self, estimator):
         from sklearn.utils.estimator_checks import check_estimator
+
         check_estimator(estimator)
 
     def test_the_classifier_passes_the_checks_of_scikit_learn(self):
@@ -60,6 +68,7 @@ class Estimator(SwarmTest):
     def test_the_regressor_passes_them_and_is_as_good_as_least_squares(self):
         from sklearn.datasets import load_diabetes
         from sklearn.linear_model import LinearRegression
+
         for loss in ["squared_error", "huber"]:
             self.check(HogwildRegressor(loss))
         X, y = load_diabetes(return_X_y=True)
@@ -71,12 +80,17 @@ class Estimator(SwarmTest):
         from sklearn.feature_extraction.text import TfidfVectorizer
         from sklearn.model_selection import GridSearchCV, cross_val_score
         from sklearn.pipeline import make_pipeline
+
         draw = np.random.default_rng(1)
         words = np.array([f"w{i}" for i in range(400)])
         labels = draw.choice(["ham", "spam"], 1000)
-        texts = [" ".join(words[np.minimum(draw.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels]
-        ours, theirs = (cross_val_score(make_pipeline(TfidfVectorizer(), classifier), texts, labels).mean()
-                        for classifier in (HogwildClassifier(random_state=1), SGDClassifier(random_state=1)))
+        texts = [
+            " ".join(words[np.minimum(draw.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels
+        ]
+        ours, theirs = (
+            cross_val_score(make_pipeline(TfidfVectorizer(), classifier), texts, labels).mean()
+            for classifier in (HogwildClassifier(random_state=1), SGDClassifier(random_state=1))
+        )
         self.assertGreater(ours, 0.8)
         self.assertGreater(ours, theirs - 0.01)
         pipeline = make_pipeline(TfidfVectorizer(), HogwildClassifier("log_loss", random_state=1))
@@ -93,6 +107,7 @@ class Estimator(SwarmTest):
 
     def test_chooses_the_alpha_with_the_best_accuracy(self):
         from sklearn.model_selection import KFold
+
         alphas = [10, 1e-2, 1e-6]
         for cv, folds in (4, 4), (KFold(2), 2):
             model = HogwildClassifierCV(alphas=alphas, n_jobs=2, cv=cv, random_state=0).fit(self.X, self.y)
@@ -136,7 +151,9 @@ class Estimator(SwarmTest):
         for weight in [5, 1]:
             model.partial_fit(self.X[:100], self.X[:100, 0], sample_weight=np.full(100, weight))
         model.save(self.directory / "model.bin")
-        shown = run("train", "synth:rcv1?n=100", "--loss", "squared", "--epochs", 1, "--init", self.directory / "model.bin")
+        shown = run(
+            "train", "synth:rcv1?n=100", "--loss", "squared", "--epochs", 1, "--init", self.directory / "model.bin"
+        )
         self.assertIn("it counts as 600 rows", shown.stdout)
 
     def test_takes_the_usual_arguments_of_scikit_learn(self):
@@ -145,13 +162,14 @@ class Estimator(SwarmTest):
 
     def test_the_weighted_objective_is_that_of_scikit_learn(self):
         from sklearn.linear_model import LogisticRegression
+
         X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
         X, y = X * (np.abs(X) > 0.5), y == 0
         weights = np.random.default_rng(0).uniform(0, 2, len(y))
 
         def objective(model):
             losses = np.logaddexp(0, -np.where(y, 1, -1) * model.decision_function(X))
-            return 0.005 * np.sum(model.coef_ ** 2) + np.average(losses, weights=weights)
+            return 0.005 * np.sum(model.coef_**2) + np.average(losses, weights=weights)
 
         theirs = objective(LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(X, y, weights))
         ours = objective(HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights))
@@ -159,13 +177,17 @@ class Estimator(SwarmTest):
 
     def test_heavy_rows_count_like_repeated_ones(self):
         from sklearn.linear_model import LogisticRegression, Ridge
+
         draw = np.random.default_rng(0)
 
         def excess(ours, theirs, X, y, loss):
             weights = np.where(draw.random(len(y)) < 0.01, 100.0, 1.0)
             models = ours.fit(X, y, weights), theirs(1e-4 * weights.sum()).fit(X, y, weights)
-            objectives = [5e-5 * np.sum(model.coef_**2) + np.average(loss(X @ model.coef_.ravel() + model.intercept_, y), weights=weights)
-                          for model in models]
+            objectives = [
+                5e-5 * np.sum(model.coef_**2)
+                + np.average(loss(X @ model.coef_.ravel() + model.intercept_, y), weights=weights)
+                for model in models
+            ]
             return objectives[0] / objectives[1] - 1
 
         def labels_of(X):
@@ -173,11 +195,27 @@ class Estimator(SwarmTest):
             return np.sign(scores - np.median(scores) + draw.normal(0, scores.std() / 2, len(scores)))
 
         table = (draw.random((20000, 100)) < draw.random(100) ** 4).astype(float)  # of frequent and rare categories
-        self.assertLess(excess(HogwildClassifier("log_loss", random_state=0), lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
-                               table, labels_of(table), lambda score, y: np.logaddexp(0, -score * y)), 0.002)
+        self.assertLess(
+            excess(
+                HogwildClassifier("log_loss", random_state=0),
+                lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
+                table,
+                labels_of(table),
+                lambda score, y: np.logaddexp(0, -score * y),
+            ),
+            0.002,
+        )
         text = sparse.csr_matrix((np.full(240000, 20**-0.5), draw.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
-        self.assertLess(excess(HogwildRegressor(max_iter=5, random_state=0), lambda alpha: Ridge(alpha, tol=1e-8),
-                               text, labels_of(text), lambda score, y: (score - y) ** 2 / 2), 0.1)
+        self.assertLess(
+            excess(
+                HogwildRegressor(max_iter=5, random_state=0),
+                lambda alpha: Ridge(alpha, tol=1e-8),
+                text,
+                labels_of(text),
+                lambda score, y: (score - y) ** 2 / 2,
+            ),
+            0.1,
+        )
 
     def test_trains_with_the_nodes_that_wait(self):
         first = self.start("node-1")
@@ -269,6 +307,7 @@ class Estimator(SwarmTest):
         from sklearn.datasets import load_svmlight_file
         from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer
         from sklearn.pipeline import make_pipeline
+
         texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"]
         raw, rows = self.directory / "raw.txt", self.directory / "rows.svm"
         raw.write_text("".join(f"1\t{text}\n" for text in texts))

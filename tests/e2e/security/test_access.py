@@ -9,8 +9,21 @@ import re
 import socket
 import struct
 
-from support import (DATA, IDLE, NOBODY, REPOSITORY, SIGHUP, SIGTERM, SwarmTest, clean_environment, connect, hogwild, needs_root,
-                   shell, wait_until)
+from support import (
+    DATA,
+    IDLE,
+    NOBODY,
+    REPOSITORY,
+    SIGHUP,
+    SIGTERM,
+    SwarmTest,
+    clean_environment,
+    connect,
+    hogwild,
+    needs_root,
+    shell,
+    wait_until,
+)
 
 VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "host" / "version.hpp").read_text())[1])
 
@@ -34,8 +47,11 @@ def root_of(key):
 def sealing_keys(key, members):
     """Those of the first messages of these processes, for each socket (daemon/net/secure_channel.hpp)."""
     cluster = clean_environment()["HOGWILD_CLUSTER"].encode()
-    return [hmac.digest(root_of(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256")
-            for socket_number in range(3) for member in members]
+    return [
+        hmac.digest(root_of(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256")
+        for socket_number in range(3)
+        for member in members
+    ]
 
 
 def secrets_in(pid, secrets):
@@ -54,7 +70,6 @@ def secrets_in(pid, secrets):
 
 
 class Security(SwarmTest):
-
     def sealed(self, name, *arguments):
         key = self.directory / "key"
         if not key.exists():
@@ -91,11 +106,22 @@ class Security(SwarmTest):
 
     def test_secrets_are_nowhere_to_be_seen(self):
         token = self.write("token", "bWFueSBzZWNyZXRz\n")
-        node = self.sealed("node", *DATA, "--epochs", 1, "--http-token-file", token, "--log-level", 3, "--on-finish", "serve")
+        node = self.sealed(
+            "node", *DATA, "--epochs", 1, "--http-token-file", token, "--log-level", 3, "--on-finish", "serve"
+        )
         node.await_finished()
         key = self.key_lines()[0]
         places = {"log": node.log, "stdout": node.stdout}
-        for path in ["/", "/v1/status", "/v1/members", "/v1/config", "/v1/logs?level=3", "/metrics", "/v1/report", "/v1/deltas"]:
+        for path in [
+            "/",
+            "/v1/status",
+            "/v1/members",
+            "/v1/config",
+            "/v1/logs?level=3",
+            "/metrics",
+            "/v1/report",
+            "/v1/deltas",
+        ]:
             places[path] = node.request(path)[2]
         for name in ["cmdline", "environ"]:
             places[name] = pathlib.Path(f"/proc/{node.process.pid}/{name}").read_text(errors="replace")
@@ -133,7 +159,12 @@ class Security(SwarmTest):
                 wait_until(lambda at=node, loaded=count: at.log.count("event=keys_loaded") >= loaded, "keys are loaded")
         new = self.key_lines()[0]
         wait_until(lambda: secrets_in(first.process.pid, sealing_keys(new, members)), "the new key opens and seals", 20)
-        self.assertEqual(secrets_in(first.process.pid, [old.encode(), base64.b64decode(old), root_of(old), *sealing_keys(old, members)]), [])
+        self.assertEqual(
+            secrets_in(
+                first.process.pid, [old.encode(), base64.b64decode(old), root_of(old), *sealing_keys(old, members)]
+            ),
+            [],
+        )
 
     def key_lines(self):
         return [line for line in (self.directory / "key").read_text().splitlines() if line and not line.startswith("#")]

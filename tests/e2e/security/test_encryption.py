@@ -13,7 +13,6 @@ def new_key():
 
 
 class Sealed(SwarmTest):
-
     def key_file(self, name, *keys):
         return self.write(f"{name}.key", "# a cluster's key\n" + "\n".join(keys) + "\n")
 
@@ -30,7 +29,9 @@ class Sealed(SwarmTest):
 
     def test_a_sealed_run_on_a_bad_network_ends_with_one_model(self):
         key, key_id = new_key()
-        nodes = self.start_swarm(4, "--key-file", self.key_file("all", key), *ENDLESS, "--fault", "drop=0.3,dup=0.1,reorder=0.1,seed=5")
+        nodes = self.start_swarm(
+            4, "--key-file", self.key_file("all", key), *ENDLESS, "--fault", "drop=0.3,dup=0.1,reorder=0.1,seed=5"
+        )
         nodes[0].await_log(f"sealed_with={key_id}")
         nodes[3].await_alive(4)
         self.assertEqual(self.keys_seen(nodes[3]), {f"node-{i}": [key_id] for i in range(1, 5)})
@@ -47,13 +48,19 @@ class Sealed(SwarmTest):
         nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", file)
         nodes[0].await_training()
         # The first key of a list seals. Nodes also notice a changed file without a signal.
-        for step, is_old, signalled in [("--add-to", [True, False], []), ("--promote-in", [False, True], nodes), ("--retire-in", [False], nodes)]:
+        for step, is_old, signalled in [
+            ("--add-to", [True, False], []),
+            ("--promote-in", [False, True], nodes),
+            ("--retire-in", [False], nodes),
+        ]:
             ids = re.search(r"decrypts with (.*)", hogwild("keygen", step, file).stdout)[1].split(", ")
             self.assertEqual([each == old_id for each in ids], is_old)
             for node in signalled:
                 node.signal(SIGHUP)
             expected = {node.name: ids for node in nodes}
-            wait_until(lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 20)
+            wait_until(
+                lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 20
+            )
         # It has no data, and joins through a node that is not the first.
         nodes.append(self.start("late", "--key-file", file, "--join", nodes[1].gossip))
         nodes[-1].await_own_updates()
@@ -73,10 +80,16 @@ class Sealed(SwarmTest):
     def test_strangers_end_with_4_and_know_why_and_members_only_count_them(self):
         key, other = (["--key-file", self.key_file(name, new_key()[0])] for name in ["all", "other"])
         sealed, unsealed = self.start_idle(2, *key), self.start_idle(2)
-        cases = [(sealed, other, "other_key", "does not have the key"), (sealed, [], "not_sealed", "this node has none"),
-                 (unsealed, other, "sealed", "has no key"),
-                 (sealed, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster")]
-        strangers = [self.start(reason, *IDLE, *flags, "--join", members[0].gossip, "--join-timeout", "5s") for members, flags, reason, _ in cases]
+        cases = [
+            (sealed, other, "other_key", "does not have the key"),
+            (sealed, [], "not_sealed", "this node has none"),
+            (unsealed, other, "sealed", "has no key"),
+            (sealed, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
+        ]
+        strangers = [
+            self.start(reason, *IDLE, *flags, "--join", members[0].gossip, "--join-timeout", "5s")
+            for members, flags, reason, _ in cases
+        ]
         shown = wait_until(lambda: strangers[0].json("/v1/members")["refused_by"], "the stranger shows who refuses it")
         self.assertEqual([shown[0]["gossip"], shown[0]["reason"]], [sealed[0].gossip, "other_key"])
         self.assertIn("refuse messages from this one", strangers[0].text("/v1/members?format=text"))
@@ -101,7 +114,10 @@ class Sealed(SwarmTest):
                 answers.append(connection.recv(64))
         hint = answers[0]
         self.assertEqual(set(answers), {hint, b""})
-        self.assertEqual((hint[:6], hint[7:]), (struct.pack("<I", 16) + b"hw", b"\x03" + struct.pack("<I", 2) + struct.pack("<Q", 77)))
+        self.assertEqual(
+            (hint[:6], hint[7:]),
+            (struct.pack("<I", 16) + b"hw", b"\x03" + struct.pack("<I", 2) + struct.pack("<Q", 77)),
+        )
 
     def test_a_member_that_was_left_behind_by_a_change_of_keys_learns_it(self):
         (old, _), (new, _) = new_key(), new_key()

@@ -9,19 +9,24 @@ MARK = "zq"
 
 def table(rows, amount="{}"):
     lines = [f"{MARK}mail,{MARK}plan,{MARK}amount,{MARK}note,{MARK}left"]
-    lines += [f"{MARK}ann{i % 150}@example.com,{MARK}plan{i % 3},{amount.format(i % 7)},{MARK}word{i % 9} is here too,"
-              f"{MARK}{['no', 'yes'][i % 2]}" for i in range(rows)]
+    lines += [
+        f"{MARK}ann{i % 150}@example.com,{MARK}plan{i % 3},{amount.format(i % 7)},{MARK}word{i % 9} is here too,"
+        f"{MARK}{['no', 'yes'][i % 2]}"
+        for i in range(rows)
+    ]
     return "\n".join(lines) + "\n"
 
 
 class Privacy(SwarmTest):
-
     def setUp(self):
         super().setUp()
         self.data = self.write("data.csv", table(400))
 
     def assert_no_data_were_sent(self, target):
-        self.assertEqual({name: MARK.encode() in content for name, content in target.stored.items()}, dict.fromkeys(SENT_FILES, False))
+        self.assertEqual(
+            {name: MARK.encode() in content for name, content in target.stored.items()},
+            dict.fromkeys(SENT_FILES, False),
+        )
 
     def assert_clean(self, node):
         """Neither its files nor what is sent of them later has a word of the data."""
@@ -33,8 +38,25 @@ class Privacy(SwarmTest):
 
     def test_notes_and_classes_are_for_the_user_alone(self):
         with Target() as target:
-            node = self.start("node-1", "--train", self.data, "--label", f"{MARK}left", "--test", "10%", "--class-weight",
-                              f"{MARK}yes=2", "--epochs", "5", "--log-level", "3", "--upload", target.url, "--on-finish", "serve")
+            node = self.start(
+                "node-1",
+                "--train",
+                self.data,
+                "--label",
+                f"{MARK}left",
+                "--test",
+                "10%",
+                "--class-weight",
+                f"{MARK}yes=2",
+                "--epochs",
+                "5",
+                "--log-level",
+                "3",
+                "--upload",
+                target.url,
+                "--on-finish",
+                "serve",
+            )
             node.await_finished()
             self.assertNotIn(MARK, node.request("/v1/logs?level=3&limit=10000")[2])
             node.request("/v1/leave", "POST")
@@ -44,8 +66,12 @@ class Privacy(SwarmTest):
         self.assert_clean(node)
 
     def test_rows_that_cannot_be_read_are_for_the_user_alone(self):
-        first = self.start("node-1", "--train", self.data, "--label", f"{MARK}left", "--max-time", "60s", "--rate", "1000")
+        first = self.start(
+            "node-1", "--train", self.data, "--label", f"{MARK}left", "--max-time", "60s", "--rate", "1000"
+        )
         first.await_training()
-        second = self.start("node-2", "--join", first.gossip, "--test", self.write("bad.csv", table(20, amount=f"{MARK}{{}}")))
+        second = self.start(
+            "node-2", "--join", first.gossip, "--test", self.write("bad.csv", table(20, amount=f"{MARK}{{}}"))
+        )
         second.assert_ends(3, f"event=data_unusable .*{MARK}amount")
         self.assert_clean(second)

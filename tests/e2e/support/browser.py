@@ -17,9 +17,21 @@ LIMIT_SECONDS = 30  # of any single answer or wait
 CANNOT_RUN = "chromium cannot run here"
 # What may keep it from running in a container is left out step by step.
 STARTS = [[], ["--no-zygote"], ["--no-zygote", "--single-process"]]
-ARGUMENTS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
-             "--disable-background-networking", "--disable-component-update", "--disable-default-apps", "--disable-extensions",
-             "--disable-dev-shm-usage", "--remote-debugging-pipe", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+ARGUMENTS = [
+    "--headless=new",
+    "--no-sandbox",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-sync",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-default-apps",
+    "--disable-extensions",
+    "--disable-dev-shm-usage",
+    "--remote-debugging-pipe",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+]
 
 
 def find():
@@ -54,11 +66,18 @@ class Browser:
         def wire():  # Chromium reads commands from 3 and answers on 4.
             os.dup2(to_child, 3)
             os.dup2(from_child, 4)
+
         # pylint: disable=subprocess-popen-preexec-fn; there is one thread
         with open(f"{self._home}/said", "wb") as said:
-            self._process = subprocess.Popen([find(), *ARGUMENTS, *extra, f"--user-data-dir={self._home}/profile"], preexec_fn=wire,
-                                             close_fds=False, stdin=subprocess.DEVNULL, stdout=said, stderr=said,
-                                             env={**os.environ, "HOME": self._home, "TMPDIR": self._home})
+            self._process = subprocess.Popen(
+                [find(), *ARGUMENTS, *extra, f"--user-data-dir={self._home}/profile"],
+                preexec_fn=wire,
+                close_fds=False,
+                stdin=subprocess.DEVNULL,
+                stdout=said,
+                stderr=said,
+                env={**os.environ, "HOME": self._home, "TMPDIR": self._home},
+            )
         os.close(to_child)
         os.close(from_child)
         self._unread = b""
@@ -148,7 +167,7 @@ class Page:
         self._browser = browser
         self._session = session
         self.complaints = []  # errors of the console, uncaught exceptions, what the policy forbade
-        self.asked = []       # URLs
+        self.asked = []  # URLs
 
     def call(self, method, params=None):
         return self._browser.call(method, params, self._session)
@@ -164,7 +183,10 @@ class Page:
             self.asked.append(params["request"]["url"])
 
     def resize(self, width, height):
-        self.call("Emulation.setDeviceMetricsOverride", {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})
+        self.call(
+            "Emulation.setDeviceMetricsOverride",
+            {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600},
+        )
 
     def paint(self, scheme):
         self.call("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
@@ -180,7 +202,9 @@ class Page:
         """The first truthy value of the expression, asked again and again."""
         end = time.monotonic() + limit
         while True:
-            value = self.evaluate(f"(() => {{ try {{ return {expression} }} catch {{ return null }} }})()")  # the page may not be there yet
+            value = self.evaluate(
+                f"(() => {{ try {{ return {expression} }} catch {{ return null }} }})()"
+            )  # the page may not be there yet
             if value:
                 return value
             if time.monotonic() > end:

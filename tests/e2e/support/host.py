@@ -1,8 +1,8 @@
 """What tests need from the machine: tools, root, namespaces and control groups."""
 
-import importlib.util
 import contextlib
 import ctypes
+import importlib.util
 import os
 import pathlib
 import shutil
@@ -41,7 +41,11 @@ def enter_own_network(test, *addresses):
 
     check(libc.unshare(clone_newnet | clone_newns))
     test.addCleanup(leave)
-    for command in ["mount --make-rprivate /", "ip link set lo up", *(f"ip address add {address} dev lo" for address in addresses)]:
+    for command in [
+        "mount --make-rprivate /",
+        "ip link set lo up",
+        *(f"ip address add {address} dev lo" for address in addresses),
+    ]:
         shell(command)
 
 

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import unittest
 
-from .process import HOGWILD, LIMIT_SECONDS, DATA, IDLE, NOBODY, clean_environment, wait_until, shell
+from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, shell, wait_until
 
 
 class Node:
@@ -26,8 +26,14 @@ class Node:
         given = [part for flag, value in usual.items() if flag not in arguments for part in (flag, value)]
         command = [*program, "node", "--name", name, *given, "--out", out, *arguments]
         with self._log.open("wb") as log, self._stdout.open("wb") as stdout:
-            self.process = subprocess.Popen(map(str, command), stdin=subprocess.DEVNULL, stdout=stdout, stderr=log,
-                                            env=clean_environment(**env or {}), **options)
+            self.process = subprocess.Popen(
+                map(str, command),
+                stdin=subprocess.DEVNULL,
+                stdout=stdout,
+                stderr=log,
+                env=clean_environment(**env or {}),
+                **options,
+            )
 
     @property
     def log(self):
@@ -75,6 +81,7 @@ class Node:
                 status = self.status()
                 return condition(status) and status
             return None
+
         return wait_until(ask, f"{self.name}: {what}", limit)
 
     def await_training(self):
@@ -87,7 +94,9 @@ class Node:
         return self.await_status(lambda s: s["node"]["state"] == "finished", "finished", limit)
 
     def await_members(self, limit=LIMIT_SECONDS, **counts):
-        return self.await_status(lambda s: counts.items() <= s["cluster"]["members"].items(), f"members are {counts}", limit)
+        return self.await_status(
+            lambda s: counts.items() <= s["cluster"]["members"].items(), f"members are {counts}", limit
+        )
 
     def await_alive(self, count, limit=LIMIT_SECONDS):
         return self.await_members(limit, alive=count)
@@ -116,12 +125,14 @@ class Node:
 
     def await_log(self, pattern, limit=LIMIT_SECONDS):
         """The first match. A line may come a moment after what it tells of can be seen elsewhere."""
+
         def look():
             has_ended = self.process.poll() is not None
             found = re.search(pattern, self.log)
             if has_ended and not found:
                 raise AssertionError(f"{self.name} never said {pattern}:\n{self.log}")
             return found
+
         return wait_until(look, f"{self.name} says {pattern}", limit)
 
     def report(self):
@@ -155,18 +166,30 @@ class SwarmTest(unittest.TestCase):
     def certificate(self):
         """The files of a new, self-signed certificate for 127.0.0.1 and of its key."""
         certificate, key = self.directory / "certificate.pem", self.directory / "key.pem"
-        shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=t "
-              f"-addext subjectAltName=IP:127.0.0.1 -keyout {key} -out {certificate}")
+        shell(
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=t "
+            f"-addext subjectAltName=IP:127.0.0.1 -keyout {key} -out {certificate}"
+        )
         return certificate, key
 
     def as_nobody(self):
         """The command that runs the program as another user."""
         self.directory.chmod(0o755)
-        return ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", shutil.copy(HOGWILD, self.directory)]
+        return [
+            "setpriv",
+            f"--reuid={NOBODY}",
+            f"--regid={NOBODY}",
+            "--clear-groups",
+            shutil.copy(HOGWILD, self.directory),
+        ]
 
     def spawn(self, *arguments, **options):
         """`hogwild ARGUMENTS...` in the background, with pipes for all three streams."""
-        usual = {"env": clean_environment(), "text": True, **dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)}
+        usual = {
+            "env": clean_environment(),
+            "text": True,
+            **dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE),
+        }
         process = self.enterContext(subprocess.Popen([HOGWILD, *map(str, arguments)], **usual | options))
         self.addCleanup(process.kill)
         return process
@@ -174,7 +197,9 @@ class SwarmTest(unittest.TestCase):
     def launch(self, name, *arguments, **options):
         """A node that may not get far. It has its own files, also if an earlier node had its name."""
         is_taken = any(node.name == name for node in self.nodes)
-        self.nodes.append(Node(name, self.directory / (f"{name}.{len(self.nodes)}" if is_taken else name), arguments, **options))
+        self.nodes.append(
+            Node(name, self.directory / (f"{name}.{len(self.nodes)}" if is_taken else name), arguments, **options)
+        )
         return self.nodes[-1]
 
     def start(self, name, *arguments, **options):
@@ -210,8 +235,11 @@ class SwarmTest(unittest.TestCase):
             node.assert_ends()
         reports = [node.report() for node in nodes]
         self.assertRegex(reports[0]["result"]["state_digest"], r"^[0-9a-f]{16}$")
-        self.assertEqual(len({report["result"]["state_digest"] for report in reports}), 1,
-                         {node.name: node.digest() for node in nodes})
+        self.assertEqual(
+            len({report["result"]["state_digest"] for report in reports}),
+            1,
+            {node.name: node.digest() for node in nodes},
+        )
         for name in ["model.liblinear", "weights.csv", "val_stats.csv"]:
             self.assertEqual(len({(node.out / name).read_bytes() for node in nodes}), 1, f"{name} differs")
         if accuracy is not None:
@@ -220,5 +248,3 @@ class SwarmTest(unittest.TestCase):
         self.assertLessEqual(set(result["unreached"]), {node.name for node in silent})
         self.assertEqual(result["partial"], bool(result["unreached"]))
         return reports[0]
-
-

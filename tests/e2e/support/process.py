@@ -28,8 +28,17 @@ os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
 ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
 IDLE = ("--mode", "idle", "--log-level", 2)
 ENDLESS = ("--rate", 4000, "--max-time", "10m")  # needs little CPU, and lasts until the test ends it
-FILES = ["all_logs.txt", "filtered_logs.txt", "model.bin", "model.liblinear", "report.html", "report.json", "train_stats.csv",
-         "val_stats.csv", "weights.csv"]
+FILES = [
+    "all_logs.txt",
+    "filtered_logs.txt",
+    "model.bin",
+    "model.liblinear",
+    "report.html",
+    "report.json",
+    "train_stats.csv",
+    "val_stats.csv",
+    "weights.csv",
+]
 
 
 def clean_environment(**more):
@@ -57,7 +66,9 @@ def wait_until(condition, what, limit=LIMIT_SECONDS):
 def run(*arguments, limit=LIMIT_SECONDS, **options):
     """Runs `hogwild ARGUMENTS...` to its end."""
     usual = {"env": clean_environment(), "text": True, **({} if "input" in options else {"stdin": subprocess.DEVNULL})}
-    return subprocess.run([HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **usual | options)
+    return subprocess.run(
+        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **usual | options
+    )
 
 
 def hogwild(*arguments, code=0, **options):
@@ -74,7 +85,9 @@ def trained(*arguments):
 
 def shell(command):
     """What a shell command prints. It must succeed."""
-    ended = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=LIMIT_SECONDS, env=clean_environment(), check=False)
+    ended = subprocess.run(
+        command, shell=True, capture_output=True, text=True, timeout=LIMIT_SECONDS, env=clean_environment(), check=False
+    )
     assert ended.returncode == 0, f"{command}\n{ended.stdout}{ended.stderr}"
     return ended.stdout
 
@@ -107,5 +120,3 @@ def free_port():
 
 def connect(address):
     return socket.create_connection(address.rsplit(":", 1), timeout=LIMIT_SECONDS)
-
-

@@ -1,5 +1,5 @@
-// A wall clock that is ahead by as many seconds as the file E2E_CLOCK says, for LD_PRELOAD. (libfaketime also changes
-// timers that should run by the steady clock, and then some never fire.)
+// A wall clock that is ahead by as many seconds as the file E2E_CLOCK says, for LD_PRELOAD.
+// (libfaketime also changes timers that should run by the steady clock, and then some never fire.)
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>

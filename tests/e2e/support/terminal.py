@@ -20,8 +20,13 @@ class Terminal:
     def __init__(self, arguments, columns=80, rows=24, **environment):
         master, terminal = pty.openpty()
         fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
-        self.process = subprocess.Popen([str(argument) for argument in arguments], stdin=subprocess.DEVNULL,
-                                        stdout=terminal, stderr=terminal, env=clean_environment(**{"TERM": "xterm", **environment}))
+        self.process = subprocess.Popen(
+            [str(argument) for argument in arguments],
+            stdin=subprocess.DEVNULL,
+            stdout=terminal,
+            stderr=terminal,
+            env=clean_environment(**{"TERM": "xterm", **environment}),
+        )
         os.close(terminal)
         self._master = master
         self._bytes = b""
@@ -46,7 +51,9 @@ class Terminal:
         return self._bytes.decode(errors="replace").replace("\r\n", "\n")
 
     def await_text(self, pattern, limit=30):
-        return wait_until(lambda: re.search(pattern, self.read()), f"{pattern!r} on the terminal:\n{self.read()}", limit)
+        return wait_until(
+            lambda: re.search(pattern, self.read()), f"{pattern!r} on the terminal:\n{self.read()}", limit
+        )
 
     def end(self, limit=30):
         """The exit code."""

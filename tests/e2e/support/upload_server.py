@@ -3,7 +3,13 @@
 import http.server
 import threading
 
-SENT_FILES = ["filtered_logs.txt", "report.html", "report.json", "train_stats.csv", "val_stats.csv"]  # without --upload-model
+SENT_FILES = [
+    "filtered_logs.txt",
+    "report.html",
+    "report.json",
+    "train_stats.csv",
+    "val_stats.csv",
+]  # without --upload-model
 
 
 class Target(http.server.ThreadingHTTPServer):
@@ -28,7 +34,6 @@ class Target(http.server.ThreadingHTTPServer):
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-
     def do_PUT(self):
         self.server.requests.append(self.path)
         fault = self.server.faults.pop(0) if self.server.faults else None
@@ -52,5 +57,3 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
-
-

@@ -18,7 +18,6 @@ SEED = int(os.environ.get("HOGWILD_STORM_SEED", str(random.SystemRandom().randra
 
 
 class Storm(SwarmTest):
-
     def storm(self, *mode):
         draw = random.Random(SEED)
         print(f"storm: HOGWILD_STORM_SEED={SEED}", flush=True)

@@ -6,8 +6,24 @@ import struct
 import threading
 import time
 
-from support import (DATA, ENDLESS, HOGWILD, IDLE, LIMIT_SECONDS, REPOSITORY, SIGINT, SIGKILL, TRAIN, SwarmTest, enter_own_network, hogwild,
-                   needs_tool, run, shell, wait_until)
+from support import (
+    DATA,
+    ENDLESS,
+    HOGWILD,
+    IDLE,
+    LIMIT_SECONDS,
+    REPOSITORY,
+    SIGINT,
+    SIGKILL,
+    TRAIN,
+    SwarmTest,
+    enter_own_network,
+    hogwild,
+    needs_tool,
+    run,
+    shell,
+    wait_until,
+)
 from support.terminal import Terminal
 
 CACHED_SECONDS = 30  # as CoreDNS does with `cache 30`
@@ -25,7 +41,9 @@ class CachingNames(threading.Thread):
         self._kind, self._family = (AAAA, socket.AF_INET6) if is_v6 else (A, socket.AF_INET)
         self._socket = socket.socket(self._family, socket.SOCK_DGRAM)
         self._socket.bind((address, 53))
-        resolver = test.write("resolv.conf", f"nameserver {address}\nsearch lab.svc.cluster.local\noptions timeout:1 ndots:5\n")
+        resolver = test.write(
+            "resolv.conf", f"nameserver {address}\nsearch lab.svc.cluster.local\noptions timeout:1 ndots:5\n"
+        )
         shell(f"mount --bind {resolver} /etc/resolv.conf")
         self.start()
 
@@ -37,18 +55,21 @@ class CachingNames(threading.Thread):
     def _answer(self, question):
         labels, at = [], 12
         while question[at]:
-            labels.append(question[at + 1:at + 1 + question[at]].decode())
+            labels.append(question[at + 1 : at + 1 + question[at]].decode())
             at += 1 + question[at]
-        kind, = struct.unpack(">H", question[at + 1:at + 3])
+        (kind,) = struct.unpack(">H", question[at + 1 : at + 3])
         addresses = self.records.get(labels[0]) if "svc" in labels else None
         if time.monotonic() < self.missing.get((*labels, kind), 0):
             addresses = None
         elif addresses is None:
-            self.missing[*labels, kind] = time.monotonic() + CACHED_SECONDS
+            self.missing[(*labels, kind)] = time.monotonic() + CACHED_SECONDS
         found = [socket.inet_pton(self._family, each) for each in addresses or [] if kind == self._kind]
         head = question[:2] + struct.pack(">HHHHH", 0x8180 | (3 if addresses is None else 0), 1, len(found), 0, 0)
-        return head + question[12:at + 5] + b"".join(
-            b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 5, len(each)) + each for each in found)
+        return (
+            head
+            + question[12 : at + 5]
+            + b"".join(b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 5, len(each)) + each for each in found)
+        )
 
 
 class OwnNetwork(SwarmTest):
@@ -92,12 +113,27 @@ class Pods(OwnNetwork):
         addresses = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
         # As kube-proxy does it: the Service has an address that no pod has.
         shell("ip route add 10.96.0.0/16 dev lo src 127.0.0.1")
-        shell(f"iptables -t nat -A OUTPUT -d 10.96.0.1 -p tcp --dport 7420 -j DNAT --to-destination {addresses[0]}:7420")
+        shell(
+            f"iptables -t nat -A OUTPUT -d 10.96.0.1 -p tcp --dport 7420 -j DNAT --to-destination {addresses[0]}:7420"
+        )
         names = CachingNames(self, "127.0.0.2", {"hogwild-0": ["10.96.0.1"]})
         began = time.monotonic()
-        pods = [self.start(f"hogwild-{number}", *IDLE, "--gossip", f"{address}:7420", "--http", f"{address}:7421", "--join", self.seeds)
-                for number, address in enumerate(addresses)]
-        wait_until(lambda: any("hogwild-gossip" in question for question in list(names.missing)), "a pod asks too early")
+        pods = [
+            self.start(
+                f"hogwild-{number}",
+                *IDLE,
+                "--gossip",
+                f"{address}:7420",
+                "--http",
+                f"{address}:7421",
+                "--join",
+                self.seeds,
+            )
+            for number, address in enumerate(addresses)
+        ]
+        wait_until(
+            lambda: any("hogwild-gossip" in question for question in list(names.missing)), "a pod asks too early"
+        )
         names.records["hogwild-gossip"] = addresses
         for pod in pods:
             pod.await_alive(3, limit=5)
@@ -106,7 +142,9 @@ class Pods(OwnNetwork):
     def test_a_pod_that_stays_alone_begins_at_once(self):
         CachingNames(self, "127.0.0.2", {})
         seeds = self.seeds.replace("hogwild-0", socket.gethostname())
-        pod = self.start("hogwild-0", "--gossip", "127.0.0.1:7420", "--join", seeds, "--train", TRAIN, "--on-finish", "serve")
+        pod = self.start(
+            "hogwild-0", "--gossip", "127.0.0.1:7420", "--join", seeds, "--train", TRAIN, "--on-finish", "serve"
+        )
         pod.await_finished(limit=5)
         self.assertNotIn("join_fails", pod.log)
 
@@ -116,10 +154,27 @@ class Pods(OwnNetwork):
         for address in addresses:
             shell(f"ip address add {address}/128 dev lo")
         shell("ip address delete 127.0.0.1/8 dev lo")
-        CachingNames(self, "::1", {"hogwild-gossip": addresses, "hogwild-0": addresses[:1], "hogwild-http": addresses[:1]})
+        CachingNames(
+            self, "::1", {"hogwild-gossip": addresses, "hogwild-0": addresses[:1], "hogwild-http": addresses[:1]}
+        )
         for number, address in enumerate(addresses):
-            node = self.start(f"hogwild-{number}", "--gossip", f"[::]:{7420 + 2 * number}", "--http", f"[::]:{7421 + 2 * number}", *DATA,
-                              "--advertise", address, "--http-host", "hogwild-http", "--insecure", "--join", self.seeds, "--expect", 3)
+            node = self.start(
+                f"hogwild-{number}",
+                "--gossip",
+                f"[::]:{7420 + 2 * number}",
+                "--http",
+                f"[::]:{7421 + 2 * number}",
+                *DATA,
+                "--advertise",
+                address,
+                "--http-host",
+                "hogwild-http",
+                "--insecure",
+                "--join",
+                self.seeds,
+                "--expect",
+                3,
+            )
             self.assertEqual(node.gossip, f"[{address}]:{7420 + 2 * number}")
             if number == 0:  # it waits for the others
                 hogwild("status", "hogwild-http")
@@ -130,7 +185,9 @@ class Addresses(OwnNetwork):
     @needs_tool("iptables")
     def test_a_run_with_a_node_that_only_one_mapped_port_leads_to(self):
         for protocol in ["tcp", "udp"]:
-            shell(f"iptables -t nat -A OUTPUT -d 127.0.0.9 -p {protocol} --dport 9000 -j DNAT --to-destination 127.0.0.1:7420")
+            shell(
+                f"iptables -t nat -A OUTPUT -d 127.0.0.9 -p {protocol} --dport 9000 -j DNAT --to-destination 127.0.0.1:7420"
+            )
         shell("iptables -t mangle -A OUTPUT -d 127.0.0.9 -p udp --dport 9000")  # only counts
         common = [*DATA, "--epochs", 3, "--log-level", 2]
         nodes = self.start_together([*common, "--gossip", "127.0.0.1:7420", "--advertise", "127.0.0.9:9000"], common)
@@ -151,14 +208,18 @@ class Addresses(OwnNetwork):
             self.kill_nodes()
 
     def test_without_a_default_route_nodes_announce_an_address_that_other_machines_reach(self):
-        shell("ip link add lan type veth peer name wall && ip address add 10.9.0.1/24 dev lan && ip link set lan up && ip link set wall up")
+        shell(
+            "ip link add lan type veth peer name wall && ip address add 10.9.0.1/24 dev lan && ip link set lan up && ip link set wall up"
+        )
         first = self.start("first", *IDLE, "--insecure", "--gossip", "0.0.0.0:7420")
         second = self.start("second", *IDLE, "--insecure", "--gossip", "0.0.0.0:7422", "--join", "127.0.0.1:7420")
         self.assertEqual([first.gossip, second.gossip], ["10.9.0.1:7420", "10.9.0.1:7422"])
 
     def test_a_name_that_leads_to_the_node_alone_lets_it_begin(self):
         """The only pod of a set finds itself behind the first name that it is to join through."""
-        node = self.start("node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve")
+        node = self.start(
+            "node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve"
+        )
         node.text("/readyz", status=503)
         node.await_finished(limit=30)
         node.text("/readyz")
@@ -178,7 +239,9 @@ class UsualPorts(OwnNetwork):
 
     def test_any_node_of_this_machine_answers_when_the_first_one_is_gone(self):
         first = self.start_usual("node-1", 7421, "--expect", 3, *ENDLESS)
-        rest = [self.start_usual(f"node-{i}", 7419 + 2 * i, "--expect", 3, "--join", first.gossip, *ENDLESS) for i in [2, 3]]
+        rest = [
+            self.start_usual(f"node-{i}", 7419 + 2 * i, "--expect", 3, "--join", first.gossip, *ENDLESS) for i in [2, 3]
+        ]
         rest[0].await_training()
         first.signal(SIGKILL)
         first.end()
@@ -201,7 +264,9 @@ class UsualPorts(OwnNetwork):
 
     def test_a_first_node_says_that_another_one_has_the_usual_ports(self):
         self.start_usual("a", 7421, "--expect", 2)
-        with Terminal([HOGWILD, "node", "--name", "b", "--train", TRAIN, "--expect", 2, "--out", self.directory / "b"]) as terminal:
+        with Terminal(
+            [HOGWILD, "node", "--name", "b", "--train", TRAIN, "--expect", 2, "--out", self.directory / "b"]
+        ) as terminal:
             terminal.await_text(r"(?s)(?=.*Port 7420 is taken).*--join 127\.0\.0\.1:7422\n")
             terminal.process.send_signal(SIGINT)
             self.assertEqual(terminal.end(), 130)

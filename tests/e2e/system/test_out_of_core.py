@@ -11,18 +11,24 @@ MEBIBYTE = 1 << 20
 
 
 class LargerThanTheMemory(SwarmTest):
-
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         cls.data = cls.enterClassContext(tempfile.TemporaryDirectory()) + "/"
-        shell(f"cd {cls.data} && hogwild data synth 'synth:rcv1?n=60000&part=train' all.svm && "
-              "split -d -a 1 -l 20000 --filter 'gzip -1 >$FILE.svm.gz' all.svm part-")
+        shell(
+            f"cd {cls.data} && hogwild data synth 'synth:rcv1?n=60000&part=train' all.svm && "
+            "split -d -a 1 -l 20000 --filter 'gzip -1 >$FILE.svm.gz' all.svm part-"
+        )
 
     def run_small(self, *arguments, code=0, **environment):
         """With less memory than the rows take, which is 37 MiB."""
         with control_group("memory", memory__limit_in_bytes=60 * MEBIBYTE) as enter:
-            return hogwild(*arguments, code=code, preexec_fn=enter, env={**clean_environment(), "TMPDIR": str(self.directory), **environment})
+            return hogwild(
+                *arguments,
+                code=code,
+                preexec_fn=enter,
+                env={**clean_environment(), "TMPDIR": str(self.directory), **environment},
+            )
 
     def test_one_file_and_many_become_the_same_cache_as_with_enough_memory(self):
         expected = self.directory / "expected.hwd"
@@ -36,20 +42,43 @@ class LargerThanTheMemory(SwarmTest):
 
     def test_too_many_features_end_with_a_message_instead_of_a_kill(self):
         wide = self.directory / "wide.svm"
-        wide.write_text("".join(f"{row % 2} {' '.join(f'{id}:1' for id in range(row + 1, 2_500_000, 25_000))}\n" for row in range(25_000)))
+        wide.write_text(
+            "".join(
+                f"{row % 2} {' '.join(f'{id}:1' for id in range(row + 1, 2_500_000, 25_000))}\n"
+                for row in range(25_000)
+            )
+        )
         for command in [["train", wide], ["data", "convert", wide, self.directory / "wide.hwd"]]:
             ended = self.run_small(*command, code=1)
             self.assertRegex(ended.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
 
     def test_too_many_weights_are_refused_early_with_both_figures(self):
-        rows = self.write("wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])  # 1,500 classes
-        self.assertRegex(self.run_small("train", rows, "--threads", 1, code=1).stderr, r"needs \d+ MiB of memory, and \d\d MiB are available")
+        rows = self.write(
+            "wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)]
+        )  # 1,500 classes
+        self.assertRegex(
+            self.run_small("train", rows, "--threads", 1, code=1).stderr,
+            r"needs \d+ MiB of memory, and \d\d MiB are available",
+        )
 
     def test_training_gives_the_same_model_as_with_enough_memory(self):
         for test in ["10%", "synth:rcv1?n=1000", self.data + "part-1.svm.gz"]:
             with self.subTest(test=test):
-                arguments = ["train", "--train", self.data + "part-*.svm.gz", "--test", test, "--threads", 1, "--seed", 1,
-                             "--epochs", 1, "--model", "-"]
+                arguments = [
+                    "train",
+                    "--train",
+                    self.data + "part-*.svm.gz",
+                    "--test",
+                    test,
+                    "--threads",
+                    1,
+                    "--seed",
+                    1,
+                    "--epochs",
+                    1,
+                    "--model",
+                    "-",
+                ]
                 expected = run(*arguments)
                 ended = self.run_small(*arguments)
                 self.assertEqual(ended.stdout, expected.stdout)
@@ -68,10 +97,15 @@ class LargerThanTheMemory(SwarmTest):
         hogwild("data", "convert", self.data + "all.svm", cache)
         hogwild("train", cache, "--epochs", "1", "--model", model)
         expected = hogwild("predict", "--model", model, "--data", self.data + "all.svm", "--scores")
-        self.assertEqual(self.run_small("predict", "--model", model, "--data", cache, "--scores").stdout, expected.stdout)
+        self.assertEqual(
+            self.run_small("predict", "--model", model, "--data", cache, "--scores").stdout, expected.stdout
+        )
 
     def test_too_little_memory_and_disk_is_said_with_both_figures_before_the_data_are_read(self):
-        for arguments in [["train", "--train", self.data + "all.svm"], ["train", "--train", self.data + "part-*.svm.gz"]]:
+        for arguments in [
+            ["train", "--train", self.data + "all.svm"],
+            ["train", "--train", self.data + "part-*.svm.gz"],
+        ]:
             ended = self.run_small(*arguments, TMPDIR="/proc", code=1)  # which has no room
             self.assertRegex(ended.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
             self.assertRegex(ended.stderr, r"on disk they take [678]\d MiB for a while, and /proc has 0 MiB")

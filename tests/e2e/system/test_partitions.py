@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 import time
 import unittest
+
 import pytest
 
 from support import HOGWILD, REPOSITORY, TRAIN, SwarmTest, clean_environment, hogwild, wait_until
@@ -29,7 +30,6 @@ WHY_NOT = why_not()
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
 class SeveralHosts(SwarmTest):
-
     def setUp(self):
         super().setUp()
         self.environment = clean_environment(NETLAB_NAME=f"hogwild{os.getpid()}")
@@ -38,8 +38,9 @@ class SeveralHosts(SwarmTest):
         self.key = self.write("key", hogwild("keygen").stdout)
 
     def netlab(self, *arguments):
-        return subprocess.run([NETLAB, *map(str, arguments)], capture_output=True, text=True, check=True, timeout=60,
-                              env=self.environment).stdout
+        return subprocess.run(
+            [NETLAB, *map(str, arguments)], capture_output=True, text=True, check=True, timeout=60, env=self.environment
+        ).stdout
 
     def log(self, host):
         return pathlib.Path(self.directory, f"h{host}.log").read_text(errors="replace")
@@ -47,14 +48,36 @@ class SeveralHosts(SwarmTest):
     def start_hosts(self, *arguments):
         for host in ALL:
             join = [] if host == 1 else ["--join", "10.77.0.1:7420"]
-            self.netlab("spawn", host, self.directory / f"h{host}.log", HOGWILD, "node", "--name", f"h{host}",
-                        "--gossip", f"10.77.0.{host}:7420", "--key-file", self.key, "--log-level", 2,
-                        "--out", self.directory / f"out-{host}", *arguments, *join)
+            self.netlab(
+                "spawn",
+                host,
+                self.directory / f"h{host}.log",
+                HOGWILD,
+                "node",
+                "--name",
+                f"h{host}",
+                "--gossip",
+                f"10.77.0.{host}:7420",
+                "--key-file",
+                self.key,
+                "--log-level",
+                2,
+                "--out",
+                self.directory / f"out-{host}",
+                *arguments,
+                *join,
+            )
         self.await_counts(ALL, alive=HOSTS, limit=30)
 
     def counts(self, host):
-        answer = subprocess.run([NETLAB, "exec", str(host), HOGWILD, "status", "--json"], capture_output=True, text=True,
-                                check=False, timeout=60, env=self.environment)
+        answer = subprocess.run(
+            [NETLAB, "exec", str(host), HOGWILD, "status", "--json"],
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
+            env=self.environment,
+        )
         return json.loads(answer.stdout)["cluster"]["members"] if answer.returncode == 0 else {}
 
     def await_counts(self, hosts, limit, **wanted):
@@ -78,7 +101,9 @@ class SeveralHosts(SwarmTest):
     @pytest.mark.timing
     def test_loss_with_every_core_busy_buries_nobody(self):
         # 20 threads on the machine's cores; 25 % of what leaves each host is lost.
-        self.start_hosts("--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve")
+        self.start_hosts(
+            "--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve"
+        )
         self.netlab("loss", "all", "25%")
         time.sleep(12)
         self.netlab("loss", "all", "off")
@@ -98,15 +123,33 @@ class SeveralHosts(SwarmTest):
     def test_paths_that_take_no_large_packets_are_as_good_as_others(self):
         # Nothing says that the packets are gone, as behind a tunnel whose routers are silent.
         for host in ALL:
-            self.netlab("exec", host, "iptables", "-A", "INPUT", "-i", "eth0", "-m", "length", "--length", "1281:65535", "-j", "DROP")
-        self.start_hosts("--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve")
+            self.netlab(
+                "exec",
+                host,
+                "iptables",
+                "-A",
+                "INPUT",
+                "-i",
+                "eth0",
+                "-m",
+                "length",
+                "--length",
+                "1281:65535",
+                "-j",
+                "DROP",
+            )
+        self.start_hosts(
+            "--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve"
+        )
         results = self.await_one_result(limit=10)
         self.assertGreater(results[0]["updates"], 0.8 * (HOSTS - 1) * 4000 * 3)
 
     def test_slow_links_lose_no_work(self):
         # Full of news at their own speed the nodes would send a hundred times what passes.
         self.netlab("rate", "all", "5mbit")
-        self.start_hosts("--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve")
+        self.start_hosts(
+            "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve"
+        )
         self.await_one_result(limit=90)
         for host in ALL:
             self.assertNotIn("work_lost", self.log(host), f"h{host}")
@@ -119,9 +162,27 @@ class SeveralHosts(SwarmTest):
         self.netlab("exec", 5, "ip", "address", "add", "10.77.0.105/24", "dev", device)
         # The process cannot be reached where it said it was; it, too, sees that it is alone.
         self.await_counts([1, 2, 3, 4], alive=4, dead=1, limit=30)
-        self.netlab("spawn", 5, self.directory / "h5-again.log", HOGWILD, "node", "--name", "h5", "--gossip", "10.77.0.105:7420",
-                    "--http", "127.0.0.1:7521", "--key-file", self.key, "--mode", "idle", "--out", self.directory / "out-5-again",
-                    "--join", "10.77.0.1:7420")
+        self.netlab(
+            "spawn",
+            5,
+            self.directory / "h5-again.log",
+            HOGWILD,
+            "node",
+            "--name",
+            "h5",
+            "--gossip",
+            "10.77.0.105:7420",
+            "--http",
+            "127.0.0.1:7521",
+            "--key-file",
+            self.key,
+            "--mode",
+            "idle",
+            "--out",
+            self.directory / "out-5-again",
+            "--join",
+            "10.77.0.1:7420",
+        )
         self.await_counts([1, 2, 3, 4], alive=5, limit=15)
 
     def test_a_partition_is_noticed_and_merged(self):

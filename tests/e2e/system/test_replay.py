@@ -32,11 +32,11 @@ class Recorder(threading.Thread):
                 continue
             if kind == socket.PACKET_OUTGOING:
                 continue  # it comes again as one that arrives
-            inner = packet[(packet[0] & 15) * 4:]
+            inner = packet[(packet[0] & 15) * 4 :]
             ports = struct.unpack("!HH", inner[:4])
             if packet[9] == socket.IPPROTO_UDP:
                 self.datagrams.append((*ports, inner[8:]))
-            elif packet[9] == socket.IPPROTO_TCP and (payload := inner[(inner[12] >> 4) * 4:]):
+            elif packet[9] == socket.IPPROTO_TCP and (payload := inner[(inner[12] >> 4) * 4 :]):
                 self.requests.setdefault(ports, payload)
 
     def stop(self):
@@ -48,8 +48,19 @@ class Recorder(threading.Thread):
 def send_as(source, port, payload, forged):
     """Sends a datagram whose source address is a lie."""
     udp = struct.pack("!HHHH", source[1], port, 8 + len(payload), 0) + payload
-    head = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(udp), 0, 0, 64, socket.IPPROTO_UDP, 0, socket.inet_aton(source[0]),
-                       socket.inet_aton("127.0.0.1"))
+    head = struct.pack(
+        "!BBHHHBBH4s4s",
+        0x45,
+        0,
+        20 + len(udp),
+        0,
+        0,
+        64,
+        socket.IPPROTO_UDP,
+        0,
+        socket.inet_aton(source[0]),
+        socket.inet_aton("127.0.0.1"),
+    )
     forged.sendto(head + udp, ("127.0.0.1", 0))
 
 
@@ -60,7 +71,6 @@ def answer_to(request, port):
 
 
 class Recorded(SwarmTest):
-
     def setUp(self):
         super().setUp()
         enter_own_network(self)  # nothing else is heard there

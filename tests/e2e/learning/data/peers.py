@@ -7,15 +7,15 @@ LinearSVC has the hinge loss and LogisticRegression its own, both with C = 1/(la
 Each is trained on the rows as they are and behind a StandardScaler. A figure is the accuracy on one split's test rows.
 Of numbers it is the RMSE of ordinary least squares: LinearRegression behind a StandardScaler, without which it drops tiny columns.
 """
+
 import json
 import warnings
 
+import sets
 from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 from sklearn.svm import LinearSVC
-
-import sets
 
 LAMBDA = 1e-4
 
@@ -45,7 +45,7 @@ def errors(x, y):
         train, test = sets.split(len(x), seed)
         model = make_pipeline(StandardScaler(), LinearRegression()).fit([x[i] for i in train], [y[i] for i in train])
         residuals = model.predict([x[i] for i in test]) - [y[i] for i in test]
-        found.append(float(f"{(residuals ** 2).mean() ** 0.5:.5g}"))
+        found.append(float(f"{(residuals**2).mean() ** 0.5:.5g}"))
     return found
 
 
@@ -57,8 +57,12 @@ def main():
         figures[name] = {"fingerprint": sets.fingerprint(x, y)}
         for loss in ("hinge", "logistic"):
             figures[name][loss] = {"as they are": accuracies(x, y, loss, False), "scaled": accuracies(x, y, loss, True)}
-            print(name, loss, *(f"{kind} {100 * sum(each) / len(each):.1f} %" for kind, each in figures[name][loss].items()),
-                  flush=True)
+            print(
+                name,
+                loss,
+                *(f"{kind} {100 * sum(each) / len(each):.1f} %" for kind, each in figures[name][loss].items()),
+                flush=True,
+            )
     for name, make in sets.NUMBERS.items():
         x, y = make()
         figures[name + ", numbers"] = {"fingerprint": sets.fingerprint(x, y), "rmse": errors(x, y)}

@@ -3,6 +3,7 @@
 The three files are common knowledge (UCI: iris, wine, and the ten means of breast cancer in Wisconsin). The others are
 made, each around one habit of real columns: another unit, a constant, a year, a rare class.
 """
+
 import csv
 import hashlib
 import math
@@ -176,7 +177,7 @@ def split(rows, seed):
     """Indexes of rows to train and to test on: 7 and 3 of 10."""
     order = list(range(rows))
     random.Random(seed).shuffle(order)
-    return order[:rows * 7 // 10], order[rows * 7 // 10:]
+    return order[: rows * 7 // 10], order[rows * 7 // 10 :]
 
 
 def write(path, x, y, rows):
