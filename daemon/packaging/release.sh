@@ -3,44 +3,61 @@
 #
 #   sh daemon/packaging/release.sh [DIRECTORY]      ./release by default
 #
-# All four hold the same program, which is built once, in BUILD (build-static by default). A BUILD that exists keeps its
-# options. The same commit gives the same bytes. The script needs the packages that run.sh installs, and buildah,
-# ca-certificates and python3-venv; pip downloads hatchling.
+# All four hold the same program, which is built once, in build-release. The same commit and the same Debian packages
+# give the same bytes. The script runs on Debian and installs what it needs, as run.sh does. pip downloads meson-python.
 set -eu
 
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
-repository=$here/../..
-build=${BUILD:-$repository/build-static}
+repository=$(cd "$here/../.." && pwd)
+# shellcheck source=daemon/packaging/toolchain.sh
+. "$here/toolchain.sh"
+release_build=$repository/build-release
 mkdir -p "${1:-release}"
 release=$(CDPATH='' cd -- "${1:-release}" && pwd)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
+
+install_packages buildah ca-certificates python3-venv ||
+  die 1 "a release needs Debian's packages buildah, ca-certificates and python3-venv"
+prepare_toolchain
+can_link_statically || die 1 "a release needs Debian's static libraries; the conda-forge environment in build/conda has none"
+[ -f "$chart_js" ] || die 1 "a release needs Debian's package libjs-chart.js"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-release.XXXXXX")
 trap 'rm -rf -- "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-if ! [ -f "$build/build.ninja" ]; then
-  meson setup --unity=on -Dprefer_static=true "$build" "$repository"
-fi
-ninja -C "$build" daemon/hogwild daemon/hogwild.1 daemon/hogwild.bash daemon/_hogwild
-version=$("$build/daemon/hogwild" --version | cut -d ' ' -f 2)
+# Build as `pip install .` does, but with Debian's Meson, and keep the build directory.
+/usr/bin/python3 -m venv "$work/python"
+python=$work/python/bin/python
+export PIP_DISABLE_PIP_VERSION_CHECK=1
+"$python" -m pip install --quiet --no-compile meson-python wheel build
+werror=false
+if [ "${CI:-}" = true ]; then werror=true; fi
+"$python" -m build --wheel --no-isolation --skip-dependency-check --outdir "$work" \
+  "-Cbuild-dir=$release_build" "-Csetup-args=-Dwerror=$werror" "$repository"
+compile "$release_build" daemon/hogwild.1 daemon/hogwild.bash daemon/_hogwild
+
+version=$("$release_build/daemon/hogwild" --version | cut -d ' ' -f 2)
 if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | xargs rm -f --); fi # an earlier release
-
 program=$release/hogwild-$version-linux-$(uname -m)
-strip -o "$program" "$build/daemon/hogwild"
+install -m 755 "$release_build/daemon/hogwild" "$program"
 
-# The terms of all that is linked into the program. Those of Boost and of GCC's libraries ask for no notice in programs.
+# The licences of everything in the program. Those of Boost and of GCC's libraries require no notice in a binary.
 cp "$here/copyright" "$work/copyright"
-for package in libbz2-dev libc6-dev libeigen3-dev libfmt-dev libspdlog-dev libssl-dev libtomlplusplus-dev \
-  libzstd-dev zlib1g-dev libjs-chart.js; do
-  printf '\n==== %s ====\n\n' "$package"
-  cat "/usr/share/doc/$package/copyright"
-done >>"$work/copyright"
+{
+  for package in libbz2-dev libc6-dev libeigen3-dev libfmt-dev libspdlog-dev libssl-dev libtomlplusplus-dev \
+    libzstd-dev zlib1g-dev; do
+    printf '\n==== %s ====\n\n' "$package"
+    cat "/usr/share/doc/$package/copyright"
+  done
+  printf '\n==== libjs-chart.js ====\n\n'
+  cat "${chart_js%"$debian_chart_js"}usr/share/doc/libjs-chart.js/copyright"
+} >>"$work/copyright"
 cp "$work/copyright" "$release/hogwild-$version-copyright"
 
-sh "$here/build-deb.sh" "$program" "$build/daemon" "$work/copyright" "$version" "$release"
+sh "$here/build-deb.sh" "$program" "$release_build/daemon" "$work/copyright" "$version" "$release"
 
 # The image: the program, roots for uploads over https, and a directory that the program may write to.
 mkdir -p "$work/image/etc/ssl/certs" "$work/image/usr/share/doc/hogwild" "$work/empty"
@@ -56,9 +73,13 @@ buildah config --user 65532:65532 --workingdir /var/lib/hogwild --entrypoint '["
   --port 7420/udp --port 7420/tcp --port 7421/tcp "$image"
 buildah commit -q --timestamp "$SOURCE_DATE_EPOCH" "$image" "docker-archive:$release/hogwild-$version-image-$(uname -m).tar:hogwild:$version" >/dev/null
 
-python3 -m venv "$work/python"
-HOGWILD_PROGRAM=$program HOGWILD_COPYRIGHT=$work/copyright \
-  "$work/python/bin/pip" --disable-pip-version-check wheel -q --no-deps -w "$release" "$repository/python"
+# The wheel gets the licence notices, and the tags of a static program: it runs with any C library.
+"$python" -m wheel unpack --dest "$work/wheel" "$work"/*.whl >/dev/null
+metadata=$(echo "$work"/wheel/*/*.dist-info)
+cp "$work/copyright" "$metadata/licenses/"
+sed -i '/^License-File: LICENSE$/a License-File: copyright' "$metadata/METADATA"
+sed -i 's/^Tag: py3-none-linux_\(.*\)/Tag: py3-none-manylinux_2_17_\1\nTag: py3-none-musllinux_1_1_\1/' "$metadata/WHEEL"
+"$python" -m wheel pack --dest-dir "$release" "${metadata%/*}" >/dev/null
 
 cd "$release"
 sha256sum hogwild[-_]"$version"* >SHA256SUMS

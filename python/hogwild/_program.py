@@ -67,7 +67,10 @@ def _run(arguments, verbose=False, **options):
     """Runs the program. If it fails, raises its output: as a ValueError if its options or data are wrong."""
     program = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
     if not program:
-        raise FileNotFoundError("the program hogwild is neither beside this Python nor on PATH: pip install hogwild")
+        raise FileNotFoundError(
+            "the program hogwild is neither in this Python environment nor on PATH; "
+            "run `pip install .` in a checkout of hogwild"
+        )
     environment = {k: v for k, v in os.environ.items() if k in _PASSED_VARIABLES or not k.startswith("HOGWILD_")}
     output = ""
     with Popen(
