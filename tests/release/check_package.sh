@@ -1,8 +1,8 @@
 #!/bin/sh
-# Installs, upgrades, removes and purges the Debian package: sh tests/check_package.sh [PACKAGE.deb]
+# Installs, upgrades, removes and purges the Debian package: sh tests/release/check_package.sh [PACKAGE.deb]
 #
 # The package in ./release by default. The script works on a copy of this Debian system, an overlay that vanishes with its
-# mount namespace. It needs root, and is a part of tests/check_release.sh.
+# mount namespace. It needs root, and test_released_files.py runs it.
 # shellcheck disable=SC2015,SC2016 # A && B || C, where B cannot fail or should end it too; a format of dpkg-query
 set -eu
 
@@ -26,7 +26,7 @@ mount -t proc proc "$root/proc"
 mount --bind /dev "$root/dev"
 before=$(cd "$root" && find etc usr var/lib/hogwild -name '*hogwild*' 2>/dev/null || :)
 [ -z "$before" ] || fail "the root is not clean: $before"
-# What is installed here must not help: the program runs alone in an empty root (tests/check_release.sh).
+# What is installed here must not help: the program runs alone in an empty root (test_released_files.py).
 [ "$(dpkg-deb -f "$package" Depends)" = adduser ] || fail 'the package needs more than adduser'
 
 # The next version: the same files under another number.

@@ -9,7 +9,6 @@ ARM = pathlib.Path(os.environ["E2E_ARM"])
 
 
 class MixedSwarm(SwarmTest):
-
     def train(self, programs, *arguments):
         """The digest of a run that has a node of each program."""
         common = [*DATA, "--expect", len(programs), "--epochs", 2, "--instructions", "portable", *arguments]

@@ -1,0 +1,45 @@
+"""Helpers of the release tests."""
+
+import re
+import subprocess
+import sys
+
+from support import clean_environment
+
+TIMEOUT_SECONDS = 1800  # some commands compile the program
+
+
+def run(*command, **variables):
+    """Runs a command with additional environment variables. Its errors are part of the result's `stdout`."""
+    environment = clean_environment(PIP_DISABLE_PIP_VERSION_CHECK="1", **variables)
+    environment.pop("PYTHONPATH", None)  # only what a test has installed may be imported
+    return subprocess.run(
+        command,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=TIMEOUT_SECONDS,
+        check=False,
+    )
+
+
+def check_output(*command, **variables):
+    """Runs a command that must succeed, and returns its output."""
+    result = run(*command, **variables)
+    assert result.returncode == 0, f"{command} ended with {result.returncode}:\n{result.stdout}"
+    return result.stdout
+
+
+def assert_trains(*hogwild, **variables):
+    """Checks that the command `hogwild` trains a good model."""
+    data = ["--train", "synth:rcv1?n=20000", "--test", "synth:rcv1?n=2000&part=test"]
+    output = check_output(*hogwild, "train", *data, **variables)
+    assert re.search(r"test accuracy 9\d", output), output
+
+
+def create_venv(directory):
+    """Creates a virtual environment with nothing but pip, and returns its bin directory."""
+    check_output(sys.executable, "-m", "venv", directory)
+    return directory / "bin"

@@ -1,0 +1,33 @@
+"""`pip install` builds the program and the Python package from source."""
+
+import os
+import re
+
+import pytest
+from release_support import assert_trains, check_output, create_venv, run
+
+from support import REPOSITORY
+
+# With the warnings of run.sh, the compiler's commands are equal, and ccache has their results.
+WERROR = ["--config-settings=setup-args=--werror"] if os.environ.get("CI") == "true" else []
+
+
+@pytest.fixture(scope="module")
+def scripts(tmp_path_factory):
+    return create_venv(tmp_path_factory.mktemp("venv"))
+
+
+def test_pip_installs_the_checkout(scripts):
+    # Without git, so that the test also sees the version of a build from a source archive.
+    check_output(scripts / "pip", "install", *WERROR, REPOSITORY, GIT_OBJECT_DIRECTORY="/nonexistent")
+    assert_trains(scripts / "hogwild")
+    code = "import hogwild, importlib.metadata as m; print('hogwild', m.version('hogwild'))"
+    assert check_output(scripts / "hogwild", "--version") == check_output(scripts / "python", "-I", "-c", code)
+
+
+def test_pip_names_a_missing_library_and_the_command_that_installs_it(scripts, tmp_path):
+    if (REPOSITORY / "build/conda").exists():
+        pytest.skip("the conda-forge environment has all libraries")
+    result = run(scripts / "pip", "install", REPOSITORY, PKG_CONFIG_LIBDIR=str(tmp_path), PKG_CONFIG_PATH="")
+    assert result.returncode != 0
+    assert re.search(r"missing or too old:\s.*libspdlog-dev.*\s+Run 'sh run.sh build'", result.stdout), result.stdout
