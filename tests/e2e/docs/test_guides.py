@@ -26,12 +26,14 @@ NO_COMMANDS = ("LABEL ID:VALUE", "scrape_configs:", "node-4 died")
 NOT_RUN = {
     "sh run.sh build": "the program is built already",
     "export PATH": "the program is on the PATH here",
-    "sh daemon/packaging/release.sh": "tests/check_release.sh installs what it makes",
-    "install -m 755": "tests/check_release.sh",
-    "sudo apt install": "tests/check_release.sh",
-    "podman load": "tests/check_release.sh",
-    "pip install": "tests/check_release.sh",
-    "sudo systemctl": "needs systemd; tests/check_release.sh runs the command of the service",
+    "python3 -m venv": "tests/release",
+    ". .venv/bin/activate": "tests/release",
+    "pip install": "tests/release",
+    "sh daemon/packaging/release.sh": "tests/release installs what it makes",
+    "sudo install": "tests/release",
+    "sudo apt install": "tests/release",
+    "podman load": "tests/release",
+    "sudo systemctl": "needs systemd; tests/release runs the command of the service",
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
 }
 TESTED_ELSEWHERE = {"kubernetes": "test_cluster.py"}
