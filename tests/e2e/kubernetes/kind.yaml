@@ -1,0 +1,7 @@
+# A cluster for the Kubernetes tests. They drain a node, so they need two workers.
+apiVersion: kind.x-k8s.io/v1alpha4
+kind: Cluster
+nodes:
+  - role: control-plane
+  - role: worker
+  - role: worker
