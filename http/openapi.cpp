@@ -82,6 +82,7 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"evaluator", "The member that measures and ends the run."},
     {"evidence", "The reason for its state."},
     {"f1", "With two classes, that of the positive one, else null."},
+    {"upload", "Null without --upload, and until the model is written."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
     {"gossip", "HOST:PORT for other nodes."},
     {"keys", "Ids of its keys. It encrypts with the first one."},

@@ -27,10 +27,9 @@ using AnswerParser = beast::http::response_parser<beast::http::string_body>;
 struct Attempt {
   enum Kind {
     kStored,
-    kRefused,      ///< The server refused this file, or it cannot be read.
-    kFailed,       ///< A later attempt may succeed.
-    kUnreachable,  ///< The same, and no server answered.
-    kHopeless,     ///< No attempt for any file can succeed.
+    kRefused,   ///< The server refused this file, or it cannot be read.
+    kFailed,    ///< A later attempt may succeed.
+    kHopeless,  ///< No attempt for any file can succeed.
   };
   Kind kind = kFailed;
   std::string text{};  ///< The link to the stored file, or the reason as a sentence.
@@ -63,7 +62,7 @@ class Uploader::Transfer {
         random_(options_.jitter_seed),
         connection_(asio::ip::tcp::socket(context)),
         pause_(context) {
-    connection_.time_left = [this] { return stalled_at_ - clocks_.now(); };
+    connection_.time_left = [this] { return deadline() - clocks_.now(); };
   }
 
   /// `self` keeps the members alive.
@@ -103,21 +102,22 @@ class Uploader::Transfer {
 
  private:
   [[nodiscard]] bool is_cancelled() const { return completion_ == nullptr; }
+  /// Returns the time at which the server is given up.
+  [[nodiscard]] Clocks::Instant deadline() const { return std::min(stalled_at_, unreachable_at_); }
   void note_progress() { stalled_at_ = clocks_.now() + options_.stall_limit; }
 
   asio::awaitable<Attempt> send_with_retries(const Upload& upload) {
     furthest_ = 0;
     note_progress();
-    std::string reason;  // of the last attempt that the stall limit did not cut short
+    std::string reason;  // of the last attempt that the deadline did not cut short
     for (auto pause = options_.retry_min; given_up_.empty() && !is_cancelled();
          pause = std::min(pause * 2, options_.retry_max)) {
       ++outcome_.attempts;
       const Attempt last = co_await attempt(upload);
       connection_.close();
       if (last.kind <= Attempt::kRefused || is_cancelled()) co_return last;
-      auto end = stalled_at_;
+      auto end = deadline();
       if (reason.empty() || clocks_.now() < end) reason = last.text;
-      if (last.kind == Attempt::kUnreachable) end = std::min(end, unreachable_at_);
       if (last.kind == Attempt::kHopeless) end = clocks_.now();
       // Half of the pause is random, so that nodes that failed together do not return together.
       const UploadOptions::Time jitter(
@@ -136,6 +136,7 @@ class Uploader::Transfer {
     if (!failed && tls_ && options_.proxy) failed = co_await open_tunnel();
     if (!failed && tls_) failed = co_await shake_hands();
     if (failed) co_return *failed;
+    unreachable_at_ = Clocks::Instant::max();
 
     const Url& url = options_.url;
     const bool is_forwarded = options_.proxy && !url.is_tls;
@@ -167,23 +168,22 @@ class Uploader::Transfer {
   asio::awaitable<std::optional<Attempt>> connect() {
     const auto& proxy = options_.proxy;
     const HostPort& first = proxy ? proxy->server : options_.url.server;
-    const auto addresses = co_await look_up(first, options_.connect_limit);
+    const auto addresses = co_await look_up(first, connect_limit(/*addresses=*/1));
     if (is_cancelled()) co_return Attempt{};
     if (!addresses) {
-      co_return Attempt{Attempt::kUnreachable, (proxy ? "proxy: " : "") + addresses.error()};
+      co_return Attempt{Attempt::kFailed, (proxy ? "proxy: " : "") + addresses.error()};
     }
-    const auto error = co_await connection_.connect(*addresses, options_.connect_limit);
+    const auto error = co_await connection_.connect(*addresses, connect_limit(addresses->size()));
     if (is_cancelled()) co_return Attempt{};
-    if (!error) {
-      unreachable_at_ = Clocks::Instant::max();
-      co_return std::nullopt;
-    }
-    Attempt failed = failure("cannot be reached", error);
-    if (error == asio::error::connection_refused || error == asio::error::host_unreachable ||
-        error == asio::error::network_unreachable) {
-      failed.kind = Attempt::kUnreachable;
-    }
-    co_return failed;
+    if (error) co_return failure("cannot be reached", error);
+    co_return std::nullopt;
+  }
+
+  /// Returns the time limit for each of several addresses. A silent first address, such as IPv6
+  /// without a route, must leave time for the others.
+  [[nodiscard]] UploadOptions::Time connect_limit(std::size_t addresses) const {
+    const auto left = std::chrono::ceil<UploadOptions::Time>(deadline() - clocks_.now());
+    return std::min(options_.connect_limit, left / static_cast<std::int64_t>(addresses));
   }
 
   asio::awaitable<std::optional<Attempt>> open_tunnel() {
@@ -275,7 +275,7 @@ class Uploader::Transfer {
   std::minstd_rand random_;
   Connection connection_;
   asio::steady_timer pause_;        // Between two attempts
-  Clocks::Instant unreachable_at_;  // When to give up if no attempt has connected
+  Clocks::Instant unreachable_at_;  // When to give up if no attempt has reached the server
   Clocks::Instant stalled_at_;      // When to give up without further progress
   std::uint64_t furthest_ = 0;      // The most bytes of the file that an attempt has sent
   std::string given_up_;            // Why there will be no further attempt

@@ -53,8 +53,10 @@ struct UploadOptions {
   Time answer_limit{30'000};     ///< from the last byte sent to the end of the answer
   Time retry_min{200};           ///< the first pause, which doubles up to retry_max
   Time retry_max{10'000};
-  Time stall_limit{60'000};       ///< without progress, over all attempts
-  Time unreachable_limit{5'000};  ///< the same if no attempt has connected
+  Time stall_limit{60'000};  ///< without progress, over all attempts
+  /// For reaching the server at all: over all attempts, until one has a connection to it. That
+  /// includes the name lookup, a proxy's tunnel and the TLS handshake.
+  Time unreachable_limit{2'000};
 };
 
 /// The options for this URL, with the proxy of the environment. The error is a sentence.

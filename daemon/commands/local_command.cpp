@@ -141,7 +141,10 @@ struct Ports {
 class LocalSwarm {
  public:
   explicit LocalSwarm(const Options& options)
-      : options_(options), is_demo_(options.command == kDemoCommand), nodes_(options.node_count) {}
+      : options_(options),
+        is_demo_(options.command == kDemoCommand),
+        is_raw_text_(options.learn.from == sgd::RawForm::kText),
+        nodes_(options.node_count) {}
 
   int run() {
     if (const auto claimed = claim_directory(); !claimed) {
@@ -356,7 +359,7 @@ class LocalSwarm {
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = threads_of(index);
-    node.log.is_watched = true;
+    node.log.is_watched = node.log.has_viewer = true;
     node.log.prefix = node.name + " | ";
     node.gossip.port = static_cast<std::uint16_t>(kDefaultGossipPort + 2 * index);
     node.http.port = static_cast<std::uint16_t>(kDefaultHttpPort + 2 * index);
@@ -388,16 +391,20 @@ class LocalSwarm {
     if (!options_.key_file.empty()) {
       join += " --key-file " + quoted(std::filesystem::absolute(options_.key_file).string());
     }
-    // A node at full speed would end a demo at once.
+    // A node at full speed would end a slow run at once.
     if (options_.rate) join += fmt::format(" --rate {:g}", std::round(*options_.rate));
-    if (is_demo_) {
-      say(stdout,
-          "\nLook at it:     {}://127.0.0.1:{} in a browser\nKill a node:    kill -9 {}\n"
-          "Add a node:     {}\n\n",
-          scheme, nodes_[0].ports.http, nodes_.back().id, join);
-    } else {
-      say(stdout, "More nodes join with: {}\n", join);
+    if (!options_.rate) return say(stdout, "More nodes join with: {}\n", join);
+    // With a rate limit, the run is slow enough for a person to take part.
+    const std::string url = fmt::format("{}://127.0.0.1:{}", scheme, nodes_[0].ports.http);
+    const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
+    say(stdout, "\nLook at it:     {} in a browser\n", url);
+    say(stdout, "Ask a node:     {} {}/v1/status\n", curl, url);
+    if (is_raw_text_) {
+      say(stdout, "Classify text:  {} --data-binary 'a small bird that sings at night' {}\n", curl,
+          quoted(url + "/v1/predict?from=text"));
     }
+    say(stdout, "Add a node:     {}\n", join);
+    say(stdout, "Kill a node:    kill -9 {}\n\n", nodes_.back().id);
   }
 
   [[nodiscard]] int watch() const {
@@ -466,6 +473,7 @@ class LocalSwarm {
 
   Options options_;
   bool is_demo_;
+  bool is_raw_text_;  ///< The model classifies lines of text.
   std::vector<Child> nodes_;
   unsigned cpus_ = 0;  ///< to be shared out; 0: each node has as many threads as were asked for
   Children children_;

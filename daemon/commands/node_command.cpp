@@ -95,7 +95,7 @@ class RunView {
       return exit_code;
     });
     ::close(port[0]);
-    options.log.is_watched = watcher_ > 0;
+    options.log.is_watched = options.log.has_viewer = watcher_ > 0;
     options.on_start = [this, pipe = port[1]](const NodeOptions& started) {
       name_ = started.name;
       directory_ = started.out;

@@ -2,6 +2,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/json.hpp>
+#include <chrono>
 #include <cmath>
 #include <optional>
 #include <random>
@@ -73,6 +74,7 @@ void show(const RunDirectory& run) {
 int upload(RunDirectory& run, const Options& options) {
   auto where = http::upload_options(options.upload, options.ca_file, std::random_device{}());
   if (!where) return complain("report", where.error(), kFailed);
+  where->unreachable_limit = std::chrono::seconds(10);  // no result waits for this upload
   auto [files, bytes] = run_upload(
       run.path, "", options.upload_model,
       [&](const auto& sofar) { return run.note(options.upload, sofar).html_text(); },

@@ -92,9 +92,17 @@ void show_result(const HostPort& from, const http::Finished& end, std::optional<
                                  ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
                                  : 1;
   say(stdout, "{}", sgd::effects_text(effects, errors_left));
+}
+
+/// Prints the links of the uploaded files. If the upload failed, prints why, and `statistics`.
+void show_upload(const http::ReportStatus& report, std::string_view statistics) {
   for (const http::ReportFile& file : report.files) {
     if (file.link) say(stdout, "link       {}  {}\n", file.name, *file.link);
   }
+  if (!report.upload || !report.upload->error) return;
+  say(stdout, "\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
+      report.upload->url, http::printable(*report.upload->error), report.directory.value_or("."),
+      statistics);
 }
 
 /// Where a member's HTTP endpoint can be reached from here; nothing if it listens only on the
@@ -146,6 +154,7 @@ class RunWatch {
         reason = failure.text;
       }
       const bool is_lost = !is_anybody_there || Clock::now() - heard > kLongestAbsence;
+      if (is_lost && has_result_) return kDone;  // only the links are missing
       if (!live_.empty() && is_lost) say(stdout, "\n");
       if (members_.empty()) {
         const bool needs_hint = !is_anybody_there && options_.command == kWatchCommand;
@@ -188,7 +197,8 @@ class RunWatch {
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
       if (size) say(stdout, "\r\x1b[K");
       if (!std::exchange(has_answered_, true)) catch_up(node);
-      if (size && type == "status") live_ = live_text(from_json<http::NodeStatus>(event));
+      if (size && type == "status" && !has_result_)
+        live_ = live_text(from_json<http::NodeStatus>(event));
       if (type == "evaluation" && live_.contains(" waits for ")) live_ = "training";
       show_event(node, type, event);
       if (size && !has_ended_) {
@@ -233,15 +243,15 @@ class RunWatch {
   void show_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") show_row(node, from_json<http::HistoryRow>(event));
     if (type == "member") show_member(from_json<http::MemberStatus>(event), true);
-    if (type == "finished") show_end(node, from_json<http::Finished>(event));
+    if (type == "uploading" || type == "finished") show_end(node, from_json<http::Finished>(event));
     if (type == "status") show_status(node, from_json<http::NodeStatus>(event));
   }
 
   void show_status(const HostPort& node, const http::NodeStatus& status) {
     has_run_ = status.run.id.has_value();
-    if (status.node.state == http::NodeState::kFinished) {
+    if (status.result) {
       const auto report = ask<http::ReportStatus>(node, "/v1/report");
-      if (report.complete) show_end(node, {status, report});
+      if (report.complete || report.upload) show_end(node, {status, report});
       return;
     }
     if (!live_.empty()) return;
@@ -259,7 +269,10 @@ class RunWatch {
         row.test_rmse ||
         (is_first && !row.test_loss &&
          http::measure_of(word(ask<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
-    if (options_.log.level > 0) say(stdout, "{}", evaluation_text(row, is_numeric, is_first));
+    const std::string line = evaluation_text(row, is_numeric, is_first);
+    if (options_.log.level > 0) say(stdout, "{}", line);
+    // At level 0 the table is not printed, and from level 2 on, log lines tear it apart.
+    if (options_.log.level != 1) unseen_table_ += line;
     shown_updates_ = row.updates;
     seconds_ = row.t_seconds;
   }
@@ -273,6 +286,7 @@ class RunWatch {
     }
     const auto [known, is_new] = members_.try_emplace(member.id, is_live);
     const bool was_live = std::exchange(known->second, is_live);
+    if (has_result_) return;  // nodes leave when the run is over
     if (!is_news || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // all join before it begins
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
@@ -286,8 +300,14 @@ class RunWatch {
                     : "go on");
   }
 
+  /// Prints the result once, and the outcome of the upload as soon as that is known.
   void show_end(const HostPort& node, const http::Finished& end) {
-    show_result(node, end, seconds_);
+    if (!std::exchange(has_result_, true)) show_result(node, end, seconds_);
+    if (!end.report.complete) {
+      live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
+      return;
+    }
+    show_upload(end.report, unseen_table_);
     has_ended_ = true;
   }
 
@@ -297,7 +317,9 @@ class RunWatch {
   std::map<std::string, bool> members_;  ///< whether they live, by id
   bool has_run_ = false;
   bool has_answered_ = false;  ///< the node that is followed
+  bool has_result_ = false;    ///< The result was printed; the upload may go on.
   bool has_ended_ = false;
+  std::string unseen_table_;  ///< the evaluations, unless they were printed as one table
   std::uint64_t shown_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row
   std::string live_;               ///< the line below the table

@@ -21,6 +21,7 @@ struct LogOptions {
   std::filesystem::path file;  ///< empty: standard error
   std::string prefix{};        ///< of each line on standard error
   bool is_watched = false;     ///< `hogwild watch` shows the run there: no lines on what that shows
+  bool has_viewer = false;     ///< A process that this one started follows the run on its terminal.
 };
 
 /// What the level lets through; each holds those before it.

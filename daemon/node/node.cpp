@@ -61,7 +61,7 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
     : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
       backend_(std::make_unique<NodeBackend>(*this)),
       data_(base_, initial),
-      results_(base_, checkpoints_, [this] { backend_->publish_finished(); }),
+      results_(base_, checkpoints_, [this] { backend_->publish_result(); }),
       terminal_(find_terminal()),
       asleep_(time_asleep()) {
   open_ports();

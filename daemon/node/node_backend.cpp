@@ -150,6 +150,7 @@ http::ReportStatus NodeBackend::report() const {
   for (const sgd::MainEffect& effect : node_.results_.effects()) {
     report.effects.push_back({effect.name, effect.label, effect.effect});
   }
+  report.upload = node_.results_.upload_status();
   if (!node_.results_.directory()) return report;
   report.directory = node_.results_.directory()->string();
   report.files = present_files(*report.directory);
@@ -308,9 +309,10 @@ void NodeBackend::publish_evaluations() {
   }
 }
 
-void NodeBackend::publish_finished() {
+void NodeBackend::publish_result() {
   publish_evaluations();
-  server_.publish("finished", json_of(http::Finished{status(), report()}));
+  const http::Finished end{status(), report()};
+  server_.publish(end.report.complete ? "finished" : "uploading", json_of(end));
 }
 
 void NodeBackend::publish_leaders() {

@@ -52,7 +52,8 @@ class NodeBackend final : public http::Backend {
   /// `name` is the event's name in the log.
   void publish_member(const membership::MemberEvent& event, std::string_view name);
   void publish_evaluations();
-  void publish_finished();
+  /// Publishes the result: as `uploading` before the upload, and as `finished` with all files.
+  void publish_result();
   /// Publishes an event if another member coordinates or evaluates now. Cheap if not.
   void publish_leaders();
 

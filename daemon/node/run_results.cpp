@@ -15,6 +15,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/html_report.hpp"
+#include "daemon/report/measures_report.hpp"
 #include "daemon/training/run_model.hpp"
 #include "daemon/training/training_data.hpp"
 #include "http/status_text.hpp"
@@ -30,6 +31,24 @@ std::string upload_command(const NodeOptions& options) {
   return fmt::format("hogwild report {} --upload {}{}{}", options.out.string(), options.upload,
                      options.upload_model ? " --upload-model" : "",
                      options.ca_file.empty() ? "" : " --ca-file " + options.ca_file.string());
+}
+
+/// Formats the evaluations of a run as the table that `hogwild watch` prints.
+std::string statistics_table(const sgd::Run& run) {
+  const auto rows = static_cast<double>(run.info()->trained_rows());
+  const bool is_numeric = sgd::is_numeric(run.info()->settings.loss);
+  std::string table;
+  for (const sgd::HistoryPoint& point : run.history()) {
+    const http::HistoryRow row{.t_seconds = point.t_seconds,
+                               .updates = point.updates,
+                               .train_loss = point.train_loss,
+                               .test_loss = point.test_loss,
+                               .test_accuracy = point.test_accuracy,
+                               .epoch = static_cast<double>(point.updates) / rows,
+                               .test_rmse = point.test_rmse};
+    table += evaluation_text(row, is_numeric, /*is_first=*/table.empty());
+  }
+  return table;
 }
 
 }  // namespace
@@ -102,12 +121,11 @@ void RunResults::export_model() {
   node_.in_background(
       [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
        history = run.history(), rule = node_.rule, sigmoids = run.final_record()->result.sigmoids,
-       options = node_.options, &log = node_.log] {
+       options = node_.options] {
         const sgd::LinearModel model =
             linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
         const sgd::FeatureNotes notes = feature_notes(model, info);
         const auto errors = write_result_files(options, model, notes, history);
-        log.drain();  // what is uploaded has all lines up to here
         return std::tuple(errors, model.nonzero_weights(), sgd::main_effects(model, notes));
       },
       [this](const auto& exported) {
@@ -123,13 +141,20 @@ void RunResults::export_model() {
 }
 
 void RunResults::step(Instant now) {
+  if (is_reported_ || !is_exported_) return;
+  if (upload_status() && !is_printed_) {  // the result does not wait for the upload
+    write_report("finished");
+    print_result();
+    on_result_();
+  }
   upload_where_due();
   // Links that never came are null in the report.
   const sgd::Run& run = node_.run();
-  if (is_reported_ || !is_exported_ || !(run.links() || run.may_exit(now))) return;
+  if (!run.links() && !run.may_exit(now)) return;
   is_reported_ = true;
   write_report("finished");
   print_result();
+  print_links();
   finish_logs();
 }
 
@@ -138,7 +163,7 @@ void RunResults::finish_logs() {
   const auto finished = [this](const std::expected<void, std::string>& written) {
     if (!written) node_.log.warning("log_files_unfinished", {{"reason", written.error()}});
     has_all_files_ = true;
-    on_files_();
+    on_result_();
   };
   if (!out_ || node_.options.on_finish != OnFinish::kServe) return finished({});
   node_.in_background([&log = node_.log] { return log.finish_files(); }, finished);
@@ -148,10 +173,23 @@ void RunResults::close() {
   uploader_.reset();
   if (is_reported_) return;
   write_report(is_exported_ ? "finished" : node_.has_failed ? "failed" : "left");
-  if (is_exported_) print_result();  // A signal has cut the upload short.
+  if (!is_exported_) return;
+  print_result();  // A signal has cut the end of the run short.
+  print_links();
 }
 
 // ── Upload ──
+
+std::optional<http::UploadStatus> RunResults::upload_status() const {
+  if (!is_exported_ || !out_ || node_.options.upload.empty()) return std::nullopt;
+  http::UploadStatus status{.url = node_.options.upload, .done = is_reported_};
+  if (!upload_failure_.empty()) {
+    status.error = upload_failure_;
+  } else if (is_reported_ && node_.run().links().value_or(sgd::Links()).empty()) {
+    status.error = "the node that ended the run sent no file";
+  }
+  return status;
+}
 
 void RunResults::upload_where_due() {
   if (!is_exported_ || !std::exchange(must_upload_, false) || node_.run().links()) return;
@@ -170,6 +208,7 @@ void RunResults::upload() {
     upload_errors_ = sofar.errors;
     return report("finished", sofar.links);
   };
+  node_.log.drain();  // the uploaded log has all lines up to here
   auto [files, bytes] = run_upload(
       *out_, ".partial", node_.options.upload_model,
       [this, report_of](const auto& sofar) { return page_text(report_of(sofar)); },
@@ -192,12 +231,20 @@ void RunResults::uploads_done(http::UploadOutcome outcome) {
       node_.log.event(LogLevel::kMembership, "file_not_uploaded",
                       {{"file", name}, {"reason", reason}});
     }
-    node_.log.warning("upload_failed", {{"to", node_.options.upload},
-                                        {"reason", outcome.first_failure},
-                                        {"files", node_.options.out.string()},
-                                        {"again", upload_command(node_.options)}});
-    node_.log.drain();
-    write_in_time(STDOUT_FILENO, val_stats_csv(node_.run().history()));
+    const std::initializer_list<LogField> fields{{"to", node_.options.upload},
+                                                 {"reason", outcome.first_failure},
+                                                 {"files", node_.options.out.string()},
+                                                 {"again", upload_command(node_.options)}};
+    if (node_.options.log.has_viewer) {  // the viewer reports it, after the result
+      node_.log.event(LogLevel::kMinimal, "upload_failed", fields);
+    } else {
+      node_.log.warning("upload_failed", fields);
+      node_.log.drain();
+      write_in_time(STDOUT_FILENO, statistics_table(node_.run()));
+    }
+    upload_failure_ = outcome.links.empty() && !outcome.errors.empty()
+                          ? outcome.errors.begin()->second  // the file's name adds nothing
+                          : outcome.first_failure;
   }
   upload_errors_ = std::move(outcome.errors);
   node_.call_run(&sgd::Run::set_links, std::move(outcome.links));
@@ -223,6 +270,7 @@ void RunResults::write_report(std::string_view state) {
 }
 
 void RunResults::print_result() {
+  if (std::exchange(is_printed_, true)) return;
   const sgd::Run& run = node_.run();
   const sgd::FinalRecord& record = *run.final_record();
   const auto rows = static_cast<double>(run.info()->trained_rows());
@@ -274,7 +322,10 @@ void RunResults::print_result() {
     node_.log.event(LogLevel::kMinimal, "result_labels",
                     {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
   }
-  const sgd::Links links = run.links().value_or(sgd::Links());
+}
+
+void RunResults::print_links() {
+  const sgd::Links links = node_.run().links().value_or(sgd::Links());
   // The node that ended the run had no --upload, or it failed there.
   if (links.empty() && !uploader_ && out_ && !node_.options.upload.empty()) {
     node_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", upload_command(node_.options)}});

@@ -23,9 +23,9 @@ namespace hogwild::daemon {
 /// printed. Threads: network thread only; files are written in the background.
 class RunResults {
  public:
-  /// `on_files` is called when all files have their names.
-  RunResults(NodeBase& node, Checkpoints& checkpoints, std::function<void()> on_files)
-      : node_(node), checkpoints_(checkpoints), on_files_(std::move(on_files)) {}
+  /// `on_result` is called when all files have their names, and before that if there is an upload.
+  RunResults(NodeBase& node, Checkpoints& checkpoints, std::function<void()> on_result)
+      : node_(node), checkpoints_(checkpoints), on_result_(std::move(on_result)) {}
 
   /// Claims --out, where the logs of the run go from now on. Error: why it cannot be used.
   [[nodiscard]] std::expected<void, std::string> open();
@@ -46,6 +46,8 @@ class RunResults {
   [[nodiscard]] bool has_all_files() const { return has_all_files_; }
   /// What matters most in the model, once it is exported.
   [[nodiscard]] const std::vector<sgd::MainEffect>& effects() const { return effects_; }
+  /// Returns the state of the upload. Nothing without --upload, and until the model is written.
+  [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
   /// Why a file was not uploaded, by its name.
   [[nodiscard]] const std::map<std::string, std::string>& upload_errors() const {
     return upload_errors_;
@@ -61,22 +63,25 @@ class RunResults {
   void uploads_done(http::UploadOutcome outcome);
   void write_report(std::string_view state);
   void print_result();
+  void print_links();
   [[nodiscard]] NodeReport report(std::string state, std::optional<sgd::Links> links) const;
   [[nodiscard]] std::string page_text(const NodeReport& report) const;
 
   NodeBase& node_;
   Checkpoints& checkpoints_;
-  std::function<void()> on_files_;
+  std::function<void()> on_result_;
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> changes_;
   std::optional<http::Uploader> uploader_;
   std::map<std::string, std::string> upload_errors_;
+  std::string upload_failure_;  ///< why this node's upload failed; empty if it did not
   std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
   std::vector<sgd::MainEffect> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< of the model, once it is exported
   bool is_exporting_ = false;
   bool is_exported_ = false;
   bool must_upload_ = false;
+  bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;
 };

@@ -38,7 +38,7 @@ norm             -
 === new: /v1/logs?format=text
 
 === new: /v1/report?format=json
-{"complete":false,"directory":null,"files":[],"effects":[]}
+{"complete":false,"directory":null,"files":[],"effects":[],"upload":null}
 
 === new: /v1/report?format=text
 name  bytes  link  error
@@ -200,7 +200,7 @@ event=member_joined name=b
 end
 
 === sync: /v1/report?format=json
-{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}]}
+{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}],"upload":null}
 
 === sync: /v1/report?format=text
 name          bytes  link        error
@@ -349,7 +349,7 @@ norm             100000
 ?[2J"\??�?é
 
 === odd: /v1/report?format=json
-{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[]}
+{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[],"upload":null}
 
 === odd: /v1/report?format=text
 name                        bytes  link         error

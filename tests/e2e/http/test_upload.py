@@ -9,6 +9,7 @@ import subprocess
 from support import (
     DATA,
     FILES,
+    HOGWILD,
     SIGKILL,
     SwarmTest,
     clean_environment,
@@ -18,8 +19,10 @@ from support import (
     run,
     wait_until,
 )
+from support.terminal import Terminal, without_controls
 from support.upload_server import Target
 
+TABLE_HEADING = r" +time_s +epoch +updates .* test_loss +accuracy\n"
 CONFIGURATION = """
 daemon off;
 master_process off;
@@ -94,7 +97,7 @@ class Faults(SwarmTest):
             self.assertEqual(set(report["links"]), set(FILES) - {"model.liblinear"})
             self.assertEqual(list(report["upload"]["errors"]), ["model.liblinear"])
             self.assertIn("403", report["upload"]["errors"]["model.liblinear"])
-            self.assertIn("t_seconds,updates,loss,accuracy", node.stdout)
+            self.assertRegex(node.stdout, TABLE_HEADING)
 
     def test_what_was_not_sent_is_sent_later_by_hand(self):
         with Target([403] * len(FILES)) as target:
@@ -158,14 +161,30 @@ class Faults(SwarmTest):
     def test_where_nobody_answers_the_statistics_are_printed_and_the_run_is_well(self):
         node = self.train("--upload", "http://127.0.0.1:9")
         node.await_log("upload_failed")
-        self.assertEqual(node.stdout.strip(), (node.out / "val_stats.csv").read_text().strip())
+        self.assertRegex(node.stdout, TABLE_HEADING)
+        updates = [line.split(",")[1] for line in (node.out / "val_stats.csv").read_text().splitlines()[1:]]
+        self.assertEqual([line.split()[2] for line in node.stdout.splitlines()[1:]], updates)
         self.assertFalse(node.report()["links"])
         self.assertEqual(sorted(os.listdir(node.out)), FILES)
+
+    def test_the_result_is_shown_before_the_upload_ends_and_a_failure_after_it(self):
+        with Target(["stall", *[403] * len(FILES)]) as target:
+            command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", self.directory]
+            terminal = self.enterContext(Terminal([*command, "--upload", target.url]))
+            self.assertTrue(target.stalled.wait(40))
+            terminal.await_text("model identical on all 2 nodes")
+            self.assertNotIn("test_loss", terminal.read())  # level 0 shows no table
+            target.released.set()
+            self.assertEqual(terminal.end(), 0, terminal.read())
+        screen = without_controls(terminal.read())
+        self.assertRegex(screen, rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}")
+        self.assertEqual((screen.count("model identical"), screen.count("event=")), (1, 0), screen)
 
     def test_a_signal_during_the_upload_does_not_hide_the_result(self):
         with Target(["stall"]) as target:
             node = self.start("node-1", *DATA, "--epochs", "1", "--upload", target.url)
             self.assertTrue(target.stalled.wait(40))
+            node.await_log("event=result ")
             node.process.terminate()
             node.assert_ends(0, "event=result ")
             self.assertEqual(node.report()["node"]["state"], "finished")
