@@ -1,5 +1,6 @@
 """Every command of README.md and of the guides in docs/, run as printed, in its order, as a new user types it."""
 
+import csv
 import gzip
 import os
 import re
@@ -19,12 +20,15 @@ from support import (
     wait_until,
 )
 from support.terminal import Terminal, without_controls
+from support.wordnet import needs_wordnet
 
 # Blocks without commands, by how they begin.
-NO_COMMANDS = ("LABEL ID:VALUE", "scrape_configs:", "node-4 died")
+NO_COMMANDS = ("LABEL ID:VALUE", "scrape_configs:", "Look at it:")
 # Commands that are not run, by how they begin, and why.
 NOT_RUN = {
     "sh run.sh build": "the program is built already",
+    "sh run.sh async 4 1": "test_readme_example takes part in this run",
+    "sh tests/run.sh": "it runs this test",
     "export PATH": "the program is on the PATH here",
     "python3 -m venv": "tests/release",
     ". .venv/bin/activate": "tests/release",
@@ -203,39 +207,43 @@ class Guides(SwarmTest):
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
             self.assertIn(f"model identical on all {count} nodes", terminal.read(), command)
 
+    @needs_wordnet
+    def test_readme_example(self):
+        (_, shown), *_ = sections("README.md")["Take part in a run"]
+        self.environment.update(TRAIN="", TEST="")
+        example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
+        self.await_shown(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
+        self.await_shown(example, r"(?m)^ +\d+\.\d+ +0\.[2-9]\d ")  # enough is learned to classify a sentence
+        commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", without_controls(example.read())))
+        for title in ["Ask a node", "Classify text", "Add a node"]:
+            self.type(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
+        self.assertIn("training", self.screens[commands["Ask a node"]].read())
+        self.assertRegex(self.screens[commands["Classify text"]].read(), r"^living \S+\n$")
+        self.await_shown(example, "joined; 5 nodes now")
+        self.type(f"sh -c '{commands['Kill a node']}'")
+        self.await_shown(example, "node-4 died")
+        self.await_shown(self.running[0][1], ROW)  # the new node has the state of the run
+        self.type("hogwild stop")
+        self.assertEqual(example.end(), 0, example.read())
+        self.assertRegex(without_controls(example.read()), pattern(shown))
+        self.end_what_runs()
+
     def test_readme(self):
-        demo = "Watch a swarm, and kill a node"
-
-        def kill_a_node():
-            terminal, shown = self.screens["hogwild demo"], sections("README.md")[demo][1][1]
-            self.await_shown(terminal, ROW)
-            self.type(terminal.await_text(r"kill -9 \d+").group())
-            self.await_shown(terminal, pattern(shown.split("\n")[0]))
-            self.type("hogwild stop")
-            self.await_shown(terminal, pattern(shown))
-            terminal.process.send_signal(SIGINT)
-
         def look_at_predictions():
-            self.assertEqual(
-                (self.directory / "result.csv").read_text(),
-                "review,stars,predicted_sentiment\ngreat thing,5,positive\nbad thing,1,negative\n",
-            )
+            with (self.directory / "predicted.csv").open() as table:
+                rows = list(csv.DictReader(table))
+            self.assertEqual(len(rows), 344)
+            self.assertGreater(sum(row["species"] == row["predicted_species"] for row in rows), 338)
 
         def look_at_nodes():
             self.await_shown(self.screens["hogwild watch"], "model identical on all 2 nodes")
-            self.assertRegex(
-                self.screens["curl --data-binary @new.csv 'localhost:8080/v1/predict?from=csv'"].read(),
-                r"^positive \S+\nnegative \S+\n$",
-            )
+            for port in [7421, 8080]:
+                command = f"curl --data-binary @docs/examples/penguins.csv 'localhost:{port}/v1/predict?from=csv'"
+                labels = [line.split()[0] for line in self.screens[command].read().splitlines()]
+                self.assertEqual((len(labels), labels[0], labels[-1]), (344, "Adelie", "Chinstrap"))
 
-        self.follow(
-            "README.md",
-            after={
-                demo: kill_a_node,
-                "Train on your own data": look_at_predictions,
-                "Start nodes yourself": look_at_nodes,
-            },
-        )
+        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
+        self.follow("README.md", after={"Train on a table": look_at_predictions, "Start nodes yourself": look_at_nodes})
 
     def test_data(self):
         others = [

@@ -1,10 +1,15 @@
 """run.sh, as the README tells people to use it."""
 
-import os
+import collections
+import json
+import re
 import shutil
 import subprocess
 
 from support import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment
+from support.wordnet import INSTALLED_WORDNET, NOUNS, needs_wordnet
+
+UNREACHABLE = "127.0.0.1:9"  # as a proxy, it keeps uploads on this machine
 
 
 class RunScript(SwarmTest):
@@ -19,9 +24,9 @@ class RunScript(SwarmTest):
         }
         return clean_environment(**{**settings, **more})
 
-    def run_script(self, *arguments, **more):
+    def run_script(self, *arguments, script=REPOSITORY / "run.sh", **more):
         return subprocess.run(
-            ["sh", REPOSITORY / "run.sh", *arguments],
+            ["sh", script, *arguments],
             env=self.environment(**more),
             capture_output=True,
             text=True,
@@ -37,11 +42,16 @@ class RunScript(SwarmTest):
         self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
         self.assertTrue((self.directory / "out" / "node-2" / "model.liblinear").is_file())
 
+    @needs_wordnet
     def test_its_defaults_override_no_setting(self):
-        config = self.write("run.toml", 'upload = "none"\nepochs = 1\n')
-        ended = self.run_script(UPLOAD="", HOGWILD_MODE="sync", HOGWILD_CONFIG=str(config), https_proxy="127.0.0.1:9")
+        config = self.write("run.toml", 'upload = "none"\nloss = "logistic"\n')
+        settings = {"HOGWILD_MODE": "sync", "HOGWILD_UPDATES": "500000", "HOGWILD_CONFIG": str(config)}
+        ended = self.run_script(TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE, **settings)
         self.assertIn("Starting 4 nodes, sync", ended.stdout)
+        self.assertIn("stop reason: updates", ended.stdout)  # the example's 5 epochs are fewer
         self.assertNotIn("transfer.sh", ended.stdout + ended.stderr)
+        report = json.loads((self.directory / "out/node-1/report.json").read_text())
+        self.assertEqual(report["settings"]["loss"], "logistic")
 
     def test_wrong_arguments_are_2_with_words(self):
         for arguments, word in [
@@ -57,52 +67,45 @@ class RunScript(SwarmTest):
                 self.assertIn(word, ended.stderr)
         self.assertEqual(self.run_script(TARGET="nowhere").returncode, 2)
 
-    def test_a_program_is_used_only_if_it_was_built_from_this_commit(self):
+    def test_only_the_example_is_uploaded_by_default(self):
+        own = self.run_script("async", "1", UPLOAD="", https_proxy=UNREACHABLE)
+        self.assertEqual(own.returncode, 0, own.stdout + own.stderr)
+        self.assertNotIn("transfer.sh", own.stdout + own.stderr)
+        self.assertIsNone(json.loads((self.directory / "out/node-1/report.json").read_text())["upload"])
+
+    @needs_wordnet
+    def test_in_a_pipe_the_example_runs_at_full_speed_and_its_failed_upload_takes_one_sentence(self):
+        ended = self.run_script("async", "4", "1", TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE)
+        self.assertEqual((ended.returncode, ended.stderr), (0, ""), ended.stdout)
+        self.assertNotIn("slowed down", ended.stdout)
+        accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", ended.stdout).group(1))
+        self.assertAlmostEqual(accuracy, 95.1, delta=0.5)
+        self.assertEqual(ended.stdout.count("test_loss"), 1)  # the table of evaluations is not repeated
+        self.assertRegex(ended.stdout.splitlines()[-1], r"^The upload to https://transfer\.sh failed \(.*refused\); ")
+        labels = collections.Counter(line.split("\t")[0] for line in NOUNS.read_text().splitlines())
+        self.assertEqual(labels, {"living": 26626, "other": 55489})
+
+    def copy_scripts(self, *tools):
+        """Returns a checkout with only the scripts, and a PATH with only the basic tools and `tools`."""
         checkout, programs = self.directory / "checkout", self.directory / "programs"
+        (checkout / "daemon/packaging").mkdir(parents=True)
+        for name in ["run.sh", "environment.yml", "daemon/packaging/toolchain.sh"]:
+            shutil.copy(REPOSITORY / name, checkout / name)
         programs.mkdir()
+        for tool in "sh awk cat cmp dirname flock grep id mkdir printenv rm tr xargs echo".split() + list(tools):
+            (programs / tool).symlink_to(shutil.which(tool))
+        return checkout, programs
 
-        def git(*arguments):
-            return subprocess.run(
-                ["git", "-C", checkout, "-c", "user.name=a", "-c", "user.email=a@b", *arguments],
-                check=True,
-                capture_output=True,
-                text=True,
-            ).stdout.strip()
+    def test_without_wordnet_the_example_says_so_and_uses_generated_data(self):
+        if INSTALLED_WORDNET.exists():
+            self.skipTest("wordnet-base is installed, so it cannot be missing")
+        checkout, programs = self.copy_scripts()
+        ended = self.run_script("async", "1", script=checkout / "run.sh", PATH=str(programs), TRAIN="", TEST="")
+        self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
+        self.assertRegex(ended.stdout, r"(?s)wordnet-base is not available.*train: synth:rcv1.*\naccuracy +9")
 
-        def run_with(program, **more):
-            program.write_text(
-                f'#!/bin/sh\n[ "$1" = --version ] && echo "hogwild 0.1.0 ({commit})" || exec {HOGWILD} "$@"\n'
-            )
-            program.chmod(0o755)
-            settings = self.environment(PATH=f"{programs}:{os.environ['PATH']}", **more)
-            del settings["BINARY"]
-            ended = subprocess.run(
-                ["sh", checkout / "run.sh", "async", "1", "0"],
-                env=settings,
-                capture_output=True,
-                text=True,
-                timeout=60,
-                stdin=subprocess.DEVNULL,
-                check=False,
-            )
-            program.unlink()
-            return ended
-
-        checkout.mkdir()
-        shutil.copy(REPOSITORY / "run.sh", checkout)
-        git("init", "-q")
-        git("add", ".")
-        git("commit", "-q", "-m", "one")
-        commit = git("rev-parse", "--short", "HEAD")
-        for program in [checkout / "hogwild", programs / "hogwild"]:
-            ended = run_with(program)
-            self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
-            self.assertIn(f"Using {program}, which was built from this commit", ended.stdout)
-        # There is nothing to compile here, so the attempt fails.
-        self.assertIn("Configuring", run_with(program, BUILD="1").stdout)
-        commit += "-dirty"
-        self.assertIn("Configuring", run_with(program).stdout)
-        commit = git("rev-parse", "--short", "HEAD")
-        with (checkout / "run.sh").open("a") as script:
-            script.write("# changed\n")
-        self.assertIn("Configuring", run_with(program).stdout)
+    def test_without_apt_and_conda_it_names_what_is_missing_and_how_to_get_it(self):
+        checkout, programs = self.copy_scripts()
+        ended = self.run_script("build", script=checkout / "run.sh", PATH=str(programs), CXX="")
+        self.assertEqual(ended.returncode, 1, ended.stdout + ended.stderr)
+        self.assertRegex(ended.stderr, r"(?s)g\+\+ meson ninja-build .* libboost\S*-dev .*apt-get install.*micromamba")

@@ -1,0 +1,14 @@
+"""The example data of run.sh. tests/run.sh unpacks them, so that no test has to download them."""
+
+import pathlib
+import unittest
+
+from .process import REPOSITORY
+
+INSTALLED_WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
+NOUNS = REPOSITORY / "build/wordnet-nouns.txt"
+
+needs_wordnet = unittest.skipUnless(
+    INSTALLED_WORDNET.exists() or NOUNS.exists() or (REPOSITORY / "build/wordnet").exists(),
+    "Debian's package wordnet-base is neither installed nor unpacked into build/wordnet",
+)
