@@ -231,10 +231,11 @@ void RunResults::uploads_done(http::UploadOutcome outcome) {
       node_.log.event(LogLevel::kMembership, "file_not_uploaded",
                       {{"file", name}, {"reason", reason}});
     }
+    const std::string again = upload_command(node_.options);  // fields only refer to their texts
     const std::initializer_list<LogField> fields{{"to", node_.options.upload},
                                                  {"reason", outcome.first_failure},
-                                                 {"files", node_.options.out.string()},
-                                                 {"again", upload_command(node_.options)}};
+                                                 {"files", node_.options.out.native()},
+                                                 {"again", again}};
     if (node_.options.log.has_viewer) {  // the viewer reports it, after the result
       node_.log.event(LogLevel::kMinimal, "upload_failed", fields);
     } else {

@@ -10,7 +10,6 @@ from support import (
     HAS_SKLEARN,
     HOGWILD,
     REPOSITORY,
-    SIGINT,
     SIGTERM,
     SwarmTest,
     enter_own_network,
