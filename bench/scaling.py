@@ -2,10 +2,10 @@
 """Time to 1 % of the optimum with N nodes, each held to a rate: what more machines bring.
 
     bench/scaling.py [--hogwild BIN] [--nodes 1,2,4,8] [--rate 20000] [--runs 1] [NODE FLAGS, such as --mode sync]
-    bench/scaling.py --netlab NETLAB [--loss 10%] ...
+    bench/scaling.py --netlab tests/netlab/netlab [--loss 10%] ...
 
 The nodes are processes of this machine; --rate makes them slow enough for its cores. With --netlab each is a host of its
-own, in a network namespace that NETLAB (see tests/e2e/test_network.py) makes, and --loss is lost of what leaves it. Each
+own, in a network namespace that netlab creates, and --loss is lost of what leaves it. Each
 point is a run that stops after a number of updates, and whose report has the objective over the training set. Time and
 updates at the target are interpolated between the two runs around it, on a logarithmic scale of the distance to the optimum.
 """
