@@ -42,6 +42,12 @@ bool holds_with_mounts(auto test) {
   return waitpid(child, &status, 0) == child && status == 0;
 }
 
+/// Skips a test unless it can mount. That needs root, and most containers forbid it.
+auto needs_mounts() {
+  return boost::unit_test::precondition(
+      [](auto) { return holds_with_mounts([] { return true; }); });
+}
+
 bool bind(const char* from, const char* to, unsigned long flags = 0) {
   return mount(from, to, nullptr, MS_BIND, nullptr) == 0 &&
          (flags == 0 || mount("none", to, nullptr, MS_REMOUNT | MS_BIND | flags, nullptr) == 0);
@@ -116,7 +122,7 @@ BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()
   BOOST_TEST(content_of("mine") == "old");
 }
 
-BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_root()) {
+BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_mounts()) {
   put_file("container/m", "");
   for (const unsigned long flags : {0UL, 0UL | MS_RDONLY}) {  // of the directory
     write("outside", "a longer old content");
@@ -130,14 +136,14 @@ BOOST_AUTO_TEST_CASE(a_file_that_is_mounted_by_itself_gets_the_content, *needs_r
 }
 
 // As in a container without /proc.
-BOOST_AUTO_TEST_CASE(a_nameless_file_that_cannot_get_a_name_is_copied, *needs_root()) {
+BOOST_AUTO_TEST_CASE(a_nameless_file_that_cannot_get_a_name_is_copied, *needs_mounts()) {
   BOOST_TEST_REQUIRE(chmod(write("f", "a longer old content").c_str(), 0640) == 0);
   BOOST_TEST(holds_with_mounts(
       [] { return mount("none", "/proc", "tmpfs", 0, nullptr) == 0 && write_error("f") == ""; }));
   BOOST_TEST((content_of("f") == "new" && mode_of("f") == 0640 && entries_of(".") == 1));
 }
 
-BOOST_AUTO_TEST_CASE(what_is_mounted_to_be_read_is_refused_before_the_work, *needs_root()) {
+BOOST_AUTO_TEST_CASE(what_is_mounted_to_be_read_is_refused_before_the_work, *needs_mounts()) {
   put_file("d/old", "old");
   for (const auto& [mounted, name] :
        {std::pair("d/old", "d/old"), {"d", "d/old"}, {"d", "d/new"}}) {

@@ -3,19 +3,17 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
-#include <filesystem>
 #include <random>
 #include <utility>
 #include <vector>
 
-#include "sgd/data/source.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
 
-/// 20,000 rows of zeros and ones as in w8a: 12 of 300 features a row, a few frequent and most rare,
-/// and one row in about 30 is positive.
-inline TrainingSet made_like_w8a() {
+/// Generates 20,000 binary rows that resemble LIBSVM's w8a. Each has 12 of 300 features, of which a
+/// few are frequent and most are rare. About one row in 30 is positive.
+inline TrainingSet make_unbalanced_set() {
   constexpr std::uint32_t kRows = 20'000;
   constexpr std::uint32_t kFeatures = 300;
   constexpr std::uint32_t kPerRow = 12;
@@ -39,14 +37,9 @@ inline TrainingSet made_like_w8a() {
   return set_of(rows, std::move(signs), kFeatures);
 }
 
-/// w8a itself where the project's data lies beside the source tree, else made_like_w8a().
+/// Returns make_unbalanced_set(), which is computed once.
 inline const TrainingSet& unbalanced_set() {
-  static const TrainingSet set = [] {
-    for (const char* const path : {"../shared/data/w8a.gz", "../../shared/data/w8a.gz"}) {
-      if (std::filesystem::exists(path)) return *load_training(*parse_data_source(path), 1);
-    }
-    return made_like_w8a();
-  }();
+  static const TrainingSet set = make_unbalanced_set();
   return set;
 }
 
