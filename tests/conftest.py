@@ -1,26 +1,29 @@
 """Sorts the tests into tiers, and turns skips into failures in CI."""
 
 import os
-import pathlib
 import signal
 
 import pytest
 
 TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "kubernetes", "release": "release"}
-TIERS = {"default", *TIER_OF_FOLDER.values()}
+TIERS = {"default", "long", "real_data", *TIER_OF_FOLDER.values()}
 
 
-def pytest_configure():
+def pytest_configure(config):
+    if not config.option.markexpr and config.args_source == config.ArgsSource.TESTPATHS:
+        config.option.markexpr = "default"
     # A background job ignores SIGINT, and the nodes that tests interrupt would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects
 def pytest_collection_modifyitems(items):
-    """Gives each test the tier of its folder, unless the test names a tier itself."""
+    """Gives each test the tier of its folder, unless the test names a tier itself. Slow tests go to `system`."""
     for item in items:
-        if not any(marker.name in TIERS for marker in item.iter_markers()):
-            item.add_marker(TIER_OF_FOLDER.get(pathlib.Path(item.path).parent.name, "default"))
+        if any(marker.name in TIERS for marker in item.iter_markers()):
+            continue
+        fallback = "system" if item.get_closest_marker("slow") else "default"
+        item.add_marker(TIER_OF_FOLDER.get(item.path.parent.name, fallback))
 
 
 @pytest.hookimpl(hookwrapper=True)

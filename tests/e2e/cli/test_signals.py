@@ -1,4 +1,4 @@
-"""Commands of one process, where a file of cases/ cannot express what happens: signals, terminals, memory, binary rows."""
+"""Commands of one process, where a transcript cannot express what happens: signals, terminals, memory, binary rows."""
 
 import os
 import pathlib
@@ -9,6 +9,8 @@ import struct
 import subprocess
 import sys
 from array import array
+
+import pytest
 
 from support import (
     ANY_PORTS,
@@ -24,6 +26,7 @@ from support import (
     clean_environment,
     hogwild,
     needs_root,
+    scaled,
     shell,
     synthetic_rows,
     wait_until,
@@ -34,6 +37,15 @@ signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not 
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
 
 
+def has_ended(process):
+    """Returns true if the process with this /proc directory is gone or a zombie. Not every container reaps orphans."""
+    try:
+        return "State:\tZ" in (process / "status").read_text()
+    except OSError:
+        return True
+
+
+@pytest.mark.timing
 class Endings(SwarmTest):
     def setUp(self):
         super().setUp()
@@ -51,7 +63,7 @@ class Endings(SwarmTest):
                 process = self.spawn(*command.split(), cwd=self.directory)
                 print(2 * ROWS, file=process.stdin, flush=True)  # more than a pipe holds: it reads
                 process.send_signal(number)
-                self.assertEqual(process.wait(AT_ONCE), 128 + number, command)
+                self.assertEqual(process.wait(scaled(AT_ONCE)), 128 + number, command)
         self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
 
     def test_ctrl_c_keeps_the_model_so_far_and_says_what_is_saved(self):
@@ -66,9 +78,10 @@ class Endings(SwarmTest):
             else:
                 wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "it trains")
             process.send_signal(SIGINT)
-            self.assertIn(said, process.communicate(timeout=AT_ONCE)[1])
+            self.assertIn(said, process.communicate(timeout=scaled(AT_ONCE))[1])
             self.assertEqual([process.returncode, self.model.exists()], [130, "so far" in said])
 
+    @pytest.mark.system
     @needs_root
     def test_the_first_process_of_a_container_can_be_stopped(self):
         for number in [SIGINT, SIGTERM]:
@@ -80,7 +93,7 @@ class Endings(SwarmTest):
             ) as outer:
                 outer.stdout.readline()  # it trains
                 os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
-                self.assertEqual(outer.wait(AT_ONCE), 128 + number)
+                self.assertEqual(outer.wait(scaled(AT_ONCE)), 128 + number)
 
     def test_ends_with_its_parent_if_asked(self):
         for command in [["train"], ["node", *ANY_PORTS]]:
@@ -95,14 +108,14 @@ class Endings(SwarmTest):
                 wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "it is past its start")
                 self.assertTrue(process.exists(), "it ended before its parent")
                 parent.kill()
-            wait_until(lambda process=process: not process.exists(), "it ended", limit=30)
+            wait_until(lambda: has_ended(process), "it ended", limit=30)
 
     def test_a_cache_that_becomes_shorter_while_it_is_used_is_3_and_named(self):
         shrinking = shutil.copy(TRAIN, self.directory)
         process = self.spawn("train", shrinking, "--epochs", 1000000)
         process.stdout.readline()  # it trains
         os.truncate(shrinking, 5000)
-        self.assertIn("train.hwd: became shorter", process.communicate(timeout=AT_ONCE)[1])
+        self.assertIn("train.hwd: became shorter", process.communicate(timeout=scaled(AT_ONCE))[1])
         self.assertEqual(process.returncode, 3)
 
 

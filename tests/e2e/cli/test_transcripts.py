@@ -1,4 +1,4 @@
-"""Commands with their files, what they print and their exit codes, as cases/*.txt have them.
+"""Commands with their files, what they print and their exit codes, as transcripts/*.txt record them.
 
     ## The name of a case
     --- a.csv                    a file: the lines up to the next line that begins with ---, $ or ##
@@ -9,14 +9,14 @@
     a.csv: no rows               what it prints on standard output and standard error; … stands for any text
     [3]                          its exit code, where it is not 0
 
-Each file is a class of tests: `run.py test_cases.Csv` runs cases/csv.txt.
+Each file is a class of tests: `pytest tests/e2e/cli/test_transcripts.py::Csv` runs transcripts/csv.txt.
 """
 
 import pathlib
 import re
 import subprocess
 
-from support import LIMIT_SECONDS, SwarmTest, clean_environment
+from support import LIMIT_SECONDS, SwarmTest, clean_environment, scaled
 
 CASES = pathlib.Path(__file__).parent / "transcripts"
 
@@ -47,7 +47,7 @@ def check(test, command, lines):
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
-        timeout=LIMIT_SECONDS,
+        timeout=scaled(LIMIT_SECONDS),
         check=False,
     )
     lines = [line for line in lines if line]
@@ -80,7 +80,7 @@ def as_test(text):
     return test
 
 
-for path in CASES.glob("*.txt"):
+for path in sorted(CASES.glob("*.txt")):
     cases = re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", path.read_text())
     tests = {"test_" + re.sub(r"\W+", "_", title.lower()): as_test(text) for title, text in cases}
     globals()[path.stem.title()] = type(path.stem.title(), (SwarmTest,), {**tests, "maxDiff": None})

@@ -6,6 +6,8 @@ import os
 import pathlib
 import re
 
+import pytest
+
 from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, synthetic_rows
 
 # A run that lasts long enough to be disturbed, and not longer.
@@ -13,6 +15,8 @@ SLOW = ["--rate", 10000, "--max-time", "5s", "--loss-interval", "200ms"]
 
 
 class Undisturbed(SwarmTest):
+    @pytest.mark.timing
+    @pytest.mark.slow
     def test_how_seldom_news_is_sent_does_not_slow_a_node_with_a_rate_or_without(self):
         # Workers take what waits for them in a millisecond: more has to come when they want it, not when news is sent.
         free = self.start("free", *DATA, "--broadcast-interval", "1s", "--epochs", 100)
@@ -145,6 +149,7 @@ class Disturbed(SwarmTest):
         states = {node["name"]: node["state"] for node in self.assert_same_result(survivors)["nodes"]}
         self.assertEqual([states["node-1"], states["node-4"]], ["dead", "dead"])
 
+    @pytest.mark.timing
     def test_nodes_that_get_a_signal_leave_without_a_model_and_the_rest_finish_alike(self):
         nodes = self.start_swarm(4, *SLOW)
         for node, number in zip(nodes[2:], [SIGTERM, SIGINT]):

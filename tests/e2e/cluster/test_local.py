@@ -189,7 +189,7 @@ class Local(SwarmTest):
         key = self.write("a key", hogwild("keygen").stdout)
         swarm = self.begin("local", "async", "2", "2", "--key-file", key, "--rate", "10000", "--max-time", "6s")
         swarm.await_text("event=training_started")
-        command = swarm.await_text(r"More nodes join with: (.*)").group(1)
+        command = swarm.await_text(r"Add a node: +(.*)").group(1)
         self.assertIn("--key-file '", command)
         # As a person would paste it.
         joined = subprocess.run(

@@ -1,9 +1,12 @@
 """What people do about members, and how soon the others notice what happens to one."""
 
+import pytest
+
 from support import IDLE, SIGKILL, SwarmTest, hogwild, wait_until
 
 
 class Membership(SwarmTest):
+    @pytest.mark.timing
     def test_a_killed_member_is_soon_dead_by_its_refused_port_and_only_then_can_be_removed(self):
         first, second, victim = self.start_idle(3)
         full_id = victim.status()["node"]["id"]
@@ -22,6 +25,7 @@ class Membership(SwarmTest):
         first.text(f"/v1/members/{full_id}", "DELETE", status=409)
         first.text(f"/v1/members/{'0' * 32}", "DELETE", status=404)
 
+    @pytest.mark.timing
     def test_running_nodes_are_told_to_join_and_to_leave(self):
         first, second = self.start("first", *IDLE), self.start("second", *IDLE)
         second.text(f"/v1/join?address={first.gossip}", "POST", status=202)

@@ -1,4 +1,8 @@
-"""A rolling upgrade: programs of two versions in one run, and one that speaks another version of the protocol."""
+"""Nodes that report different versions: another release number is accepted, and another protocol version is refused.
+
+The other program is this source under another version number. So these tests cover the procedure of a rolling upgrade,
+but cannot show that messages and checkpoints are compatible with an earlier release.
+"""
 
 import unittest
 
@@ -8,7 +12,7 @@ OTHER = HOGWILD.with_name("hogwild-other-version")  # 9.9.9
 
 
 @unittest.skipUnless(OTHER.exists(), "the program of another version is not built")
-class Upgrade(SwarmTest):
+class VersionNumbers(SwarmTest):
     def versions(self, node):
         return {
             member["name"]: member["version"]
@@ -16,7 +20,7 @@ class Upgrade(SwarmTest):
             if member["state"] == "alive"
         }
 
-    def test_nodes_are_replaced_one_by_one_in_a_run_that_goes_on(self):
+    def test_nodes_restart_one_by_one_under_another_release_number_while_the_run_goes_on(self):
         train = [*DATA, *ENDLESS, "--log-level", 2]
         states = [["--state", self.directory / f"state-{number}"] for number in range(2)]
         nodes = self.start_together(*([*train, *state] for state in states))

@@ -10,6 +10,8 @@ import signal
 import socket
 import time
 
+import pytest
+
 from support import (
     ANY_PORTS,
     AT_ONCE,
@@ -26,9 +28,10 @@ from support import (
     SwarmTest,
     clean_environment,
     connect,
-    control_group,
+    cpu_limit,
     enter_own_network,
     hogwild,
+    scaled,
     shell,
     synthetic_rows,
     wait_until,
@@ -44,6 +47,7 @@ class Endings(SwarmTest):
         self.assertEqual(node.report()["node"]["state"], "left")
         self.assertEqual(list(node.out.glob("*.partial")), [])
 
+    @pytest.mark.timing
     def test_the_state_shows_whether_a_node_loads_trains_or_follows(self):
         pipe = self.directory / "rows.svm"
         os.mkfifo(pipe)
@@ -58,11 +62,13 @@ class Endings(SwarmTest):
         idle.await_status(lambda s: s["node"]["state"] == "following", "it follows")
         self.terminate(node)
 
+    @pytest.mark.timing
     def test_a_node_that_waits_for_others_can_be_told_to_terminate(self):
         node = self.start("node", "--train", TRAIN, "--expect", 3)
         node.signal(SIGTERM)
         node.assert_ends(143, limit=AT_ONCE)
 
+    @pytest.mark.timing
     def test_unusable_data_end_a_node_at_once(self):
         for data, reason in [
             ("/nonexistent", "No such file"),
@@ -75,6 +81,7 @@ class Endings(SwarmTest):
         first = self.start("first", *IDLE)
         self.launch("second", "--http", first.http).assert_ends(1, first.http)
 
+    @pytest.mark.timing
     def test_hang_up_opens_the_log_anew_and_ends_nothing(self):
         log = self.directory / "log"
         node = self.launch("node", *DATA, *ENDLESS, "--log-file", log)
@@ -84,6 +91,7 @@ class Endings(SwarmTest):
         wait_until(lambda: log.exists() and "event=evaluation" in log.read_text(), "an evaluation in the new log", 5)
         self.terminate(node)
 
+    @pytest.mark.timing
     def test_hang_up_while_a_node_reads_its_files_ends_nothing(self):
         pipe = self.directory / "pipe"
         os.mkfifo(pipe)
@@ -95,6 +103,7 @@ class Endings(SwarmTest):
         node.await_log("event=evaluation")
         self.terminate(node)
 
+    @pytest.mark.timing
     def test_a_terminal_that_is_closed_is_a_goodbye(self):
         child, terminal = pty.fork()
         if child == 0:
@@ -109,7 +118,7 @@ class Endings(SwarmTest):
         os.close(terminal)
         started = time.monotonic()
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), 143)
-        self.assertLess(time.monotonic() - started, AT_ONCE)
+        self.assertLess(time.monotonic() - started, scaled(AT_ONCE))
         self.assertIn('"left"', (self.directory / "report.json").read_text())
 
     def test_a_reader_of_the_log_may_go_away_or_stall(self):
@@ -133,7 +142,7 @@ class Endings(SwarmTest):
             process.stderr.readline()
             if reader == "goes":
                 process.stderr.close()
-            self.assertEqual(process.wait(20), 0, reader)
+            self.assertEqual(process.wait(scaled(20)), 0, reader)
             self.assertEqual(sorted(os.listdir(out)), FILES)
 
     def test_an_output_directory_is_for_one_run_and_may_be_moved_away(self):
@@ -158,6 +167,8 @@ class Endings(SwarmTest):
             self.assertEqual([each for each in FILES if not (node.out / each).is_file()], [name])
             self.assertTrue(model.is_file())
 
+    @pytest.mark.timing
+    @pytest.mark.slow
     def test_a_silent_name_server_holds_neither_start_nor_end(self):
         enter_own_network(self)
         self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", 53))
@@ -169,8 +180,8 @@ class Endings(SwarmTest):
         )
         node.signal(SIGTERM)
         node.assert_ends(143, "event=left exit_code=143")
-        self.assertLess(time.monotonic() - started, AT_ONCE)
-        self.assertIn("no answer in time", client.communicate(timeout=5 + AT_ONCE)[1])  # its own limit
+        self.assertLess(time.monotonic() - started, scaled(AT_ONCE))
+        self.assertIn("no answer in time", client.communicate(timeout=5 + scaled(AT_ONCE))[1])  # its own limit
         self.assertEqual(client.returncode, 1)
 
 
@@ -184,6 +195,8 @@ class Machines(SwarmTest):
         first.assert_ends()
         self.assertEqual([(node.out / "model.liblinear").exists() for node in (first, second)], [True, False])
 
+    @pytest.mark.timing
+    @pytest.mark.slow
     def test_a_node_without_descriptors_keeps_its_cluster(self):
         """HTTP clients take all descriptors of a node; it goes on gossiping, and answers when some are free again."""
         first, second = self.start_idle(2)
@@ -199,14 +212,17 @@ class Machines(SwarmTest):
     def test_too_few_descriptors_to_start_is_told(self):
         self.launch("node", *IDLE, program=["prlimit", "--nofile=6", HOGWILD]).assert_ends(1, "Too many open files")
 
+    @pytest.mark.system
     def test_a_quota_of_the_cgroup_sets_the_threads(self):
-        with control_group("cpu", cpu__cfs_period_us=100_000, cpu__cfs_quota_us=100_000) as enter:
+        with cpu_limit(1) as enter:
             process = self.spawn("node", *IDLE, *ANY_PORTS, preexec_fn=enter)
             shown = shell(f"curl -s {re.search('http=([^ ]+)', process.stderr.readline())[1]}/v1/config || :")
             process.kill()
             process.wait()
         self.assertIn('"threads":1,', shown)
 
+    @pytest.mark.timing
+    @pytest.mark.slow
     def test_steps_of_the_wall_clock_change_nothing_but_the_dates_in_the_log(self):
         clock, library = self.directory / "clock", self.directory / "stepped_clock.so"
         shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/support/stepped_clock.c")
@@ -228,6 +244,6 @@ class Machines(SwarmTest):
         for days in (3, -2, 40 * 365, 0):
             clock.write_text(str(days * 24 * 60 * 60))
             time.sleep(0.8)
-        self.assertLess(abs(self.assert_same_result([first, stepped])["result"]["elapsed_seconds"] - 5), 1.5)
-        self.assertLess(time.monotonic() - start, 30)
+        self.assertLess(abs(self.assert_same_result([first, stepped])["result"]["elapsed_seconds"] - 5), scaled(1.5))
+        self.assertLess(time.monotonic() - start, scaled(30))
         self.assertNotRegex(first.log + stepped.log, "event=(member_suspect|member_failed|host_slept)")

@@ -8,6 +8,8 @@ import re
 from support import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
 
 ROWS = synthetic_rows(20000)
+# A short asynchronous run has few exchanges, so the scheduler moves its loss by several percent. These rounds repeat exactly.
+REPEATABLE = ("--mode", "sync", "--broadcast-interval", "1000i")
 
 
 def table(rows, label_of, seed):
@@ -73,11 +75,9 @@ class Split(SwarmTest):
             expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
             for train in [text, cache]:
                 with self.subTest(loss=loss, train=train.name):
-                    nodes = self.split(2, train, "--loss", loss, "--epochs", 10, test=test)
+                    nodes = self.split(2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
                     self.assertEqual([node.end() for node in nodes], [0, 0], nodes[0].log)
-                    # From the cache, the logistic loss varies from 0 to 7 % above that of one machine.
-                    most = 1.15 if (loss, train) == ("logistic", cache) else 1.05
-                    self.assertLess(nodes[0].report()["result"]["test_loss"], most * expected["test_loss"])
+                    self.assertLess(nodes[0].report()["result"]["test_loss"], 1.05 * expected["test_loss"])
 
     def test_a_bad_row_is_named_by_its_line_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from support import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
 
 
@@ -48,6 +50,7 @@ class Sync(SwarmTest):
         self.assertEqual(*(self.assert_same_result(nodes)["result"]["state_digest"] for nodes in runs))
         self.assertEqual(*((nodes[0].out / "model.liblinear").read_bytes() for nodes in runs))
 
+    @pytest.mark.timing
     def test_the_coordinator_and_its_successor_are_killed_and_a_joiner_comes_with_nothing(self):
         nodes = self.start_sync(4, *ENDLESS)
         status = self.await_round(nodes[0], 20)

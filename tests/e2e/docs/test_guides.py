@@ -1,5 +1,6 @@
 """Every command of README.md and of the guides in docs/, run as printed, in its order, as a new user types it."""
 
+import contextlib
 import csv
 import gzip
 import os
@@ -39,7 +40,7 @@ NOT_RUN = {
     "sudo systemctl": "needs systemd; tests/release runs the command of the service",
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
 }
-TESTED_ELSEWHERE = {"kubernetes": "test_cluster.py"}
+TESTED_ELSEWHERE = {"kubernetes": "test_kubernetes.py"}
 OPTIONS_OF_OTHERS = {
     "--ignore-errors",
     "--tail",
@@ -160,11 +161,11 @@ class Guides(SwarmTest):
             )  # the demo first makes 200,000 rows
 
     def await_shown(self, terminal, expected, limit=20):
-        wait_until(
-            lambda: re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None,
-            expected,
-            limit,
-        )
+        def is_shown_or_ended():
+            return re.search(expected, without_controls(terminal.read())) or terminal.process.poll() is not None
+
+        with contextlib.suppress(AssertionError):  # the assertion below also shows the screen
+            wait_until(is_shown_or_ended, expected, limit)
         self.assertRegex(without_controls(terminal.read()), expected)
 
     def end_what_runs(self):
@@ -212,7 +213,7 @@ class Guides(SwarmTest):
         self.environment.update(TRAIN="", TEST="")
         example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
         self.await_shown(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
-        self.await_shown(example, r"(?m)^ +\d+\.\d+ +0\.[2-9]\d ")  # enough is learned to classify a sentence
+        self.await_shown(example, r"[\r\n] +\d+\.\d+ +0\.[2-9]\d ")  # enough is learned to classify a sentence
         commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", without_controls(example.read())))
         for title in ["Ask a node", "Classify text", "Add a node"]:
             self.type(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
@@ -324,6 +325,8 @@ class Guides(SwarmTest):
 
     @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
     def test_python(self):
+        self.environment["HOGWILD_SEED"] = ""  # the estimator chooses it
+
         def fit_on_all_machines():
             rows, labels = self.names["rows"], self.names["labels"]
             self.assertGreater(self.names["fit_on_all_machines"](rows, labels).score(rows, labels), 0.9)

@@ -4,6 +4,8 @@ import json
 import pathlib
 import shlex
 
+import pytest
+
 from support import (
     DATA,
     ENDLESS,
@@ -57,15 +59,6 @@ class Finished(SwarmTest):
         self.assertEqual(node.text("/v1/predict?probabilities", "POST", "1:1\n"), expected)
         self.assertIn("UTF-16", node.text("/v1/predict", "POST", "1:1\n".encode("utf-16"), status=400))
 
-    @needs_tool("promtool")
-    def test_metrics_are_clean_for_promtool_and_begin_at_zero(self):
-        self.assertEqual(
-            shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), ""
-        )
-        metrics = self.start("idle", *IDLE).text("/metrics")
-        for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
-            self.assertIn(f"\nhogwild_{name} 0\n", metrics)
-
     def test_no_reason_to_stop_spoils_the_end_of_a_run(self):
         node = self.start("node", *DATA, *ENDLESS)
         node.await_training()
@@ -105,6 +98,7 @@ class Tokens(SwarmTest):
             node.assert_ends(limit=15)
             self.assertFalse(path.exists())
 
+    @pytest.mark.system
     @needs_root
     def test_another_user_of_the_machine_stops_nothing(self):
         node = self.start("node", *IDLE)

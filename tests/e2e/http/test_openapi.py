@@ -1,16 +1,15 @@
-"""The HTTP interface as programs use it: its own description, Prometheus, events, hostile clients."""
+"""The HTTP interface as programs use it: its own description, events, hostile clients."""
 
 import contextlib
 import fnmatch
-import http.client
 import json
 import re
-import subprocess
 import time
 import unittest
-import urllib.parse
 
-from support import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, needs_tool, run, wait_until
+import pytest
+
+from support import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, run, scaled, wait_until
 
 try:
     import jsonschema
@@ -30,7 +29,12 @@ def closed(schema):
     return [closed(each) for each in schema] if isinstance(schema, list) else schema
 
 
-@unittest.skipIf(jsonschema is None, "python3-jsonschema is not installed")
+def validator_for(schema, document):
+    """Returns a validator for a schema that may refer to the components of the OpenAPI document."""
+    return jsonschema.Draft202012Validator({**schema, "components": document["components"]})
+
+
+@unittest.skipIf(jsonschema is None, "jsonschema is not installed")
 class Description(SwarmTest):
     def check(self, node, doc, operation, url, method="GET", body=None):
         """One real answer against what the document says of it."""
@@ -42,7 +46,7 @@ class Description(SwarmTest):
         self.assertEqual(len(content), 1, where)
         if kind in CLOSED_TYPES and "schema" in content[0]:
             schema = content[0]["schema"]
-            validator = jsonschema.Draft202012Validator(schema, resolver=jsonschema.RefResolver.from_schema(doc))
+            validator = validator_for(schema, doc)
             errors = [f"{list(error.path)}: {error.message}" for error in validator.iter_errors(json.loads(text))]
             self.assertEqual(errors, [], where)
         return status
@@ -84,7 +88,7 @@ class Description(SwarmTest):
         first = node.json("/v1/status")["node"]["id"] + "-0"  # everything since the start
         for kind, data in events(node, first, lambda seen: len(seen) > 2):
             schema = {"$ref": f"#/components/schemas/{'Status' if kind == 'status' else kind}"}
-            jsonschema.Draft202012Validator(schema, resolver=jsonschema.RefResolver.from_schema(doc)).validate(data)
+            validator_for(schema, doc).validate(data)
 
     def test_every_answer_is_as_the_document_says(self):
         for mode in ["async", "sync"]:
@@ -175,53 +179,6 @@ class Waiting(SwarmTest):
                 self.assertEqual((config["settings"]["lambda"], config["sources"]["lambda"]), (0.001, "flag"))
 
 
-class RealPrometheus(SwarmTest):
-    @needs_tool("prometheus")
-    def test_it_scrapes_a_swarm_without_an_error(self):
-        nodes = self.start_swarm(2, *ENDLESS)
-        nodes[0].await_training()
-        targets = json.dumps([node.http for node in nodes])
-        config = self.write(
-            "prometheus.yml",
-            "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
-            f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n",
-        )
-        port = free_port()
-        process = self.enterContext(
-            subprocess.Popen(
-                [
-                    "prometheus",
-                    f"--config.file={config}",
-                    f"--web.listen-address=127.0.0.1:{port}",
-                    "--log.level=error",
-                    f"--storage.tsdb.path={self.directory}/tsdb",
-                ]
-            )
-        )
-        self.addCleanup(process.kill)
-
-        def query(expression):
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
-                connection.request("GET", "/api/v1/query?query=" + urllib.parse.quote(expression))
-                return [
-                    float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]
-                ]
-
-        def is_scraped():
-            self.assertIsNone(process.poll())
-            with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
-                return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
-            return None
-
-        rates = wait_until(is_scraped, "Prometheus has a rate")
-        self.assertEqual(query("up"), [1, 1])
-        self.assertEqual(query('hogwild_members{state="alive"}'), [2, 2])
-        self.assertEqual(query('hogwild_training_state{state="training"}'), [1, 1])
-        self.assertLess(rates[0], 20000)
-        self.assertGreater(query("sum(hogwild_delta_bytes_total)")[0], 0)
-        self.assertEqual(query('count(hogwild_probe_rtt_seconds_bucket{le="+Inf"})'), [2])
-
-
 class Hostile(SwarmTest):
     def test_short_rows_have_no_endless_answer(self):
         # Each row of two bytes would get a line of 60 scores.
@@ -231,6 +188,7 @@ class Hostile(SwarmTest):
         self.assertEqual(node.text("/v1/predict", "POST", "1\n" * 8738).count("\n"), 8738)
         self.assertIn("expected 8738 rows at most", node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400))
 
+    @pytest.mark.timing
     def test_slow_clients_and_floods_keep_nobody_out_and_training_goes_on(self):
         node = self.start("node-1", *DATA, *ENDLESS)
         before = node.await_training()["training"]["updates_total"]
@@ -245,7 +203,7 @@ class Hostile(SwarmTest):
 
         resident, longest = (
             memory(),
-            1 + 20 * max(latency() for _ in range(5)),
+            scaled(1) + 20 * max(latency() for _ in range(5)),
         )  # on this machine, with whatever else it does now
         with contextlib.ExitStack() as held:
             for what, count, sent in [

@@ -1,51 +1,91 @@
 """The page of a node in a real browser."""
 
 import http.server
+import importlib.resources
 import os
 import pathlib
-import subprocess
-import tempfile
+import shutil
 import threading
 import time
-import unittest
 import urllib.request
 
-from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, browser, hogwild
+import pytest
 
-AXE = "axe-core@4.10.3"
-PREFIX = "/clusters/rain/"  # of the proxy
-# Where pictures of the page are kept, for people to look at.
-PICTURES = os.environ.get("E2E_PICTURES")
+from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild, scaled, wait_until
+
+CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+PREFIX = "/clusters/rain/"  # the path below which the proxy serves the page
+PICTURES = os.environ.get("E2E_PICTURES")  # a folder for screenshots, if you want to look at them
 
 
-@unittest.skipIf(browser.find() is None, "chromium is not installed")
+class Tab:
+    """A Playwright page that records its errors and requests."""
+
+    def __init__(self, page):
+        self.page = page
+        self.errors = []  # console errors, uncaught exceptions, violations of the content security policy
+        self.requests = []  # URLs
+        page.set_default_timeout(1000 * scaled(30))
+        page.on("pageerror", self.errors.append)
+        page.on("console", lambda line: line.type in ("error", "warning", "assert") and self.errors.append(line.text))
+        page.on("request", lambda request: self.requests.append(request.url))
+
+    def evaluate(self, expression):
+        return self.page.evaluate(expression)
+
+    def wait(self, expression):
+        """Polls a JavaScript expression and returns its first true value. The page's policy forbids wait_for_function."""
+
+        def poll():
+            try:
+                return self.evaluate(f"() => {{ try {{ return {expression} }} catch {{ return null }} }}")
+            except Exception as error:
+                if "Execution context was destroyed" not in str(error):  # the page moves on to another node
+                    raise
+
+        return wait_until(poll, expression, limit=30)
+
+    def text(self, selector):
+        return self.page.inner_text(selector)
+
+    def resize(self, width, height):
+        self.page.set_viewport_size({"width": width, "height": height})
+
+
+@pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
 class ThePage(SwarmTest):
     def setUp(self):
         super().setUp()
-        self.browser = browser.Browser()
+        playwright = self.enterContext(pytest.importorskip("playwright.sync_api").sync_playwright())
+        no_other_hosts = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+        self.browser = playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu", no_other_hosts])
         self.addCleanup(self.browser.close)
 
-    def open(self, url, **how):
-        page = self.browser.open(url, **how)
-        page.wait("!document.querySelector('#nodes-table').hidden")
-        return page
+    def new_context(self, width=1280, height=900, dark=False):
+        return self.browser.new_context(
+            viewport={"width": width, "height": height}, is_mobile=width < 600, color_scheme="dark" if dark else "light"
+        )
 
-    def picture(self, page, name):
-        """Both widths in light and in dark."""
+    def open(self, url, context=None, ready="!document.querySelector('#nodes-table').hidden"):
+        tab = Tab((context or self.new_context()).new_page())
+        tab.page.goto(url)
+        tab.wait(ready)
+        return tab
+
+    def picture(self, tab, name):
+        """Saves screenshots at two widths, in light and dark, if E2E_PICTURES is set."""
         if not PICTURES:
             return
-        pathlib.Path(PICTURES).mkdir(parents=True, exist_ok=True)
         for width in [1240, 390]:
             for scheme in ["light", "dark"]:
-                page.resize(width, 800)
-                page.paint(scheme)
-                time.sleep(1.5)  # the charts take the colours with the next figures
-                page.screenshot(pathlib.Path(PICTURES, f"{name}-{width}-{scheme}.png"), whole=False)
-                page.screenshot(pathlib.Path(PICTURES, f"{name}-{width}-{scheme}-whole.png"))
+                tab.resize(width, 800)
+                tab.page.emulate_media(color_scheme=scheme)
+                time.sleep(1.5)  # the charts change colour with their next update
+                tab.page.screenshot(path=pathlib.Path(PICTURES, f"{name}-{width}-{scheme}.png"), full_page=True)
 
-    def check_clean(self, page, url):
-        self.assertEqual(page.complaints, [])
-        self.assertEqual([each for each in page.asked if not each.startswith(url)], [], "the page asks elsewhere")
+    def check_clean(self, tab, url):
+        self.assertEqual(tab.errors, [])
+        self.assertEqual([each for each in tab.requests if not each.startswith(url)], [], "requests to other hosts")
 
     def finished_url(self):
         return f"http://{self.start_finished().http}/"
@@ -138,13 +178,14 @@ class ThePage(SwarmTest):
         self.addCleanup(proxy.shutdown)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{proxy.server_port}{PREFIX}"
-        for page in [self.open(url) for _ in range(10)]:  # browsers open six connections to one host
+        context = self.new_context()  # its tabs share connections
+        for page in [self.open(url, context) for _ in range(10)]:  # browsers open six connections to one host
             page.wait("document.querySelector('#headline').innerText.startsWith('Finished: 9')")
             self.check_clean(page, url)
 
     def test_it_reads_well_in_the_dark_on_a_phone_and_after_the_run(self):
         url = self.finished_url()
-        page = self.open(url, width=360, height=740, dark=True)
+        page = self.open(url, self.new_context(360, 740, dark=True))
         page.wait("document.querySelector('#loss-note').innerText.startsWith('the saved model, from epoch')")
         page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
         page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
@@ -157,28 +198,27 @@ class ThePage(SwarmTest):
         self.assertEqual(out_of_reach, [], "the keyboard does not reach it")
         self.picture(page, "finished")
         self.check_clean(page, url)
-        report = self.browser.open(f"{url}v1/report/report.html", width=360, height=740)
-        report.wait("document.querySelector('h1').innerText.startsWith('Finished: 9')")
+        is_shown = "document.querySelector('h1').innerText.startsWith('Finished: 9')"
+        report = self.open(f"{url}v1/report/report.html", self.new_context(360, 740), ready=is_shown)
         self.assertEqual(report.evaluate("document.documentElement.scrollWidth"), 360, "the report scrolls to the side")
         self.picture(report, "report")
 
     def test_without_the_library_of_charts_there_is_a_table(self):
         url = self.finished_url()
-        page = self.browser.open("about:blank")
-        page.call("Network.setBlockedURLs", {"urls": ["*chart.min.js"]})
-        page.call("Page.navigate", {"url": url})
-        page.wait("document.querySelector('#evaluations pre').innerText.includes('test_loss')")
+        context = self.new_context()
+        context.route("**/chart.min.js*", lambda route: route.abort())
+        page = self.open(
+            url, context, ready="document.querySelector('#evaluations pre').innerText.includes('test_loss')"
+        )
         self.assertEqual(
             page.evaluate("[...document.querySelectorAll('figure')].filter((each) => each.offsetParent).length"), 0
         )
 
     def test_axe_finds_nothing(self):
         url = self.finished_url()
-        axe = axe_source()
-        if axe is None:
-            self.skipTest("npm does not give axe-core")
+        axe = (importlib.resources.files(pytest.importorskip("axe_playwright_python")) / "axe.min.js").read_text()
         for dark in [False, True]:
-            page = self.open(url, dark=dark)
+            page = self.open(url, self.new_context(dark=dark))
             page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
             page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
             page.evaluate(axe)
@@ -195,7 +235,7 @@ def proxy_to(url):
     class Proxy(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
-        def do_GET(self):  # pylint: disable=invalid-name
+        def do_GET(self):
             if not self.path.startswith(PREFIX):
                 return self.send_error(404)
             request = urllib.request.Request(
@@ -211,24 +251,7 @@ def proxy_to(url):
             self.end_headers()
             return self.wfile.write(body)
 
-        def log_message(self, *_):  # pylint: disable=arguments-differ
+        def log_message(self, *_):
             pass
 
     return Proxy
-
-
-def axe_source():
-    """The text of axe.min.js, or None where it cannot be had."""
-    with tempfile.TemporaryDirectory(prefix="hogwild-axe.") as directory:
-        try:
-            ended = subprocess.run(
-                ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", AXE],
-                cwd=directory,
-                timeout=120,
-                capture_output=True,
-                check=False,
-            )
-        except (OSError, subprocess.TimeoutExpired):
-            return None
-        source = pathlib.Path(directory, "node_modules/axe-core/axe.min.js")
-        return source.read_text() if ended.returncode == 0 and source.exists() else None

@@ -1,10 +1,16 @@
-"""Alerts and the dashboard of manifests/, evaluated by Prometheus on the metrics of a real node."""
+"""Prometheus scrapes real nodes, and evaluates the alerts and the dashboard of manifests/ on their metrics."""
 
+import contextlib
+import http.client
 import json
 import re
+import subprocess
 import textwrap
+import urllib.parse
 
-from support import REPOSITORY, SwarmTest, needs_tool, shell
+import pytest
+
+from support import ENDLESS, IDLE, REPOSITORY, SwarmTest, free_port, needs_tool, shell, wait_until
 
 MONITORING = REPOSITORY / "manifests" / "components" / "monitoring"
 RULES = textwrap.dedent((MONITORING / "rules.yaml").read_text().split("\nspec:\n")[1])
@@ -57,9 +63,8 @@ class Monitoring(SwarmTest):
         self.assertEqual(re.findall(r"alert: Hogwild(\w+)", RULES), list(FAULTS))
         healthy = {name: f"{value}+0x9" for name, value in self.metrics_after_a_restart().items()}
         healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
-        healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = (
-            "0x9"  # whatever this machine's load
-        )
+        # These two depend on the load of the machine.
+        healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = "0x9"
         self.assertEqual([alert for alert, (name, _) in FAULTS.items() if name not in healthy], [])
         queries = [
             target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]")
@@ -86,3 +91,60 @@ class Monitoring(SwarmTest):
             "tests": [{"interval": "1m", **test} for test in tests],
         }
         shell(f"promtool test rules {self.write('tests.yaml', json.dumps(suite))}")
+
+
+class RealPrometheus(SwarmTest):
+    @needs_tool("prometheus")
+    @pytest.mark.timing
+    def test_it_scrapes_a_swarm_without_an_error(self):
+        nodes = self.start_swarm(2, *ENDLESS)
+        nodes[0].await_training()
+        targets = json.dumps([node.http for node in nodes])
+        config = self.write(
+            "prometheus.yml",
+            "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
+            f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n",
+        )
+        port = free_port()
+        process = self.enterContext(
+            subprocess.Popen(
+                [
+                    "prometheus",
+                    f"--config.file={config}",
+                    f"--web.listen-address=127.0.0.1:{port}",
+                    "--log.level=error",
+                    f"--storage.tsdb.path={self.directory}/tsdb",
+                ]
+            )
+        )
+        self.addCleanup(process.kill)
+
+        def query(expression):
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
+                connection.request("GET", "/api/v1/query?query=" + urllib.parse.quote(expression))
+                return [
+                    float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]
+                ]
+
+        def is_scraped():
+            self.assertIsNone(process.poll())
+            with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
+                return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
+            return None
+
+        rates = wait_until(is_scraped, "Prometheus has a rate")
+        self.assertEqual(query("up"), [1, 1])
+        self.assertEqual(query('hogwild_members{state="alive"}'), [2, 2])
+        self.assertEqual(query('hogwild_training_state{state="training"}'), [1, 1])
+        self.assertLess(rates[0], 20000)
+        self.assertGreater(query("sum(hogwild_delta_bytes_total)")[0], 0)
+        self.assertEqual(query('count(hogwild_probe_rtt_seconds_bucket{le="+Inf"})'), [2])
+
+    @needs_tool("promtool")
+    def test_metrics_are_clean_for_promtool_and_begin_at_zero(self):
+        self.assertEqual(
+            shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), ""
+        )
+        metrics = self.start("idle", *IDLE).text("/metrics")
+        for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
+            self.assertIn(f"\nhogwild_{name} 0\n", metrics)

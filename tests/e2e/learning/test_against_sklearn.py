@@ -1,16 +1,17 @@
 """With defaults, hogwild is as good as scikit-learn's linear models on the small sets of tests/e2e/learning/data.
 
-Here a few splits of each set are trained on, in 12 CPU seconds. All of them, after a change of the learner, take ten minutes:
+The default tier trains on a few splits of each set. After a change of the learner, run all of them (ten minutes):
 
-    python3 tests/e2e/test_ordinary.py
+    sh tests/run.sh long -- -k against_sklearn
 """
 
 import functools
 import json
 import re
 import sys
-import unittest
 from statistics import mean
+
+import pytest
 
 from support import REPOSITORY, SwarmTest, hogwild, run, trained
 
@@ -106,6 +107,7 @@ class Ordinary(SwarmTest):
             said = run("train", rows, "--epochs", 1).stderr
             self.assertEqual("one value of feature 4 dwarfs" in said, is_reported, said)
 
+    @pytest.mark.slow
     def test_numbers(self):
         """The mean RMSE is that of ordinary least squares, of `hogwild train` and of four nodes."""
         for number, name in enumerate(sets.NUMBERS):
@@ -125,6 +127,7 @@ class Ordinary(SwarmTest):
             said = run("train", self.split(name, 0)[0], "--l1", "1e-4", "--epochs", 1).stderr
             self.assertEqual("is far from zero or of another size" in said, is_reported, said)
 
+    @pytest.mark.slow
     def test_four_nodes(self):
         for number, name in enumerate(self.swarm_sets):
             for loss in LOSSES if self.is_full else [LOSSES[number % 2]]:
@@ -132,9 +135,9 @@ class Ordinary(SwarmTest):
                     self.compare_classes(name, loss, self.swarm_splits, 4)
 
 
-if __name__ == "__main__":
-    Ordinary.splits = Ordinary.swarm_splits = range(sets.SPLITS)
-    Ordinary.swarm_sets = list(sets.SETS)
-    Ordinary.is_full = True
-    Ordinary.shortfall = 1.0
-    unittest.main()
+@pytest.mark.long
+class AllSplits(Ordinary):
+    splits = swarm_splits = range(sets.SPLITS)
+    swarm_sets = list(sets.SETS)
+    is_full = True
+    shortfall = 1.0

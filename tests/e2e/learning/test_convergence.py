@@ -2,15 +2,16 @@
 
 import json
 
+import pytest
+
 from support import (
     DATA,
-    SHARED_DATA,
+    REAL_DATA,
     TEST,
     TRAIN,
     SwarmTest,
     cache,
     hogwild,
-    needs_reuters,
     needs_tool,
     run,
     shell,
@@ -22,6 +23,7 @@ REPEATABLE = ["--seed", 1, "--threads", 1]
 
 
 class Quality(SwarmTest):
+    @pytest.mark.slow
     def test_objective_and_error_on_the_built_in_set(self):
         # At lambda 1e-4 the optimum is 0.25955 with an intercept and 0.25986 without (LIBLINEAR -s 3, -B 1 and -B -1).
         data = [
@@ -83,13 +85,13 @@ class Quality(SwarmTest):
         self.assertLess(by_label["objective"], 1.01 * mixed["objective"])
         self.assertGreater(by_label["test_accuracy"], mixed["test_accuracy"] - 0.003)
 
-    @needs_reuters
+    @pytest.mark.real_data
     def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(self):
         data = [
             "--train",
-            SHARED_DATA / "reuters21578.train.svm.gz",
+            REAL_DATA / "reuters21578.train.svm.gz",
             "--test",
-            SHARED_DATA / "reuters21578.test.svm.gz",
+            REAL_DATA / "reuters21578.test.svm.gz",
         ]
         self.assertGreaterEqual(trained(*data, "--epochs", 10, *REPEATABLE)["test_accuracy"], 0.987)
         self.assert_same_result(

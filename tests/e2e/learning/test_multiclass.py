@@ -3,10 +3,12 @@
 import random
 import re
 
-from support import SHARED_DATA, SwarmTest, hogwild, needs_reuters, trained
+import pytest
+
+from support import REAL_DATA, SwarmTest, hogwild, trained
 
 LABELS = [3, 17, 4, 100000, 9]
-REUTERS = [SHARED_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]
+REUTERS = [REAL_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]
 
 
 def made_rows(count, seed, is_multilabel):
@@ -86,7 +88,7 @@ class Labels(SwarmTest):
         self.assertGreater(result["macro_f1"], 0.85)
         self.assertIn(f"micro-F1 {result['micro_f1']:.4f}, macro-F1 {result['macro_f1']:.4f}", said)
 
-    @needs_reuters
+    @pytest.mark.real_data
     def test_reuters_topics(self):
         # LIBLINEAR, one model a topic (hinge, the same lambda, a regularised bias): micro-F1 0.8518, macro-F1 0.3027,
         # 80.4 % of whole sets, objective 0.5165.

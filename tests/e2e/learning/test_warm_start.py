@@ -3,6 +3,8 @@
 import json
 import random
 
+import pytest
+
 from support import SwarmTest, run, synthetic_rows
 
 
@@ -23,6 +25,7 @@ class Rows(SwarmTest):
 
 
 class Weights(Rows):
+    @pytest.mark.slow
     def test_whole_weights_are_repeated_rows(self):
         lines = synthetic_rows(4000)
         classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
@@ -186,6 +189,7 @@ class Days(Rows):
         for found, expected in zip(self.predicted("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
             self.assertAlmostEqual(found, expected, delta=1)
 
+    @pytest.mark.slow
     def test_fifty_parts_are_as_good_as_one_pass(self):
         lines = synthetic_rows(50000)
         everything = self.write("all.svm", lines)

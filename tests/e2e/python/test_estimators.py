@@ -9,6 +9,8 @@ import sys
 import unittest
 from unittest import mock
 
+import pytest
+
 from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
 
 sys.path.insert(0, str(REPOSITORY / "python"))
@@ -62,6 +64,7 @@ class Estimator(SwarmTest):
     def test_the_one_with_probabilities_passes_them(self):
         self.check(HogwildClassifier("log_loss"))
 
+    @pytest.mark.slow
     def test_the_one_that_chooses_alpha_passes_them(self):
         self.check(HogwildClassifierCV())
 
@@ -218,7 +221,7 @@ class Estimator(SwarmTest):
         )
 
     def test_trains_with_the_nodes_that_wait(self):
-        first = self.start("node-1")
+        first = self.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses it
         others = [first, self.start("node-2", "--join", first.gossip)]
         first.await_alive(2)
         with mock.patch.dict(os.environ, clean_environment()):

@@ -9,6 +9,8 @@ import re
 import socket
 import struct
 
+import pytest
+
 from support import (
     DATA,
     IDLE,
@@ -133,6 +135,7 @@ class Security(SwarmTest):
             for secret in [key, "bWFueSBzZWNyZXRz"]:
                 self.assertNotIn(secret, text, place)
 
+    @pytest.mark.system
     @needs_root
     def test_a_process_with_a_key_leaves_no_core_and_shows_its_memory_to_nobody(self):
         # The kernel gives what shows the memory of such a process to root alone.
@@ -142,6 +145,7 @@ class Security(SwarmTest):
         nodes = [self.start("node", *IDLE, *more, program=program) for more in [["--key-file", key], []]]
         self.assertEqual([os.stat(f"/proc/{node.process.pid}/mem").st_uid for node in nodes], [0, NOBODY])
 
+    @pytest.mark.system
     @needs_root
     def test_retired_keys_are_gone_from_memory(self):
         first = self.sealed("first", *IDLE)

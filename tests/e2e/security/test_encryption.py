@@ -4,6 +4,8 @@ import os
 import re
 import struct
 
+import pytest
+
 from support import ENDLESS, IDLE, SIGHUP, SwarmTest, connect, hogwild, wait_until
 
 
@@ -42,6 +44,7 @@ class Sealed(SwarmTest):
         nodes[0].stop_run()
         self.assert_same_result(nodes)
 
+    @pytest.mark.timing
     def test_keys_change_while_a_run_goes_on_and_nobody_is_missed(self):
         old, old_id = new_key()
         file = self.key_file("all", old)
@@ -68,6 +71,7 @@ class Sealed(SwarmTest):
         self.assert_same_result(nodes, accuracy=0.5)
         self.assertNotRegex("".join(node.log for node in nodes), "event=(member_suspect|traffic_refused)")
 
+    @pytest.mark.timing
     def test_a_key_file_that_became_a_pipe_changes_nothing(self):
         key, key_id = new_key()
         first, second = self.start_two(key)

@@ -1,6 +1,6 @@
 """Helpers that the end-to-end tests share."""
 
-from .host import HAS_SKLEARN, control_group, enter_own_network, needs_reuters, needs_root, needs_tool
+from .host import HAS_SKLEARN, cpu_limit, enter_own_network, memory_limit, needs_root, needs_tool
 from .node import Node, SwarmTest
 from .process import (
     ANY_PORTS,
@@ -12,8 +12,8 @@ from .process import (
     IDLE,
     LIMIT_SECONDS,
     NOBODY,
+    REAL_DATA,
     REPOSITORY,
-    SHARED_DATA,
     SIGHUP,
     SIGINT,
     SIGKILL,
@@ -26,6 +26,7 @@ from .process import (
     free_port,
     hogwild,
     run,
+    scaled,
     shell,
     synthetic_rows,
     trained,

@@ -1,4 +1,7 @@
-"""What tests need from the machine: tools, root, namespaces and control groups."""
+"""What tests need from the machine: tools, root, namespaces and control groups.
+
+A test that lacks one of these is skipped. With CI=true, tests/conftest.py turns the skip into a failure.
+"""
 
 import contextlib
 import ctypes
@@ -6,63 +9,102 @@ import importlib.util
 import os
 import pathlib
 import shutil
+import subprocess
 import unittest
 
-from .process import SHARED_DATA, shell
+from .process import shell
+
+CLONE_FS, CLONE_NEWNS, CLONE_NEWNET = 0x200, 0x20000, 0x40000000  # <sched.h>
+MS_REC, MS_PRIVATE = 0x4000, 0x40000  # <sys/mount.h>
+CGROUPS = pathlib.Path("/sys/fs/cgroup")
+HAS_SKLEARN = importlib.util.find_spec("sklearn") is not None
+
+
+def is_real_root():
+    """Returns true for root, but not for the root of a user namespace that has no other users."""
+    return os.geteuid() == 0 and pathlib.Path("/proc/self/uid_map").read_text().split()[2] != "1"
 
 
 def needs_tool(name):
-    """Skips a test where a program is missing; where everything must be there, tests/run.sh counts that as failed."""
     return unittest.skipIf(shutil.which(name) is None, f"{name} is not installed")
 
 
-needs_root = unittest.skipIf(os.geteuid() != 0, "needs root")
-needs_reuters = unittest.skipUnless(SHARED_DATA.is_dir(), "the Reuters files are not here")
+needs_root = unittest.skipUnless(is_real_root(), "needs root")
 
 
-def enter_own_network(test, *addresses):
-    """Gives the thread of `test`, and all that it starts, a network and mounts that nobody else has, until the test ends."""
-    if os.geteuid() != 0 or not shutil.which("ip"):
-        test.skipTest("a network of its own needs root and iproute2")
-    libc = ctypes.CDLL(None, use_errno=True)
-    clone_fs, clone_newns, clone_newnet = 0x200, 0x20000, 0x40000000  # <sched.h>
-    usual = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in ["net", "mnt"]]
-    here = os.getcwd()
-
-    def check(result):
-        test.assertEqual(result, 0, os.strerror(ctypes.get_errno()))
-
-    def leave():
-        check(libc.unshare(clone_fs))  # a thread that shares its root with threads of the test cannot change its mounts
-        for namespace in usual:
-            check(libc.setns(namespace, 0))
-            os.close(namespace)
-        os.chdir(here)
-
-    check(libc.unshare(clone_newnet | clone_newns))
-    test.addCleanup(leave)
-    for command in [
-        "mount --make-rprivate /",
-        "ip link set lo up",
-        *(f"ip address add {address} dev lo" for address in addresses),
-    ]:
-        shell(command)
+def _libc(function, *arguments):
+    """Calls a function of the C library, and raises OSError if it fails."""
+    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), f"{function}: {os.strerror(ctypes.get_errno())}")
 
 
 @contextlib.contextmanager
-def control_group(controller, **limits):
-    """A control group with these limits (v1 names); a test that cannot have one is skipped."""
-    group = pathlib.Path(f"/sys/fs/cgroup/{controller}/hogwild-test-{os.getpid()}")
+def _restore_namespaces():
+    """Returns the thread to its current network, mounts, root and working directory on exit.
+
+    Yields the descriptor of the current mount namespace.
+    """
+    paths = ["/proc/thread-self/ns/net", "/proc/thread-self/ns/mnt", "/"]
+    network, mounts, root = descriptors = [os.open(path, os.O_RDONLY) for path in paths]
+    directory = os.getcwd()
     try:
+        yield mounts
+    finally:
+        _libc("unshare", CLONE_FS)  # a thread that shares its root with other threads cannot change its mounts
+        _libc("setns", network, 0)
+        _libc("setns", mounts, 0)
+        os.fchdir(root)  # setns() forgets a chroot
+        os.chroot(".")
+        os.chdir(directory)
+        for descriptor in descriptors:
+            os.close(descriptor)
+
+
+def enter_own_network(test, *addresses):
+    """Gives the calling thread, and all that it starts, a private network and private mounts until `test` ends."""
+    if shutil.which("ip") is None:
+        test.skipTest("ip is not installed")
+    if subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode != 0:
+        test.skipTest("a network namespace needs root, or the user namespace that tests/run.sh tries to create")
+    test.enterContext(_restore_namespaces())
+    _libc("unshare", CLONE_NEWNET | CLONE_NEWNS)
+    with _restore_namespaces() as mounts:
+        _libc("setns", mounts, 0)  # in a chroot, "/" need not be a mount point; now it is one
+        _libc("mount", None, b"/", None, MS_REC | MS_PRIVATE, None)
+    shell("ip link set lo up")
+    for address in addresses:
+        shell(f"ip address add {address} dev lo")
+
+
+def memory_limit(size):
+    """Returns a control_group() that may use `size` bytes of memory."""
+    return control_group("memory", v1={"memory.limit_in_bytes": size}, v2={"memory.max": size})
+
+
+def cpu_limit(cpus):
+    """Returns a control_group() that may use the time of `cpus` CPUs."""
+    period_us = 100_000
+    return control_group(
+        "cpu",
+        v1={"cpu.cfs_period_us": period_us, "cpu.cfs_quota_us": cpus * period_us},
+        v2={"cpu.max": f"{cpus * period_us} {period_us}"},
+    )
+
+
+@contextlib.contextmanager
+def control_group(controller, v1, v2):
+    """Creates a control group with the settings for the host's version. Yields a `preexec_fn` that enters it."""
+    is_v2 = (CGROUPS / "cgroup.controllers").exists()
+    group = (CGROUPS if is_v2 else CGROUPS / controller) / f"hogwild-test-{os.getpid()}"
+    try:
+        if is_v2 and controller not in (CGROUPS / "cgroup.subtree_control").read_text().split():
+            (CGROUPS / "cgroup.subtree_control").write_text(f"+{controller}")
         group.mkdir()
     except OSError as error:
-        raise unittest.SkipTest(f"no control group of the first version can be made here: {error}") from None
+        raise unittest.SkipTest(f"cannot create a control group: {error}") from None
     try:
-        for name, value in limits.items():
-            (group / name.replace("__", ".")).write_text(str(value))
+        for name, value in (v2 if is_v2 else v1).items():
+            (group / name).write_text(str(value))
         yield lambda: (group / "cgroup.procs").write_text(str(os.getpid()))
     finally:
         group.rmdir()
-
-
-HAS_SKLEARN = importlib.util.find_spec("sklearn") is not None

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import unittest
 
-from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, shell, wait_until
+from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, scaled, shell, wait_until
 
 
 class Node:
@@ -25,14 +25,12 @@ class Node:
         usual = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": 1}
         given = [part for flag, value in usual.items() if flag not in arguments for part in (flag, value)]
         command = [*program, "node", "--name", name, *given, "--out", out, *arguments]
+        environment = clean_environment(**env or {})
+        if "--join" in arguments or "--state" in arguments:
+            del environment["HOGWILD_SEED"]  # the node must learn it from its peers or its checkpoint
         with self._log.open("wb") as log, self._stdout.open("wb") as stdout:
             self.process = subprocess.Popen(
-                map(str, command),
-                stdin=subprocess.DEVNULL,
-                stdout=stdout,
-                stderr=log,
-                env=clean_environment(**env or {}),
-                **options,
+                map(str, command), stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, env=environment, **options
             )
 
     @property
@@ -48,21 +46,21 @@ class Node:
         return self
 
     def authorization(self):
-        """The field with the token that the node has made for its user."""
+        """Returns the Authorization header with the node's token."""
         file = self.json("/v1/config")["settings"]["http-token-file"]
         return {"Authorization": "Bearer " + pathlib.Path(file).read_text().strip()}
 
     def request(self, path, method="GET", headers=None, body=None):
-        """(status, headers, text) of one request; a change shows the token unless it has headers of its own."""
+        """Sends a request and returns (status, headers, text). Adds the token if it is needed and `headers` is None."""
         if headers is None and method not in ["GET", "HEAD"] and not path.startswith("/v1/predict"):
             headers = self.authorization()
-        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=10)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=scaled(10))) as connection:
             connection.request(method, path, body=body, headers=headers or {})
             answer = connection.getresponse()
             return answer.status, answer.headers, answer.read().decode(errors="replace")
 
     def text(self, path, method="GET", body=None, status=200):
-        """The body of an answer, which must have this status."""
+        """Returns the body of a response, which must have this status."""
         found, _, text = self.request(path, method, body=body)
         assert found == status, f"{method} {path}: {found} {text[:500]}"
         return text
@@ -108,9 +106,9 @@ class Node:
         self.process.send_signal(number)
 
     def end(self, limit=LIMIT_SECONDS):
-        """The exit code."""
+        """Waits for the process to end, and returns its exit code."""
         try:
-            return self.process.wait(limit)
+            return self.process.wait(scaled(limit))
         except subprocess.TimeoutExpired:
             try:
                 status = self.request("/v1/status?format=text")[2] + self.request("/v1/members?format=text")[2]
@@ -119,12 +117,12 @@ class Node:
             raise AssertionError(f"{self.name} still runs after {limit} s:\n{status}\n{self.log[-4000:]}") from None
 
     def assert_ends(self, code=0, logged="", limit=LIMIT_SECONDS):
-        """It ends with this exit code, and its log matches `logged`."""
+        """Checks that the node ends with this exit code, and that its log matches `logged`."""
         assert self.end(limit) == code, f"{self.name} ended with {self.process.returncode}:\n{self.log[-4000:]}"
         self.await_log(logged)
 
     def await_log(self, pattern, limit=LIMIT_SECONDS):
-        """The first match. A line may come a moment after what it tells of can be seen elsewhere."""
+        """Waits for a match in the log and returns it. The log may lag behind the status."""
 
         def look():
             has_ended = self.process.poll() is not None
@@ -143,7 +141,7 @@ class Node:
 
 
 class SwarmTest(unittest.TestCase):
-    """A test with a directory of its own, whose daemons are gone when it ends."""
+    """A test with its own temporary directory. The nodes that it starts are killed when it ends."""
 
     def setUp(self):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="hogwild-e2e-"))
@@ -157,14 +155,14 @@ class SwarmTest(unittest.TestCase):
             node.process.wait()
 
     def write(self, name, content):
-        """A file that only its owner can read. `content` is bytes, text or lines."""
+        """Writes a file that only its owner can read, and returns its path. `content` is bytes, text or lines."""
         path = self.directory / name
         path.touch(mode=0o600)
         path.write_bytes(content if isinstance(content, bytes) else "".join(content).encode())
         return path
 
     def certificate(self):
-        """The files of a new, self-signed certificate for 127.0.0.1 and of its key."""
+        """Creates a self-signed certificate for 127.0.0.1. Returns the paths of the certificate and its key."""
         certificate, key = self.directory / "certificate.pem", self.directory / "key.pem"
         shell(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=t "
@@ -173,7 +171,7 @@ class SwarmTest(unittest.TestCase):
         return certificate, key
 
     def as_nobody(self):
-        """The command that runs the program as another user."""
+        """Returns a command that runs the program as another user."""
         self.directory.chmod(0o755)
         return [
             "setpriv",
@@ -184,7 +182,7 @@ class SwarmTest(unittest.TestCase):
         ]
 
     def spawn(self, *arguments, **options):
-        """`hogwild ARGUMENTS...` in the background, with pipes for all three streams."""
+        """Starts `hogwild ARGUMENTS...` in the background, with pipes for all three streams."""
         usual = {
             "env": clean_environment(),
             "text": True,
@@ -195,7 +193,7 @@ class SwarmTest(unittest.TestCase):
         return process
 
     def launch(self, name, *arguments, **options):
-        """A node that may not get far. It has its own files, also if an earlier node had its name."""
+        """Starts a node without waiting for it. It gets its own files, even if an earlier node had its name."""
         is_taken = any(node.name == name for node in self.nodes)
         self.nodes.append(
             Node(name, self.directory / (f"{name}.{len(self.nodes)}" if is_taken else name), arguments, **options)
@@ -206,13 +204,13 @@ class SwarmTest(unittest.TestCase):
         return self.launch(name, *arguments, **options).await_started()
 
     def start_finished(self, *arguments, data=DATA):
-        """A node that serves the result of a short run."""
+        """Starts a node that serves the result of a short run."""
         node = self.start("node-1", *data, "--epochs", 2, "--on-finish", "serve", *arguments)
         node.await_finished()
         return node
 
     def start_together(self, *arguments_of_each):
-        """node-1, node-2, ..., which join through the first one and wait for each other."""
+        """Starts node-1, node-2, ..., which join through the first one and wait for each other."""
         nodes = []
         for number, arguments in enumerate(arguments_of_each, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
@@ -223,14 +221,14 @@ class SwarmTest(unittest.TestCase):
         return self.start_together(*[[*data, *arguments]] * count)
 
     def start_idle(self, count, *arguments):
-        """Members without a run that all know each other."""
+        """Starts members without a run, and waits until all know each other."""
         nodes = self.start_swarm(count, *IDLE, *arguments, data=())
         for node in nodes:
             node.await_alive(count)
         return nodes
 
     def assert_same_result(self, nodes, accuracy=0.85, silent=()):
-        """All nodes ended well with one state and one model. Only the `silent` nodes may be reported as not reached."""
+        """Checks that all nodes end with the same state and model. Only `silent` nodes may be reported as unreached."""
         for node in nodes:
             node.assert_ends()
         reports = [node.report() for node in nodes]

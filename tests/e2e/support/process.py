@@ -11,13 +11,14 @@ import time
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "daemon" / "hogwild"))
-SHARED_DATA = REPOSITORY.parent / "shared" / "data"
+REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
 NOBODY = 65534
 SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
-AT_ONCE = 2  # seconds for what waits for nothing
-LIMIT_SECONDS = 60  # of any single wait; a loaded machine is slow
+AT_ONCE = 2  # seconds for an action that waits for nothing
+LIMIT_SECONDS = 60  # the default limit of one wait
+TIME_FACTOR = float(os.environ.get("E2E_TIME_FACTOR", "1"))  # multiplies every time limit, for slow machines
 
-# Of nodes that a test kills, too, the tokens are gone at the end.
+# Nodes store their tokens here, so the tokens of killed nodes are removed too.
 RUNTIME = tempfile.TemporaryDirectory(prefix="hogwild-e2e-runtime-")
 os.environ["XDG_RUNTIME_DIR"] = RUNTIME.name
 # Shell commands find the program under test as `hogwild`. Some tools are in directories that only root has on the PATH.
@@ -41,25 +42,30 @@ FILES = [
 ]
 
 
-def clean_environment(**more):
-    """The environment without HOGWILD_* of whoever runs the tests.
+def scaled(seconds):
+    """Returns a time limit multiplied by E2E_TIME_FACTOR. Helpers with a `limit` parameter apply this themselves."""
+    return seconds * TIME_FACTOR
 
-    The nodes of tests that run at the same time are of different clusters: a swarm looks for its dead members where they were, and
-    their ports may be those of another test by then.
+
+def clean_environment(**more):
+    """Returns the environment for the program: without the user's HOGWILD_* settings, and with a fixed seed.
+
+    Each test process has its own cluster name. Nodes keep probing the ports of dead members, and a test that runs in
+    parallel may have taken those ports.
     """
     kept = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
-    return {**kept, "HOGWILD_CLUSTER": f"tests-{os.getpid()}", **more}
+    return {**kept, "HOGWILD_CLUSTER": f"tests-{os.getpid()}", "HOGWILD_SEED": os.environ.get("E2E_SEED", "1"), **more}
 
 
 def wait_until(condition, what, limit=LIMIT_SECONDS):
-    """The first true value of condition(), asked again and again."""
-    end = time.monotonic() + limit
+    """Polls condition() and returns its first true value. Fails after `limit` seconds."""
+    end = time.monotonic() + scaled(limit)
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > end:
-            raise AssertionError(f"not within {limit} s: {what}")
+            raise AssertionError(f"not within {scaled(limit)} s: {what}")
         time.sleep(0.02)
 
 
@@ -67,7 +73,7 @@ def run(*arguments, limit=LIMIT_SECONDS, **options):
     """Runs `hogwild ARGUMENTS...` to its end."""
     usual = {"env": clean_environment(), "text": True, **({} if "input" in options else {"stdin": subprocess.DEVNULL})}
     return subprocess.run(
-        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **usual | options
+        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=scaled(limit), check=False, **usual | options
     )
 
 
@@ -79,26 +85,32 @@ def hogwild(*arguments, code=0, **options):
 
 
 def trained(*arguments):
-    """The report of `hogwild train ARGUMENTS...`."""
+    """Returns the report of `hogwild train ARGUMENTS...`."""
     return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
 
 
 def shell(command):
-    """What a shell command prints. It must succeed."""
+    """Runs a shell command, which must succeed, and returns its output."""
     ended = subprocess.run(
-        command, shell=True, capture_output=True, text=True, timeout=LIMIT_SECONDS, env=clean_environment(), check=False
+        command,
+        shell=True,
+        capture_output=True,
+        text=True,
+        timeout=scaled(LIMIT_SECONDS),
+        env=clean_environment(),
+        check=False,
     )
     assert ended.returncode == 0, f"{command}\n{ended.stdout}{ended.stderr}"
     return ended.stdout
 
 
 def synthetic_rows(count, part="train"):
-    """Lines of svmlight text."""
+    """Returns `count` lines of svmlight text."""
     return hogwild("data", "synth", f"synth:rcv1?n={count}&part={part}").stdout.splitlines(keepends=True)
 
 
 def cache(source, name):
-    """A cache of the rows of `source`, which is mapped: making them would take each daemon a second."""
+    """Converts `source` to a cache file and returns its path. Generating rows would cost each node a second."""
     path = pathlib.Path(CACHES.name) / name
     hogwild("data", "convert", source, path)
     return str(path)
@@ -112,11 +124,11 @@ DATA = ("--train", TRAIN, "--test", TEST)
 
 
 def free_port():
-    """A TCP port that was free a moment ago; whoever takes it must be ready to fail and ask again."""
+    """Returns a TCP port that was free a moment ago. Prefer port 0 where the program accepts it."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         return probe.getsockname()[1]
 
 
 def connect(address):
-    return socket.create_connection(address.rsplit(":", 1), timeout=LIMIT_SECONDS)
+    return socket.create_connection(address.rsplit(":", 1), timeout=scaled(LIMIT_SECONDS))

@@ -11,7 +11,7 @@ import subprocess
 import termios
 import time
 
-from .process import clean_environment, wait_until
+from .process import clean_environment, scaled, wait_until
 
 
 class Terminal:
@@ -57,7 +57,7 @@ class Terminal:
 
     def end(self, limit=30):
         """The exit code."""
-        end = time.monotonic() + limit
+        end = time.monotonic() + scaled(limit)
         while self.process.poll() is None and time.monotonic() < end:
             self.read()  # or it waits for room
             time.sleep(0.01)

@@ -1,8 +1,8 @@
 """A storm: nodes are killed, stopped, restarted, sent away and joined by a seeded script while they train.
 
-    HOGWILD_STORM_SECONDS=120 HOGWILD_STORM_NODES=10 HOGWILD_STORM_SEED=7 python3 -m unittest test_storm
+    E2E_STORM_SEED=7 sh tests/run.sh long -- -k LongStorm
 
-At the end all that are there hold one state and one model.
+At the end, all remaining nodes must hold the same state and model.
 """
 
 import os
@@ -10,17 +10,17 @@ import random
 import signal
 import time
 
-from support import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
+import pytest
 
-SECONDS = float(os.environ.get("HOGWILD_STORM_SECONDS", "6"))
-NODES = int(os.environ.get("HOGWILD_STORM_NODES", "5"))
-SEED = int(os.environ.get("HOGWILD_STORM_SEED", str(random.SystemRandom().randrange(10**6))))
+from support import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
 
 
 class Storm(SwarmTest):
+    seconds, size, seed = 6, 5, 1
+
     def storm(self, *mode):
-        draw = random.Random(SEED)
-        print(f"storm: HOGWILD_STORM_SEED={SEED}", flush=True)
+        draw = random.Random(self.seed)
+        print(f"storm: E2E_STORM_SEED={self.seed}", flush=True)
         train = self.directory / "train.hwd"  # of text, so that joiners must fetch it
         hogwild("data", "convert", self.write("train.svm", synthetic_rows(20000)), train)
         options = ["--rate", "5000", *mode]
@@ -37,10 +37,10 @@ class Storm(SwarmTest):
 
         stopped = {}  # node: when it goes on
         frozen_once = set()
-        while len(up) < NODES:
+        while len(up) < self.size:
             join()
         up[0].await_training()
-        end = time.monotonic() + SECONDS
+        end = time.monotonic() + self.seconds
         while time.monotonic() < end:
             time.sleep(draw.uniform(0.05, 0.8))
             for node, until in list(stopped.items()):
@@ -50,7 +50,7 @@ class Storm(SwarmTest):
             running = [node for node in up if node not in stopped]
             action = draw.choice(["kill", "leave", "stop", "join", "join", "restart"])
             victim = draw.choice(running)
-            if action == "join" and len(up) < 2 * NODES:
+            if action == "join" and len(up) < 2 * self.size:
                 join()
             elif action == "stop" and len(running) > 2:
                 victim.signal(signal.SIGSTOP)
@@ -77,3 +77,9 @@ class Storm(SwarmTest):
 
     def test_a_storm_in_rounds_ends_with_one_model(self):
         self.storm("--mode", "sync")
+
+
+@pytest.mark.long
+class LongStorm(Storm):
+    seconds, size = 120, 10
+    seed = int(os.environ.get("E2E_STORM_SEED") or random.SystemRandom().randrange(10**6))

@@ -6,6 +6,8 @@ import struct
 import threading
 import time
 
+import pytest
+
 from support import (
     DATA,
     ENDLESS,
@@ -21,6 +23,7 @@ from support import (
     hogwild,
     needs_tool,
     run,
+    scaled,
     shell,
     wait_until,
 )
@@ -109,6 +112,7 @@ class Pods(OwnNetwork):
     seeds = re.search(r"HOGWILD_JOIN: (\S+)", (REPOSITORY / "manifests/base/settings.yaml").read_text()).group(1)
 
     @needs_tool("iptables")
+    @pytest.mark.timing
     def test_pods_meet_in_time_where_missing_names_are_cached(self):
         addresses = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
         # As kube-proxy does it: the Service has an address that no pod has.
@@ -137,8 +141,9 @@ class Pods(OwnNetwork):
         names.records["hogwild-gossip"] = addresses
         for pod in pods:
             pod.await_alive(3, limit=5)
-        self.assertLess(time.monotonic() - began, 5)
+        self.assertLess(time.monotonic() - began, scaled(5))
 
+    @pytest.mark.timing
     def test_a_pod_that_stays_alone_begins_at_once(self):
         CachingNames(self, "127.0.0.2", {})
         seeds = self.seeds.replace("hogwild-0", socket.gethostname())
@@ -183,6 +188,7 @@ class Pods(OwnNetwork):
 
 class Addresses(OwnNetwork):
     @needs_tool("iptables")
+    @pytest.mark.timing
     def test_a_run_with_a_node_that_only_one_mapped_port_leads_to(self):
         for protocol in ["tcp", "udp"]:
             shell(
@@ -251,6 +257,7 @@ class UsualPorts(OwnNetwork):
         hogwild("stop")
         self.assert_same_result(rest, accuracy=None)
 
+    @pytest.mark.timing
     def test_a_run_under_way_is_meant_before_one_that_is_over(self):
         self.start_usual("a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
         said = r"This run ended \S+ s ago; its nodes serve the result"

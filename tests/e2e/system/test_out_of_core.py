@@ -5,7 +5,7 @@ import json
 import os
 import tempfile
 
-from support import SwarmTest, clean_environment, control_group, hogwild, run, shell
+from support import SwarmTest, clean_environment, hogwild, memory_limit, run, scaled, shell
 
 MEBIBYTE = 1 << 20
 
@@ -22,7 +22,7 @@ class LargerThanTheMemory(SwarmTest):
 
     def run_small(self, *arguments, code=0, **environment):
         """With less memory than the rows take, which is 37 MiB."""
-        with control_group("memory", memory__limit_in_bytes=60 * MEBIBYTE) as enter:
+        with memory_limit(60 * MEBIBYTE) as enter:
             return hogwild(
                 *arguments,
                 code=code,
@@ -64,21 +64,8 @@ class LargerThanTheMemory(SwarmTest):
     def test_training_gives_the_same_model_as_with_enough_memory(self):
         for test in ["10%", "synth:rcv1?n=1000", self.data + "part-1.svm.gz"]:
             with self.subTest(test=test):
-                arguments = [
-                    "train",
-                    "--train",
-                    self.data + "part-*.svm.gz",
-                    "--test",
-                    test,
-                    "--threads",
-                    1,
-                    "--seed",
-                    1,
-                    "--epochs",
-                    1,
-                    "--model",
-                    "-",
-                ]
+                arguments = ["train", "--train", self.data + "part-*.svm.gz", "--test", test]
+                arguments += ["--threads", 1, "--seed", 1, "--epochs", 1, "--model", "-"]
                 expected = run(*arguments)
                 ended = self.run_small(*arguments)
                 self.assertEqual(ended.stdout, expected.stdout)
@@ -111,10 +98,10 @@ class LargerThanTheMemory(SwarmTest):
             self.assertRegex(ended.stderr, r"on disk they take [678]\d MiB for a while, and /proc has 0 MiB")
 
     def test_a_killed_conversion_leaves_nothing_behind(self):
-        with control_group("memory", memory__limit_in_bytes=60 * MEBIBYTE) as enter:
+        with memory_limit(60 * MEBIBYTE) as enter:
             process = self.spawn("data", "convert", "-", self.directory / "t.hwd", text=False, preexec_fn=enter)
             with open(self.data + "all.svm", "rb") as text, contextlib.suppress(BrokenPipeError), process.stdin as pipe:
                 pipe.write(text.read(60 * MEBIBYTE))  # returns when nearly all of it was taken
                 process.kill()
-            self.assertEqual(process.wait(60), -9)
+            self.assertEqual(process.wait(scaled(60)), -9)
         self.assertEqual(os.listdir(self.directory), [])

@@ -5,6 +5,8 @@ import struct
 import threading
 import time
 
+import pytest
+
 from support import IDLE, SIGKILL, SwarmTest, enter_own_network, run
 
 PORT = 22400
@@ -117,6 +119,7 @@ class Recorded(SwarmTest):
             for port in members:
                 self.assertLessEqual(len(answer_to(request, port)), len(request), request)
 
+    @pytest.mark.timing
     def test_who_starts_again_elsewhere_is_not_kept_out_by_what_it_had_said(self):
         old = self.sealed_swarm(2)[1]
         time.sleep(3)
@@ -149,6 +152,7 @@ class Recorded(SwarmTest):
                 stranger.join()
         self.assertEqual(new.status()["cluster"]["members"]["alive"], 2, new.log)
 
+    @pytest.mark.timing
     def test_words_of_former_processes_bury_nobody(self):
         self.sealed_swarm()
         time.sleep(2)
