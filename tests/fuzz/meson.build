@@ -1,7 +1,17 @@
-# Coverage-guided fuzzing of all that strangers can send, with libFuzzer: tests/fuzz/run.sh builds and runs these.
-if meson.get_compiler('cpp').get_id() == 'clang'
-  fuzzer = {'build_by_default': false, 'link_args': '-fsanitize=fuzzer', 'include_directories': root_include}
-  executable('fuzz_seal', 'fuzz_seal.cpp', dependencies: node_core_dep, kwargs: fuzzer)
-  executable('fuzz_node', 'fuzz_node.cpp', '../sim/sim_cluster.cpp', '../sim/sim_node.cpp', dependencies: node_core_dep, kwargs: fuzzer)
-  executable('fuzz_http', 'fuzz_http.cpp', dependencies: http_dep, kwargs: fuzzer)
-endif
+# Fuzz targets for everything that an unauthenticated peer can send. corpus/NAME holds the inputs that each starts from.
+fuzz_targets = {
+  'seal': [['fuzz_seal.cpp'], node_core_dep],
+  'node': [['fuzz_node.cpp', '../sim/sim_cluster.cpp', '../sim/sim_node.cpp'], node_core_dep],
+  'http': [['fuzz_http.cpp'], http_dep],
+}
+foreach name, target : fuzz_targets
+  common = {'sources': target[0], 'build_by_default': false, 'include_directories': root_include}
+  # Any compiler can replay the corpus as a unit test.
+  replay = executable('replay_' + name, 'replay.cpp', dependencies: [target[1], boost_test], cpp_args: unoptimized, kwargs: common)
+  test('corpus_' + name, replay, suite: ['asan', 'fuzz'], timeout: 600,
+    args: [junit_logger.format('corpus_' + name), '--', meson.current_source_dir() / 'corpus' / name])
+  # libFuzzer needs Clang. run.sh builds and runs these.
+  if meson.get_compiler('cpp').get_id() == 'clang'
+    executable('fuzz_' + name, dependencies: target[1], link_args: '-fsanitize=fuzzer', kwargs: common)
+  endif
+endforeach

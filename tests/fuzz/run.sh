@@ -1,11 +1,13 @@
 #!/bin/sh
-# Coverage-guided fuzzing of all that strangers can send: tests/fuzz/run.sh [SECONDS] (60). All targets run beside each other for
-# so long. Prints a line for each. A finding is printed with the input that shows it, and the exit code is 1.
+# Fuzzes everything that an unauthenticated peer can send, guided by coverage: sh tests/fuzz/run.sh [SECONDS]
+# All targets run in parallel, for 60 seconds by default. A finding is printed with the file of its input, and the exit
+# code is 1. After you fix it, add that file to tests/fuzz/corpus, which the sanitizers tier replays.
 # Needs clang++ 16 or later with libFuzzer (Debian: clang-16 libclang-rt-16-dev); CXX names another one.
 set -eu
 cd "$(dirname -- "$0")/../.."
 seconds=${1:-60}
-build=${BUILD:-build-fuzz}
+build=${BUILD:-build/fuzz}
+mkdir -p "$build"
 targets='fuzz_seal fuzz_http fuzz_node'
 case $seconds in *[!0-9]* | '') echo "tests/fuzz/run.sh: $seconds: expected a number of seconds" >&2 && exit 2 ;; esac
 
@@ -31,7 +33,7 @@ fuzz() { # TARGET
   mkdir -p "$corpus"
   log=$build/$1.log
   if "$build/tests/fuzz/$1" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2000 -len_control=0 -max_len=512 -print_final_stats=1 \
-    -artifact_prefix="$build/$1-" "$corpus" >"$log" 2>&1; then
+    -artifact_prefix="$build/$1-" "$corpus" "tests/fuzz/corpus/${1#fuzz_}" >"$log" 2>&1; then
     awk -v target="$1" '/number_of_executed_units/ { runs = $2 } / cov: / { for (i = 1; i < NF; i++) if ($i == "cov:") cov = $(i + 1) }
       END { printf "%s: %d inputs, %d edges covered, nothing found\n", target, runs, cov }' "$log"
   else

@@ -3,9 +3,7 @@ membership_test = executable('membership_test',
    'swim_probing_test.cpp', 'swim_sim_test.cpp', 'view_test.cpp', 'wire_test.cpp'],
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized,
   link_with: static_library('membership_sim', 'sim_cluster.cpp', dependencies: membership_dep))
-test('membership', membership_test, timeout: 120)
 
 # Changed and forged messages, from seeds: HOGWILD_FUZZ_CASES many of each kind, or HOGWILD_FUZZ_SECONDS.
 membership_fuzz_test = executable('membership_fuzz_test', ['main.cpp', 'wire_fuzz_test.cpp'],
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized, include_directories: root_include)
-test('membership_fuzz', membership_fuzz_test, timeout: 300)

@@ -51,7 +51,7 @@ HOGWILD_SIM_SEEDS=${HOGWILD_SIM_SEEDS:-10}
 EMULATOR="qemu-aarch64-static -L $root"
 export EMULATOR HOGWILD_SIM_SEEDS
 # shellcheck disable=SC2086 # a list of paths
-printf "$build/tests/%s\n" $tests | xargs -P "$(nproc)" -n 1 sh tests/run_binary.sh
+printf "$build/tests/%s\n" $tests | xargs -P "$(nproc)" -n 1 $EMULATOR
 
 cat >"$build/hogwild" <<PROGRAM
 #!/bin/sh

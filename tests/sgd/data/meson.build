@@ -3,10 +3,8 @@ sgd_data_test = executable('sgd_data_test',
    'parallel_test.cpp', 'raw_values_test.cpp', 'recipe_test.cpp', 'source_test.cpp', 'standardization_test.cpp', 'text_test.cpp',
    'training_rows_test.cpp'],
   dependencies: [sgd_data_dep, boost_test, openssl, zlib], cpp_args: unoptimized, include_directories: root_include)
-test('sgd_data', sgd_data_test, timeout: 300)
 
 # Changed and forged input, from seeds: HOGWILD_FUZZ_CASES many of each kind.
 sgd_data_fuzz_test = executable('sgd_data_fuzz_test',
   ['main.cpp', 'fuzz_test.cpp'],
   dependencies: [sgd_data_dep, boost_test, zlib], cpp_args: unoptimized, include_directories: root_include)
-test('sgd_data_fuzz', sgd_data_fuzz_test, timeout: 300)
