@@ -4,3 +4,6 @@
 
 install_packages curl openssl || :
 if [ -z "${KUBECONFIG:-}" ]; then "${repository:?}/tests/kubelab/kubelab.sh" install || :; fi
+
+# The tests mostly wait for pods. With four at once, the four long ones start together.
+export PYTEST_ADDOPTS="--numprocesses=4 ${PYTEST_ADDOPTS:-}"
