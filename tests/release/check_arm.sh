@@ -1,16 +1,19 @@
 #!/bin/sh
-# Builds hogwild for 64-bit Arm on x86-64, runs the cores' unit tests in an emulator, and trains swarms of both kinds of nodes.
+# Cross-compiles hogwild for 64-bit Arm, runs unit tests in an emulator, and trains clusters of Arm and x86-64 nodes.
+# The long tier runs this script. It needs Debian 12 on x86-64, and installs a cross compiler and QEMU.
 #
-#   sh tests/check_arm.sh [DIRECTORY]      build-arm by default
-#
-# It needs Debian 12, build/daemon/hogwild, and the packages g++-aarch64-linux-gnu, mmdebstrap and qemu-user-static. The
-# libraries for Arm are unpacked into DIRECTORY/root; nothing that is installed here changes.
+# The program is build-arm/daemon/hogwild. The libraries for Arm are unpacked into build-arm/root, not installed.
 set -eu
 
-cd -- "$(dirname -- "$0")/.."
-mkdir -p "${1:-build-arm}"
-build=$(CDPATH='' cd -- "${1:-build-arm}" && pwd)
-root=$build/root
+repository=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
+cd "$repository"
+. daemon/packaging/toolchain.sh
+arm_build=$repository/build-arm
+root=$arm_build/root
+
+install_packages g++-aarch64-linux-gnu mmdebstrap python3-pytest qemu-user || die 1 'cannot install the tools for Arm'
+build_targets daemon/hogwild
+mkdir -p "$arm_build"
 
 if ! [ -e "$root" ]; then
   rm -rf "$root.part"
@@ -19,14 +22,14 @@ libboost-test1.81-dev,libeigen3-dev,libspdlog-dev,libfmt-dev,\
 libssl-dev,libtomlplusplus-dev,zlib1g-dev,libbz2-dev,libzstd-dev bookworm "$root.part"
   mv "$root.part" "$root"
 fi
-if ! [ -f "$build/build.ninja" ]; then
-  cat >"$build/cross.ini" <<CROSS
+if ! [ -f "$arm_build/build.ninja" ]; then
+  cat >"$arm_build/cross.ini" <<CROSS
 [binaries]
 cpp = ['aarch64-linux-gnu-g++', '--sysroot=$root']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'
-exe_wrapper = ['qemu-aarch64-static', '-L', '$root']
+exe_wrapper = ['qemu-aarch64', '-L', '$root']
 
 [properties]
 sys_root = '$root'
@@ -40,23 +43,16 @@ cpu_family = 'aarch64'
 cpu = 'armv8-a'
 endian = 'little'
 CROSS
-  meson setup --cross-file "$build/cross.ini" --unity=on -Dprefer_static=true "$build"
+  meson setup --cross-file "$arm_build/cross.ini" --unity=on -Dprefer_static=true "$arm_build"
 fi
-tests='membership/membership_test sgd/data/sgd_data_test sgd/learn/sgd_learn_test sgd/model/sgd_model_test
-  sgd/replica/sgd_replica_test daemon/node_core_test daemon/daemon_base_test'
-# shellcheck disable=SC2046,SC2086 # lists of paths
-ninja -C "$build" daemon/hogwild $(printf 'tests/%s ' $tests)
-# Emulated, a seed takes 20 times as long.
-HOGWILD_SIM_SEEDS=${HOGWILD_SIM_SEEDS:-10}
-EMULATOR="qemu-aarch64-static -L $root"
-export EMULATOR HOGWILD_SIM_SEEDS
-# shellcheck disable=SC2086 # a list of paths
-printf "$build/tests/%s\n" $tests | xargs -P "$(nproc)" -n 1 $EMULATOR
+compile "$arm_build" daemon/hogwild
+# Emulation takes 20 times as long.
+meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 \
+  membership sgd_data sgd_learn sgd_model sgd_replica node_core daemon_base
 
-cat >"$build/hogwild" <<PROGRAM
+cat >"$arm_build/hogwild" <<PROGRAM
 #!/bin/sh
-exec qemu-aarch64-static "$build/daemon/hogwild" "\$@"
+exec qemu-aarch64 "$arm_build/daemon/hogwild" "\$@"
 PROGRAM
-chmod +x "$build/hogwild"
-cd tests/e2e
-E2E_ARM=$build/hogwild python3 -m unittest -v mixed_swarm
+chmod +x "$arm_build/hogwild"
+E2E_ARM=$arm_build/hogwild /usr/bin/python3 -m pytest -m release tests/release/mixed_swarm.py

@@ -1,4 +1,4 @@
-"""Swarms of x86-64 and 64-bit Arm nodes. E2E_ARM is the program for Arm; tests/check_arm.sh builds it and runs this."""
+"""Clusters of x86-64 and 64-bit Arm nodes. check_arm.sh builds the Arm program, sets E2E_ARM and runs this file."""
 
 import os
 import pathlib
