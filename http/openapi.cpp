@@ -93,6 +93,7 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},
     {"mean_rmse", "Test RMSE of always predicting the mean."},
     {"advice", "What is wrong with the model, and what may give a better one."},
+    {"diverged", "True if training diverged: the model is unusable, and the run has failed."},
     {"missed_blocks", "Blocks that no node trained on."},
     {"node_updates_total", "Rows processed by this node."},
     {"nonzero_weights", "Null for very wide models."},

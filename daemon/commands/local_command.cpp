@@ -422,20 +422,22 @@ class LocalSwarm {
     int watched = -1;
     int failure = kDone;          // of the first node that failed
     const Child* done = nullptr;  // a node that has a result
+    int outcome = kDone;          // of the run, if it has a result
     for (std::size_t left = nodes_.size(); left > 0 || watched < 0;) {
       std::fflush(stdout);
       const auto ended = children_.wait(left > 0 ? std::nullopt : std::optional(kLongestResult));
       if (!ended) break;
+      if (ended->exit_code == kDiverged) outcome = kDiverged;
       if (ended->id == watcher_) {
         watched = ended->exit_code;
-        if (watched == kDone && options_.on_finish == OnFinish::kServe && left > 0) {
+        if (is_finished(watched) && options_.on_finish == OnFinish::kServe && left > 0) {
           say(stdout, "Serving the result; Ctrl-C ends it\n");
         }
         continue;
       }
       --left;
       const auto node = std::ranges::find(nodes_, ended->id, &Child::id);
-      if (ended->exit_code == kDone) {
+      if (is_finished(ended->exit_code)) {
         done = &*node;
         continue;
       }
@@ -445,15 +447,16 @@ class LocalSwarm {
       say(stdout, "node-{} ended without a result, exit code {}\n", node - nodes_.begin() + 1,
           ended->exit_code);
     }
-    is_over_ = watched == kDone;
+    is_over_ = is_finished(watched);
     // The run may be over although no node could write its files.
     const bool is_lost = done == nullptr && failure == kFailed;
-    if (children_.signal() != 0 || (is_over_ && !is_lost)) return end(kDone);
+    if (children_.signal() != 0 || (is_over_ && !is_lost)) return end(outcome);
     if (done == nullptr) return end(failure);
     // The run was over before it could be followed: its files have the result.
     Options report;
     report.out = options_.out / fmt::format("node-{}", done - nodes_.data() + 1);
-    return end(run_report(report));
+    const int shown = run_report(report);
+    return end(shown == kDone ? outcome : shown);
   }
 
   /// Leaves nothing running. The exit code is `code`, or that of a signal that came. As for

@@ -161,6 +161,7 @@ int run_command_line(int count, char** arguments) {
   }
   prints_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
+  if (code == kDiverged) return kFailed;
   // These two print progress there; their results are files.
   const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;
   const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;

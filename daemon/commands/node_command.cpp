@@ -89,7 +89,7 @@ class RunView {
       HostPort node{options.http.is_any_address() ? "127.0.0.1" : options.http.host};
       if (::read(port[0], &node.port, sizeof node.port) != sizeof node.port) return kFailed;
       const int exit_code = watch_own_nodes(options, {node});
-      if (exit_code == kDone && options.on_finish == OnFinish::kServe) {
+      if (is_finished(exit_code) && options.on_finish == OnFinish::kServe) {
         say(stdout, "Serving the result; Ctrl-C ends it\n");
       }
       return exit_code;
@@ -110,7 +110,7 @@ class RunView {
     if (watcher_ <= 0) return;
     std::error_code error;
     const bool has_result = last_write_time(directory_ / "model.bin", error) >= begun_at_;
-    for (int left = exit_code == kDone || has_result ? 200 : 0; left > 0; --left) {
+    for (int left = is_finished(exit_code) || has_result ? 200 : 0; left > 0; --left) {
       if (::waitpid(watcher_, nullptr, WNOHANG) != 0) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }

@@ -59,6 +59,7 @@ void show(const RunDirectory& run) {
           ? "accuracy " + http::percent_text(result.test_accuracy)
           : fmt::format("{} {}", http::measure_of(report.setting("loss")), http::kNoTestData),
       decimals(result.test_loss, 5), decimals(result.objective, 5));
+  if (result.diverged) say(stdout, "FAILED    {}\n", sgd::kDivergedAdvice);
   say(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", word(result.updates),
       decimals(result.epochs, 2), http::short_duration(result.elapsed_seconds.value_or(NAN)),
       word(result.stop_reason));

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cmath>
 #include <csignal>
 #include <expected>
 #include <limits>
@@ -23,6 +22,7 @@
 #include "daemon/host/process.hpp"
 #include "daemon/node/run_options.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/training/divergence.hpp"
 #include "daemon/training/run_model.hpp"
 #include "daemon/training/search.hpp"
 #include "daemon/training/worker_pool.hpp"
@@ -198,14 +198,40 @@ DataResult<Trained> train_and_evaluate(const TrainJob& job, LocalTrainer& traine
     if (improvement.best_row == history.size() - 1) best = {std::move(now.weights), now.test};
     if (improvement.epochs_since >= patience) break;
   } while (!now.progress.is_over);
-  if (now.progress.updates == 0)
+  if (now.progress.updates == 0 && Interruption::is_wanted()) {
     return data_failure(kInterrupted, "interrupted: nothing was saved");
+  }
   if (improvement.best_row) std::tie(now.weights, now.test) = std::move(best);
   if (job.shown == Shown::kText && improvement.epochs_since > 0) {
     say(stdout, "keeping the model of epoch {}, which has the best test loss\n",
         history[*improvement.best_row].updates / rows);
   }
   return now;
+}
+
+/// Measures the final weights on the training rows, and checks them for divergence.
+void evaluate_final_model(const TrainJob& job, const sgd::Rule& rule, Trained& trained) {
+  const std::uint64_t rows = job.info.trained_rows();
+  const auto evaluate = [&](std::uint64_t count) {
+    return sgd::evaluate(trained.weights, job.data.train->rows, {0, count}, rule.loss,
+                         job.learn.threads, rule.class_weight);
+  };
+  const auto judge = [&] {
+    trained.objective = sgd::objective(trained.weights, rule, trained.fit.mean_loss);
+    const FinalModel model{.weights = trained.weights,
+                           .updates = trained.progress.updates,
+                           .loss = {trained.fit.mean_loss, rows}};
+    trained.has_diverged = has_diverged(model, job.info, rule, &job.data, job.learn.threads);
+  };
+  // If nobody sees the figures, a pass over all rows is only needed to confirm a suspicion.
+  constexpr std::uint64_t kSampleRows = 10'000;
+  if (job.shown == Shown::kNothing && !job.report && rows > kSampleRows) {
+    trained.fit.mean_loss = std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
+    judge();
+    if (!trained.has_diverged) return;
+  }
+  trained.fit = evaluate(rows);
+  judge();
 }
 
 DataResult<Trained> train(TrainJob& job) {
@@ -223,17 +249,8 @@ DataResult<Trained> train(TrainJob& job) {
                        job.info.settings.seed, sgd::kernels_of(learn.instructions),
                        workers_for(rows, learn.threads), learn.pin, start ? &*start : nullptr);
   auto trained = train_and_evaluate(job, trainer);
-  if (!trained) return trained;
-  trained->fit.mean_loss = trained->progress.train_loss;
-  if (job.shown != Shown::kNothing || job.report) {
-    trained->fit = sgd::evaluate(trained->weights, rows, {0, job.info.trained_rows()}, learn.loss,
-                                 learn.threads, trainer.rule().class_weight);
-  }
-  trained->objective = sgd::objective(trained->weights, trainer.rule(), trained->fit.mean_loss);
-  if (std::isfinite(trained->objective)) return trained;
-  return data_failure(
-      kFailed,
-      "the model is not finite, because values of the rows are too large; scale them down");
+  if (trained) evaluate_final_model(job, trainer.rule(), *trained);
+  return trained;
 }
 
 // ── After training ──
@@ -269,6 +286,7 @@ int save(TrainJob& job, const Trained& trained, const TrainResult& result) {
   const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
   if (report) check(report->commit(http::json_text(report_of(job, trained, result)) + "\n"));
+  if (trained.has_diverged) code = complain("train", sgd::kDivergedAdvice, kFailed);
   if (code != kDone && is_continued) {  // A second try with the new model would count rows twice.
     return complain("train", job.options.model.string() + " has the new model", code);
   }

@@ -43,9 +43,10 @@ struct Trained {
   sgd::Weights weights{};
   std::optional<sgd::Evaluation> test{};  ///< of these weights
   sgd::LastLosses losses{};
-  /// Of the training rows. Only its loss is known if no user or report sees it.
+  /// Of the training rows. Only an estimate of its loss if no user or report sees it.
   sgd::Evaluation fit{};
   double objective = 0;
+  bool has_diverged = false;
 
   [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }
   [[nodiscard]] double test_accuracy() const { return test ? test->accuracy() : sgd::kUnknown; }

@@ -84,10 +84,11 @@ void print_evaluation(const TrainJob& job, const Trained& now, bool is_first) {
 }
 
 void print_result(const TrainJob& job, const Trained& trained, const TrainResult& result) {
-  const auto& [progress, weights, test, losses, fit, objective] = trained;
+  const auto& [progress, weights, test, losses, fit, objective, diverged] = trained;
   if (job.shown == Shown::kJson) {
     say_event(stdout, LogLevel::kEvaluations, "result",
               {{"objective", objective},
+               {"diverged", diverged},
                {"train_accuracy", fit.accuracy()},
                judged_field(trained),
                {"t_seconds", progress.train_s}});
@@ -115,9 +116,8 @@ void print_result(const TrainJob& job, const Trained& trained, const TrainResult
   }
   const std::string search =
       job.search.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
-  if (const auto advice = sgd::advice_of(losses, result.measures, search); !advice.empty()) {
-    say(stdout, "{}\n", advice);
-  }
+  const std::string advice = sgd::advice_of(losses, result.measures, search);
+  if (!advice.empty() && !diverged) say(stdout, "{}\n", advice);
   const auto& labels = job.data.train->labels.labels;
   if (test) say(stdout, "{}", measures_text(result.measures, labels, result.notes.classes));
   say(stdout, "{}",
@@ -158,6 +158,7 @@ boost::json::object report_of(const TrainJob& job, const Trained& trained,
       {"test_accuracy", trained.test_accuracy()},
       {"test_loss", trained.test_loss()},
       {"objective", trained.objective},
+      {"diverged", trained.has_diverged},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},
       {"measures", http::to_json(measures_report(result.measures, train.labels.labels))},

@@ -62,7 +62,8 @@ void show_quality(const http::NodeStatus& status, const http::ResultInfo& result
     say(stdout, "baseline   {} by always predicting the largest class\n",
         percent_text(result.majority_accuracy));
   }
-  if (result.advice) say(stdout, "advice     {}\n", *result.advice);
+  if (result.advice)
+    say(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
 }
 
 /// `from` is the node that reports it, `seconds` the time that training took.
@@ -148,13 +149,13 @@ class RunWatch {
       for (std::size_t i = 0; i < nodes_.size(); ++i) {  // a node names others
         has_answered_ = false;
         const http::FetchFailure failure = follow(HostPort(nodes_[i]));
-        if (has_ended_) return kDone;
+        if (has_ended_) return exit_code_;
         if (has_answered_) heard = Clock::now();
         is_anybody_there = is_anybody_there || has_answered_ || !failure.is_gone;
         reason = failure.text;
       }
       const bool is_lost = !is_anybody_there || Clock::now() - heard > kLongestAbsence;
-      if (is_lost && has_result_) return kDone;  // only the links are missing
+      if (is_lost && has_result_) return exit_code_;  // only the links are missing
       if (!live_.empty() && is_lost) say(stdout, "\n");
       if (members_.empty()) {
         const bool needs_hint = !is_anybody_there && options_.command == kWatchCommand;
@@ -303,6 +304,7 @@ class RunWatch {
   /// Prints the result once, and the outcome of the upload as soon as that is known.
   void show_end(const HostPort& node, const http::Finished& end) {
     if (!std::exchange(has_result_, true)) show_result(node, end, seconds_);
+    if (end.status.result && end.status.result->diverged) exit_code_ = kDiverged;
     if (!end.report.complete) {
       live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
       return;
@@ -319,6 +321,7 @@ class RunWatch {
   bool has_answered_ = false;  ///< the node that is followed
   bool has_result_ = false;    ///< The result was printed; the upload may go on.
   bool has_ended_ = false;
+  int exit_code_ = kDone;     ///< Valid once there is a result.
   std::string unseen_table_;  ///< the evaluations, unless they were printed as one table
   std::uint64_t shown_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row

@@ -11,6 +11,14 @@ enum ExitCode : int {
   kRefused = 4,  ///< refused by the cluster
   kInterrupted = 130,
   kTerminated = 143,  ///< by a signal, before its work was done
+  /// The run has a result, but its model diverged. Only child processes of hogwild exit with this
+  /// code, so that their parent can tell it from other failures. main() turns it into kFailed.
+  kDiverged = 100,
 };
+
+/// Returns true if a process with this exit code saw its run end with a result, good or bad.
+[[nodiscard]] constexpr bool is_finished(int exit_code) {
+  return exit_code == kDone || exit_code == kDiverged;
+}
 
 }  // namespace hogwild::daemon

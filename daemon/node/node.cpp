@@ -153,7 +153,7 @@ int Node::run() {
     std::fflush(nullptr);
     ::_exit(base_.exit_code);
   }
-  return base_.exit_code;
+  return base_.exit_code == kFailed && results_.has_diverged() ? kDiverged : base_.exit_code;
 }
 
 void Node::log_start() {

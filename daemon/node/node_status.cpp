@@ -272,6 +272,7 @@ http::NodeStatus NodeBackend::status() const {
       status.result->objective = known(run.final_record()->result.objective);
       add_measures(run.final_record()->result.measures, *run.info(), *status.result);
       status.result->advice = advice_for(*run.info(), *run.final_record());
+      status.result->diverged = run.final_record()->result.has_diverged;
     }
   }
   return status;

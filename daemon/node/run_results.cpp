@@ -113,6 +113,10 @@ void RunResults::export_model() {
   node_.log.event(LogLevel::kMembership, "run_finished",
                   {{"digest", sgd::hex(run.replica()->digest())},
                    {"updates", run.replica()->sums().examples()}});
+  if (run.final_record()->result.has_diverged) {
+    has_diverged_ = true;
+    if (node_.exit_code == kDone) node_.exit_code = kFailed;
+  }
   if (!out_) {  // an idle member creates nothing
     is_exported_ = true;
     return checkpoints_.forget();
@@ -283,6 +287,7 @@ void RunResults::print_result() {
                   {{judged_by, is_numeric ? rmse : record.result.test_accuracy},
                    {"test_loss", record.result.test_loss},
                    {"objective", record.result.objective},
+                   {"diverged", has_diverged_},
                    {"updates", record.examples},
                    {"epochs", static_cast<double>(record.examples) / rows},
                    {"seconds", record.result.elapsed_s},
@@ -294,7 +299,9 @@ void RunResults::print_result() {
     node_.log.event(LogLevel::kEvaluations, "advice",
                     {{"hint", fmt::format("{} is {}", judged_by, http::kNoTestData)}});
   }
-  if (const auto advice = advice_for(*run.info(), record)) {
+  if (has_diverged_ && !node_.options.log.has_viewer) {  // a viewer shows it with the result
+    node_.log.warning("diverged", {{"reason", sgd::kDivergedAdvice}});
+  } else if (const auto advice = advice_for(*run.info(), record)) {
     node_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
   }
   for (std::size_t i = 0; i < record.result.candidates.size(); ++i) {

@@ -44,6 +44,8 @@ class RunResults {
   [[nodiscard]] bool is_exporting() const { return is_exporting_; }
   [[nodiscard]] bool is_reported() const { return is_reported_; }
   [[nodiscard]] bool has_all_files() const { return has_all_files_; }
+  /// Returns true if the run has ended with a diverged model.
+  [[nodiscard]] bool has_diverged() const { return has_diverged_; }
   /// What matters most in the model, once it is exported.
   [[nodiscard]] const std::vector<sgd::MainEffect>& effects() const { return effects_; }
   /// Returns the state of the upload. Nothing without --upload, and until the model is written.
@@ -84,6 +86,7 @@ class RunResults {
   bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;
+  bool has_diverged_ = false;
 };
 
 }  // namespace hogwild::daemon

@@ -83,8 +83,8 @@ std::string general_help() {
       "  hogwild --version\n\n"
       "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or in a TOML file\n"
       "(--config). The command line wins over the environment, and the environment over the file.\n"
-      "Exit codes: 0 done, 1 failed, 2 wrong usage, 3 unusable data, 4 refused by the cluster,\n"
-      "130 interrupted, 143 terminated before the work was done.\n";
+      "Exit codes: 0 done, 1 failed or the model diverged, 2 wrong usage, 3 unusable data,\n"
+      "4 refused by the cluster, 130 interrupted, 143 terminated before the work was done.\n";
   return text;
 }
 

@@ -66,8 +66,8 @@ std::string man_page() {
   }
   page +=
       ".SH EXIT STATUS\n"
-      "0 done; 1 failed while running; 2 wrong usage; 3 unusable data or model; 4 refused by the\n"
-      "cluster; 130 interrupted; 143 terminated before the work was done.\n"
+      "0 done; 1 failed while running, or the model diverged; 2 wrong usage; 3 unusable data or\n"
+      "model; 4 refused by the cluster; 130 interrupted; 143 terminated before the work was done.\n"
       ".SH SIGNALS\n"
       "TERM and INT make a node leave its cluster and end. HUP makes it read its key file and open "
       "its\n"

@@ -279,6 +279,7 @@ std::string html_report(const NodeReport& report, std::string_view val_stats,
   const ReportedResult& result = report.result;
   const std::string id = report.run ? report.run->id : "-";
   std::string title = report.node.state == "finished" ? "Finished" : "Not finished";
+  if (result.diverged) title = "Diverged";
   if (report.rmse()) {
     title += ": RMSE " + word(report.rmse());
   } else if (std::isfinite(result.test_accuracy)) {

@@ -56,6 +56,7 @@ void add_final_record(const sgd::RunInfo& run, const sgd::FinalRecord& record,
   result.stop_reason = record.stop.reason;
   if (!record.history.empty()) result.best_row = record.model_row();
   result.advice = advice_for(run, record);
+  result.diverged = figures.has_diverged;
 }
 
 ReportedResult result_on(const sgd::Run& run) {
@@ -79,6 +80,7 @@ ReportedResult result_on(const sgd::Run& run) {
 }  // namespace
 
 std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalRecord& record) {
+  if (record.result.has_diverged) return std::string(sgd::kDivergedAdvice);
   if (record.rows_missing > 0) {
     return fmt::format(
         "{} of the {} training rows were missing at the end, because their nodes were gone or not "

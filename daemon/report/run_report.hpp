@@ -15,7 +15,7 @@
 /// finite is unknown.
 namespace hogwild::daemon {
 
-/// What is wrong with the model of a run that is over: missing rows, or else sgd::advice_of().
+/// Returns advice on the model of a finished run: divergence, missing rows, or sgd::advice_of().
 [[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
                                                     const sgd::FinalRecord& record);
 
@@ -94,6 +94,7 @@ struct ReportedResult {
   std::optional<std::string> stop_reason;
   std::optional<std::uint64_t> best_row;  ///< The row of val_stats.csv that is the model.
   std::optional<std::string> advice;
+  bool diverged = false;
   std::optional<http::SamplingInfo> sampling;
   bool partial = false;
   std::vector<std::string> unreached;
@@ -101,7 +102,7 @@ struct ReportedResult {
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
                        measures, lambda, candidates, objective, nonzero_weights, elapsed_seconds,
-                       stop_reason, best_row, advice, sampling, partial, unreached))
+                       stop_reason, best_row, advice, diverged, sampling, partial, unreached))
 
 /// The node that wrote the report.
 struct ReportingNode {

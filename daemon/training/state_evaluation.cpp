@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "daemon/training/divergence.hpp"
 #include "sgd/learn/rule.hpp"
 
 namespace hogwild::daemon {
@@ -38,46 +39,28 @@ void measure_candidates(const sgd::SumsImage& image, const sgd::Rule& rule,
   }
 }
 
-/// The mean loss of the segments that this node has read. It stands for that of all split rows.
-double loss_of_share(const sgd::Weights& weights, const sgd::TrainingRows& rows,
-                     const sgd::RunInfo& info, const sgd::Rule& rule, unsigned threads) {
-  double losses = 0;
-  double measured = 0;
-  std::uint64_t end = 0;
-  for (const std::uint64_t count : info.segment_rows()) {
-    end += count;
-    if (count == 0 || !rows.has_read(end - 1)) continue;
-    const auto [segment, first] = rows.find(end - count);
-    const auto fit = sgd::evaluate(weights, segment, {first, first + count}, rule.loss, threads,
-                                   rule.class_weight);
-    losses += fit.mean_loss * static_cast<double>(count);
-    measured += static_cast<double>(count);
-  }
-  return measured > 0 ? losses / measured : sgd::kUnknown;
-}
-
 }  // namespace
 
 sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
                                      const sgd::RunInfo& info, const sgd::Rule& rule,
                                      const TrainingData* data, unsigned threads) {
   sgd::EvaluationReport report{.number = request.number, .candidate = request.candidate};
-  if (data == nullptr) return report;
-  if (data->test) measure_candidates(request.image, rule, *data->test, threads, report);
+  if (data != nullptr && data->test) {
+    measure_candidates(request.image, rule, *data->test, threads, report);
+  }
   if (!request.is_final) return report;
   const sgd::Weights weights = sgd::weights_of(request.image, rule, report.candidate);
+  FinalModel model{weights, report.candidate, request.image.examples()};
+  if (data != nullptr && data->train) {
+    model.loss = measure_training_loss(weights, info, rule, data->train->rows, threads);
+  }
+  report.has_diverged = has_diverged(model, info, rule, data, threads);
+  if (data == nullptr) return report;
   // Of private parts no node can measure the whole.
   if (data->train && !info.settings.is_sharded) {
-    const sgd::TrainingRows& rows = data->train->rows;
-    const sgd::RowSpan calibrating = held_back(info);
-    const double loss = info.settings.is_split
-                            ? loss_of_share(weights, rows, info, rule, threads)
-                            : sgd::evaluate(weights, rows, {0, calibrating.first}, rule.loss,
-                                            threads, rule.class_weight)
-                                  .mean_loss;
-    report.objective = sgd::objective(weights, rule, loss, report.candidate);
-    if (calibrating.count() > 0) {
-      report.sigmoids = sgd::fit_sigmoids(weights, rows, calibrating);
+    report.objective = sgd::objective(weights, rule, model.loss.mean, report.candidate);
+    if (const sgd::RowSpan calibrating = held_back(info); calibrating.count() > 0) {
+      report.sigmoids = sgd::fit_sigmoids(weights, data->train->rows, calibrating);
     }
   }
   if (data->test && !sgd::is_numeric(rule.loss)) {

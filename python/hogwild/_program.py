@@ -97,6 +97,12 @@ def check_model(path):
         _run(["predict", f"--model={path}", f"--data={row.name}"])
 
 
+def _has_diverged(report_path):
+    """Returns True if the report of `train` or of a node exists and says that the model diverged."""
+    report = json.loads(report_path.read_text()) if report_path.exists() else {}
+    return report.get("result", report).get("diverged", False)
+
+
 def train(rows, labels, weights, options, start=None, join=None, key_file=None, verbose=False):
     """Trains on this machine, or with the nodes that `join` leads to. Returns the model's bytes and the report."""
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, open(os.memfd_create("rows"), "wb") as file:
@@ -110,5 +116,14 @@ def train(rows, labels, weights, options, start=None, join=None, key_file=None, 
         else:
             command = ["node", f"--join={join}", "--join-timeout=30s", f"--out={directory}", "--http=127.0.0.1:0"]
             command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
-        _run([*command, *options], verbose, pass_fds=[file.fileno()])
-        return Path(directory, "model.bin").read_bytes(), json.loads(Path(directory, "report.json").read_text())
+        report = Path(directory, "report.json")
+        try:
+            _run([*command, *options], verbose, pass_fds=[file.fileno()])
+        except RuntimeError:
+            if _has_diverged(report):
+                raise RuntimeError(
+                    "training diverged: the model fits X and y far worse than no model; "
+                    "try a larger max_iter, or clip extreme values in X"
+                ) from None
+            raise
+        return Path(directory, "model.bin").read_bytes(), json.loads(report.read_text())

@@ -135,4 +135,14 @@ struct RowSpan {
 [[nodiscard]] double objective(const Weights& weights, const Rule& rule, double mean_loss,
                                std::uint32_t candidate = 0);
 
+/// Returns the regularisation term that training minimises, in the units of the loss. It differs
+/// from the term in objective() if columns were scaled; see Rule::square_unit.
+[[nodiscard]] double training_penalty(const Weights& weights, const Rule& rule,
+                                      std::uint32_t candidate = 0);
+
+/// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
+/// the intercept is rule.target.centre. Reads only the labels and weights of the rows.
+/// REQUIRES: the rows are training rows, so that each label has a column.
+[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const Rule& rule);
+
 }  // namespace hogwild::sgd

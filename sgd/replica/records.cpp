@@ -62,6 +62,7 @@ static void code(Codec& codec, Measures& measures, const RunInfo& info) {
 static void code(Codec& codec, RunResult& result, const RunInfo& info) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
               result.macro_f1, result.elapsed_s);
+  codec.flags(result.has_diverged);
   code(codec, result.measures, info);
   codec.list(result.sigmoids, kMostColumns);
   codec.bounded(result.candidate, info.candidate_count() - 1);

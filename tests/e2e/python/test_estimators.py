@@ -306,6 +306,15 @@ class Estimator(SwarmTest):
         with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'hinge'"):
             HogwildClassifier("log").fit(self.X, self.y)
 
+    def test_a_diverged_model_is_an_exception(self):
+        draw = np.random.default_rng(0)
+        X, y = draw.normal(size=(3000, 10)), draw.normal(size=3000)
+        X[::100] *= 300  # steps of the squared loss overshoot on these rows
+        model = HogwildRegressor(max_iter=1, random_state=0)
+        with self.assertRaisesRegex(RuntimeError, "^training diverged"):
+            model.fit(X, y)
+        self.assertFalse(hasattr(model, "coef_"))
+
     def test_text_has_the_features_of_the_hashing_vectorizer(self):
         from sklearn.datasets import load_svmlight_file
         from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer

@@ -1,0 +1,106 @@
+#include "daemon/training/divergence.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "daemon/training/split_text.hpp"
+#include "sgd/learn/evaluate.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// A model has diverged if its objective exceeds that of the baselines by more than this factor.
+constexpr double kMaxObjectiveRatio = 2;
+
+/// The limits for is_short_run().
+constexpr std::uint64_t kMinShortRunUpdates = 1'000;
+constexpr std::uint64_t kMaxShortRunUpdates = 100'000;
+
+/// An objective below this, in units of Rule::loss_scale, is rounding noise. That matters if all
+/// labels are equal, because the zero model is then exact.
+constexpr double kNegligibleObjective = 1e-6;
+
+/// The loss on an unrepresentative part of the rows counts as at least this share of the whole.
+constexpr double kMinPartShare = 0.1;
+
+/// Averages `mean_loss(rows, span)` over the training rows that this process holds.
+TrainingLoss average_over_local_rows(const sgd::RunInfo& info, const sgd::TrainingRows& rows,
+                                     const auto& mean_loss) {
+  if (!info.settings.is_split) {
+    const std::uint64_t count = info.settings.is_sharded ? rows.row_count() : info.trained_rows();
+    return {mean_loss(rows, sgd::RowSpan{0, count}), count};
+  }
+  double sum = 0;
+  std::uint64_t measured = 0;
+  std::uint64_t end = 0;
+  for (const std::uint64_t count : info.segment_rows()) {
+    end += count;
+    if (count == 0 || !rows.has_read(end - 1)) continue;
+    const auto [segment, first] = rows.find(end - count);
+    sum += mean_loss(segment, sgd::RowSpan{first, first + count}) * static_cast<double>(count);
+    measured += count;
+  }
+  return {measured > 0 ? sum / static_cast<double>(measured) : sgd::kUnknown, measured};
+}
+
+/// Returns true if `updates` are too few to judge a model by. The first steps are the longest, so
+/// the objective of a healthy run may rise far above its start before it falls.
+bool is_short_run(std::uint64_t updates, const sgd::RunInfo& info) {
+  // Within a tiny time limit, small data get any number of epochs, depending on the machine.
+  if (info.settings.max_time_s > 0) return updates < kMaxShortRunUpdates;
+  return updates < std::clamp(info.trained_rows(), kMinShortRunUpdates, kMaxShortRunUpdates);
+}
+
+/// Returns true if the `local_rows` of this process are all rows of the run, or a fair sample.
+bool are_representative(std::uint64_t local_rows, const sgd::RunInfo& info) {
+  if (local_rows >= info.trained_rows()) return true;
+  if (info.constants.segments.empty()) return false;  // only split text has summaries of its parts
+  const std::uint64_t shares = (info.trained_rows() + local_rows - 1) / local_rows;
+  return warning_about(info.constants.segments, shares).empty();
+}
+
+}  // namespace
+
+TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunInfo& info,
+                                   const sgd::Rule& rule, const sgd::TrainingRows& rows,
+                                   unsigned threads) {
+  return average_over_local_rows(info, rows, [&](const sgd::TrainingRows& part, sgd::RowSpan span) {
+    return sgd::evaluate(weights, part, span, rule.loss, threads, rule.class_weight).mean_loss;
+  });
+}
+
+bool has_diverged(const FinalModel& model, const sgd::RunInfo& info, const sgd::Rule& rule,
+                  const TrainingData* data, unsigned threads) {
+  const double penalty = sgd::training_penalty(model.weights, rule, model.candidate);
+  const auto is_finite = [](double value) { return std::isfinite(value); };
+  if (!is_finite(penalty) || !std::ranges::all_of(model.weights.bias, is_finite)) return true;
+  if (model.loss.rows == 0) return false;
+  if (!is_finite(model.loss.mean)) return true;
+  if (is_short_run(model.updates, info)) return false;
+
+  const sgd::TrainingRows& rows = data->train->rows;
+  const auto zero_loss = [&](const sgd::TrainingRows& part, sgd::RowSpan span) {
+    return sgd::zero_model_loss(part, span, rule);
+  };
+  double baseline = std::max(average_over_local_rows(info, rows, zero_loss).mean,
+                             kNegligibleObjective * rule.loss_scale);
+  double loss = model.loss.mean;
+  if (!are_representative(model.loss.rows, info)) {
+    // A good model may fit one part badly, such as a part that holds only a rare class. So assume
+    // that the other rows have no loss, and that the zero model has a typical loss on them.
+    loss *= std::max(kMinPartShare, static_cast<double>(model.loss.rows) /
+                                        static_cast<double>(info.trained_rows()));
+    baseline = std::max(baseline, rule.loss_scale);
+  }
+  const double objective = penalty + loss;
+  if (objective <= kMaxObjectiveRatio * baseline) return false;
+  if (!data->initial) return true;
+
+  sgd::Weights start = data->initial->weights;
+  start.unit = rule.target.unit;  // the width of the Huber loss depends on it
+  const double start_objective = sgd::training_penalty(start, rule) +
+                                 measure_training_loss(start, info, rule, rows, threads).mean;
+  return objective > kMaxObjectiveRatio * start_objective;
+}
+
+}  // namespace hogwild::daemon
