@@ -51,6 +51,10 @@ class Swim {
   /// Any authenticated traffic of a member is evidence of its life. It may replace its next probe;
   /// it clears no suspicion, which only the member's own incarnation does. Cost: one look-up.
   void heard_from(std::uint64_t short_id, Instant now);
+  /// Sets the time that round trips to a typical member lose in queues, as measured on other
+  /// traffic. Probes and suspicions wait longer by a multiple of it. The probes alone cannot
+  /// measure it, because they are rare and their slow answers are ambiguous.
+  void set_queueing_delay(Duration delay) { view_.health().set_queueing_delay(delay); }
   /// ICMP reports that the port of `endpoint` is closed. This alone proves nothing, so a TCP probe
   /// follows at once.
   void on_port_unreachable(Endpoint endpoint, Instant now, Outbox& out);

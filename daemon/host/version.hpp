@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 [[nodiscard]] std::string_view commit();
 
 /// The version of the protocol between nodes in this source tree.
-inline constexpr std::uint8_t kProtocolVersion = 6;
+inline constexpr std::uint8_t kProtocolVersion = 7;
 
 /// kProtocolVersion, or another number in tests of upgrades. Nodes with different protocol versions
 /// refuse each other. The version of the program does not matter.

@@ -59,6 +59,7 @@ SendRate::SendRate(double most_bytes_per_second, Instant now)
       news_{.kept_seconds = 0.02, .at = now},
       // Requests come every 50 ms.
       repairs_{.kept_seconds = 0.1, .at = now},
+      control_{.kept_seconds = 0.1, .at = now},
       adapted_at_(now),
       capacity_(most_) {}
 
@@ -69,6 +70,14 @@ void SendRate::Allowance::refill(double rate, Instant now) {
 
 void SendRate::sent(std::size_t bytes) {
   news_.bytes -= static_cast<double>(bytes);
+  used_bytes_ += static_cast<double>(bytes);
+}
+
+void SendRate::sent_control(std::size_t bytes, Instant now) {
+  control_.refill(rate_ / 2, now);
+  const double charged = std::min(static_cast<double>(bytes), control_.bytes);
+  control_.bytes -= charged;
+  news_.bytes -= charged;
   used_bytes_ += static_cast<double>(bytes);
 }
 
@@ -108,7 +117,9 @@ SendRate::Change SendRate::adapt(Instant now, Receipt counted) {
     rate_ = std::max(4 * used, std::min(rate_, kFirst));
     return Change::kFaster;
   }
-  const bool has_helped = !before_ || lost < 0.75 * before_->lost;
+  // A cut follows an unusually bad sample, so by chance alone the next sample looks better.
+  const double standard_error = std::sqrt(lost * (1 - lost) / counted.sent);
+  const bool has_helped = !before_ || lost + 2 * standard_error < 0.75 * before_->lost;
   if (!has_helped && before_->cuts == kMostCuts) {
     rate_ = before_->rate;
     capacity_ = before_->capacity;

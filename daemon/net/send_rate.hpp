@@ -45,8 +45,11 @@ class SendRate {
   /// REQUIRES: most_bytes_per_second > 0.
   SendRate(double most_bytes_per_second, Instant now);
 
-  /// Counts what was sent, whatever it was.
+  /// Counts deltas that were sent, new ones or repeated ones.
   void sent(std::size_t bytes);
+  /// Counts other messages. They take at most half of the rate away from deltas: they are never
+  /// held back, so on a slow link they could otherwise stop the training forever.
+  void sent_control(std::size_t bytes, Instant now);
   /// Whether new data may be sent now. All earlier data must be within the rate, and peers must
   /// lack no more `bytes` than they receive in `seconds`. Otherwise repair would never end.
   [[nodiscard]] bool may_send(Instant now, double bytes, double seconds);
@@ -77,6 +80,7 @@ class SendRate {
   double rate_;
   Allowance news_;
   Allowance repairs_;
+  Allowance control_;           ///< what other messages may still take from news_
   double used_bytes_ = 0;       ///< since adapted_at_
   bool has_held_back_ = false;  ///< new data, since then
   Instant adapted_at_;

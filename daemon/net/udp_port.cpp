@@ -21,8 +21,10 @@ namespace {
 namespace ip = boost::asio::ip;
 
 constexpr std::size_t kBatch = 64;
-/// The most datagrams per turn, so that timers and HTTP get their turn, too.
-constexpr std::size_t kDatagramsATurn = 1024;
+/// A turn reads no further batch after so many datagrams. Until the turn ends, the node sends
+/// nothing and answers no probe or HTTP request, which takes seconds if it gets only a small share
+/// of a CPU.
+constexpr std::size_t kDatagramsATurn = 64;
 /// Larger than any datagram of ours: what is longer is cut, and then refused by its decoder.
 constexpr std::size_t kSlotBytes = 2048;
 /// What the kernel may put together of one sender's datagrams.

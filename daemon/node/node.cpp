@@ -166,6 +166,7 @@ void Node::log_start() {
                    {"http", base_.options.http_url()},
                    {"cluster", base_.options.cluster},
                    {"version", version()},
+                   {"process", ::getpid()},
                    {"sealed_with", base_.core->channel().is_sealed()
                                        ? key_id_text(base_.core->channel().keys().front().id)
                                        : "nothing"}});
@@ -193,11 +194,12 @@ void Node::take_turn() {
     base_.core->woke(now, base_.outbox);
     asleep_ = asleep;
   }
+  const bool is_tick_due = now >= base_.run().next_deadline();
   base_.core->on_tick(now, base_.outbox);
   training_.step(now);
   carry_out();
   check_end(now);
-  backend_->publish_leaders();
+  if (is_tick_due) backend_->publish_leaders();  // it looks at all members
   ports_.log_traffic(now);
   arm_timer();
 }

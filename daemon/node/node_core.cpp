@@ -209,8 +209,9 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   }
   if (now >= run_.next_deadline()) {
     call_run(now, out, &sgd::Run::on_tick);
+    adapt_rate(now);
+    swim_.set_queueing_delay(run_.timeouts().queueing_delay());
   }
-  adapt_rate(now);
   // The run first: what was published must be in other hands before this member goes.
   if (is_leaving_ && run_.has_left(now)) {
     call_swim(now, out, &Swim::leave);
@@ -252,8 +253,9 @@ void NodeCore::leave(Instant now, NodeOutbox& out) {
 
 void NodeCore::route(membership::Outbox& wanted, Instant now, NodeOutbox& out) {
   for (const membership::Datagram& datagram : wanted.datagrams) {
-    send(datagram.to, Channel::kMembership,
-         wrap(Channel::kMembership, datagram.to_id, datagram.bytes, out), out);
+    const Wrapped wrapped = wrap(Channel::kMembership, datagram.to_id, datagram.bytes, out);
+    send(datagram.to, Channel::kMembership, wrapped, out);
+    rate_.sent_control(wrapped.size, now);
   }
   for (const membership::StreamRequest& stream : wanted.streams) {
     open_stream(stream.to, stream.to_id, Channel::kMembership, stream.token, stream.bytes,
@@ -278,6 +280,22 @@ void NodeCore::route(membership::Outbox& wanted, Instant now, NodeOutbox& out) {
 }
 
 void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
+  // Deltas go first. A message that mentions them would make its receiver ask for them.
+  // What goes to many is sealed once: the same bytes to each.
+  if (!wanted.broadcast_to.empty()) {
+    // Each flush begins with another peer, so that a full socket does not always delay the same
+    // one.
+    std::ranges::rotate(wanted.broadcast_to,
+                        wanted.broadcast_to.begin() +
+                            static_cast<std::ptrdiff_t>(++flushes_ % wanted.broadcast_to.size()));
+    const auto parts = wrap_all(wanted.broadcasts, out);
+    for (const sgd::PeerId peer : wanted.broadcast_to) {
+      for (const Wrapped& part : parts) {
+        send_to_peer(peer, part, out);
+        rate_.sent(part.size);
+      }
+    }
+  }
   std::size_t repairs = rate_.room_for_repairs(now) / 2;  // another peer may ask, too
   for (sgd::PeerDatagram& datagram : wanted.datagrams) {
     if (is_repair(datagram)) {
@@ -292,20 +310,9 @@ void NodeCore::route(sgd::RunOutbox& wanted, Instant now, NodeOutbox& out) {
     }
     const auto bytes = std::as_bytes(std::span(&counts, 1));
     datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
-    send_to_peer(datagram.to, wrap(Channel::kReplication, datagram.to.bits, datagram.bytes, out),
-                 out);
-  }
-  // What goes to many is sealed once: the same bytes to each.
-  if (!wanted.broadcast_to.empty()) {
-    // Each flush begins with another peer, so that a full socket does not always delay the same
-    // one.
-    std::ranges::rotate(wanted.broadcast_to,
-                        wanted.broadcast_to.begin() +
-                            static_cast<std::ptrdiff_t>(++flushes_ % wanted.broadcast_to.size()));
-    const auto parts = wrap_all(wanted.broadcasts, out);
-    for (const sgd::PeerId peer : wanted.broadcast_to) {
-      for (const Wrapped& part : parts) send_to_peer(peer, part, out);
-    }
+    const Wrapped wrapped = wrap(Channel::kReplication, datagram.to.bits, datagram.bytes, out);
+    send_to_peer(datagram.to, wrapped, out);
+    is_repair(datagram) ? rate_.sent(wrapped.size) : rate_.sent_control(wrapped.size, now);
   }
   for (const sgd::PeerRequest& request : wanted.requests) {
     const membership::Member* member = swim_.members().find(request.to.bits);
@@ -351,7 +358,6 @@ void NodeCore::send(Endpoint to, Channel channel, Wrapped datagrams, NodeOutbox&
   out.datagrams.push_back(
       {to, channel == Channel::kReplication, datagrams.begin, datagrams.size, datagrams.segment});
   traffic_.sent_bytes_total += datagrams.size;
-  rate_.sent(datagrams.size);
 }
 
 void NodeCore::send_to_peer(sgd::PeerId peer, Wrapped datagrams, NodeOutbox& out) {
@@ -377,9 +383,10 @@ bool NodeCore::may_send(Instant now) {
   const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
   const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->lag();
   const double lacking = static_cast<double>(lag * sgd::kLargestPayload) * others;
-  // The time of two or three statuses, which report what arrived. With more members there are fewer
-  // statuses.
-  return rate_.may_send(now, lacking, 0.25 + 0.01 * others);
+  // The time of two or three statuses, which report what arrived.
+  const std::chrono::duration<double> reported_in =
+      run_.timeouts().leader_heartbeat_interval() * 5 / 2;
+  return rate_.may_send(now, lacking, reported_in.count());
 }
 
 void NodeCore::adapt_rate(Instant now) {
@@ -425,7 +432,7 @@ double NodeCore::lookahead(Instant now) const {
   const sgd::Interval& interval = run_.info()->settings.broadcast_interval;
   const double interval_s = interval.in_updates
                                 ? static_cast<double>(interval.amount) / run_.own_rate()
-                                : static_cast<double>(interval.amount) / 1000;
+                                : std::chrono::duration<double>(run_.broadcast_interval()).count();
   return sgd::lookahead_with_latency(lookahead, *middle / 2, interval_s);
 }
 

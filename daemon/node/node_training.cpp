@@ -9,8 +9,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// A flush that may not be sent yet is looked at again so soon.
-constexpr milliseconds kSoon{1};
 /// The interval at which a limited rate releases rows.
 constexpr milliseconds kShortSupply{20};
 /// The seconds over which the share of waiting is measured, and the share above which it is
@@ -121,7 +119,7 @@ void NodeTraining::set_pace(Instant now) {
 // The look-ahead of a round is fixed before its workers begin.
 void NodeTraining::work_round(Instant now) {
   sgd::RoundBoard& board = *session_->rounds;
-  if (!board.is_running()) set_pace(now);
+  if (!board.is_running() && !node_.run().round_work().awaits_border()) set_pace(now);
   node_.core->call_run(now, node_.outbox, &sgd::Run::work_round, session_->own, board,
                        may_publish());
 }
@@ -152,7 +150,7 @@ void NodeTraining::flush(Instant now) {
   const sgd::RunInfo* info = node_.run().info();
   if (info == nullptr) return;
   const sgd::Interval& interval = info->settings.broadcast_interval;
-  next_flush_ = now + (interval.in_updates ? kSoon : milliseconds(interval.amount));
+  next_flush_ = now + node_.run().broadcast_interval();
   const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_held_back_;
   const bool publishes = is_due && may_publish();
   node_.core->with_run(now, node_.outbox, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
@@ -167,6 +165,7 @@ void NodeTraining::workers_left() {
   const bool has_overflowed = session_->pace.has_overflowed.load();
   nonzeros_before_ += session_->pool.nonzeros();
   updates_before_ += session_->own.examples_made();
+  node_.log.event(LogLevel::kMembership, "training_stopped", {{"node_updates", updates_before_}});
   // The session ends with the call: what its workers left is published in it.
   const auto session = std::move(session_);
   node_.call_run(&sgd::Run::workers_stopped, &session->own);

@@ -219,7 +219,8 @@ constexpr OptionSpec kTable[] = {
      into<&Options::loss_interval>(), Range{0.001, 24 * 3600}},
     {"broadcast-interval", "INTERVAL", kNodes, "5ms", {},
      "Send updates after this time (5ms) or number of own updates (200i). Longer intervals "
-     "need less network, but more epochs. sync: the length of a round, 20ms by default. In "
+     "need less network, but more epochs. Large or overloaded clusters lengthen a time by "
+     "themselves. sync: the length of a round, 20ms by default. In "
      "updates, with --seed and the same members, a run can be repeated bit for bit.",
      into<&Options::broadcast_interval>(), Range{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",

@@ -176,8 +176,10 @@ std::string contradiction_of_test(std::uint64_t fingerprint, const RunInfo& info
 // ── Creating ──
 
 bool Admission::is_awaited(const Peer& peer, Instant now) const {
-  if (!peer.has_status)
-    return now - peer.since < kLongestSilence && now - loaded_at_ < kLongestTask;
+  if (!peer.has_status) {
+    return now - peer.since < own_.timeouts().extended(kLongestSilence) &&
+           now - loaded_at_ < kLongestTask;
+  }
   if (peer.status.phase >= Phase::kTraining) {
     return now - peer.failing_since.value_or(now) < kLongestTask;
   }
@@ -244,7 +246,7 @@ std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now
   for (const PeerId id : founders) {
     if (id != own_.id) ranking.add(rank_of(id), own_.peers.find(id)->worked_at);
   }
-  if (!task_timer_.take_turn(ranking, /*is_able=*/true, now)) {
+  if (!task_timer_.take_turn(ranking, /*is_able=*/true, own_.timeouts().leader_timeout(), now)) {
     wanted_part_ = 0;
     return std::nullopt;
   }

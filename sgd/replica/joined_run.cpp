@@ -30,8 +30,9 @@ JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Ins
       start(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                       std::chrono::duration<double>(elapsed_s))) {
   if (!info.settings.is_by_rounds()) return;
-  rounds = std::make_unique<Rounds>(
-      own.id, round_options(own.options, info.settings.broadcast_interval), replica, now);
+  rounds =
+      std::make_unique<Rounds>(own.id, round_options(own.options, info.settings.broadcast_interval),
+                               replica, own.timeouts(), now);
 }
 
 Ranking JoinedRun::ranking(Instant heard_since) const {
@@ -59,7 +60,8 @@ Ranking JoinedRun::ranking(Instant heard_since) const {
 
 bool JoinedRun::take_turn(Instant now, RunOutbox& out, bool is_able) {
   const Ranking place = ranking();
-  if (!task_timer.take_turn(place, is_able && place.has_equal_data(), now)) return false;
+  const auto timeout = own.timeouts().leader_timeout();
+  if (!task_timer.take_turn(place, is_able && place.has_equal_data(), timeout, now)) return false;
   if (place.ahead() > 0 && std::exchange(passed_over, place.nominee()) != place.nominee()) {
     out.events.push_back({RunEventType::kPassedOver, passed_over});
   }
@@ -140,7 +142,14 @@ std::optional<std::uint64_t> JoinedRun::rows_missing() const {
 double JoinedRun::elapsed_s(Instant now) const { return seconds_between(start, now); }
 
 bool JoinedRun::is_gathering(Instant now) const {
-  return phase == Phase::kTraining && now - start < kGathering;
+  return phase == Phase::kTraining && now - start < own.timeouts().extended(kGathering);
+}
+
+bool JoinedRun::is_trainer(PeerId id, const Peer& peer, Instant now) const {
+  if (own.peers.is_in_run(peer) && peer.status.phase == Phase::kTraining) {
+    return peer.status.has_train;
+  }
+  return is_gathering(now) && own.peers.is_missing_founder(id, peer);
 }
 
 bool JoinedRun::owes_epoch() const {
@@ -170,9 +179,8 @@ std::string_view JoinedRun::met_stop_rule(Instant now) const {
 std::uint64_t JoinedRun::divergence() const {
   std::uint64_t sum = 0;
   for (const Gap& gap : replica.gaps()) {
-    const bool may_come = own.peers.any_in_run([&](const Peer& peer) {
-      return peer.status.origin == gap.origin || peer.has_any(gap.origin, gap.missing);
-    });
+    const auto has_some = [&](const Peer& peer) { return peer.has_any(gap.origin, gap.missing); };
+    const bool may_come = own.peers.owner_of(gap.origin) != 0 || own.peers.any_in_run(has_some);
     if (may_come) sum += gap.count;
   }
   return sum;
@@ -180,11 +188,13 @@ std::uint64_t JoinedRun::divergence() const {
 
 std::uint64_t JoinedRun::lag() const {
   std::vector<std::uint64_t> lags;
-  for (const auto& [id, peer] : own.peers.in_run()) {
-    const auto at = peer.coverage.find(replica.self());
-    if (at == peer.coverage.end()) continue;
-    std::uint64_t has = at->second.contiguous;
-    for (const SeqRange& range : at->second.beyond) has += range.last - range.first + 1;
+  const auto knows_this_origin = [this](PeerId, const Peer& peer) {
+    return own.peers.is_in_run(peer) && peer.coverage.contains(replica.self());
+  };
+  for (const PeerId id : own.peers.successors(own.id, kMaxWitnesses, knows_this_origin)) {
+    const OriginCoverage& coverage = own.peers.find(id)->coverage.at(replica.self());
+    std::uint64_t has = coverage.contiguous;
+    for (const SeqRange& range : coverage.beyond) has += range.last - range.first + 1;
     lags.push_back(replica.last_seq() - std::min(has, replica.last_seq()));
   }
   if (lags.empty()) return 0;

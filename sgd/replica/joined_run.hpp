@@ -75,6 +75,7 @@ struct LocalMember {
   bool has_news = false;                   ///< its next status should go out soon
   Instant next_deadline{};                 ///< of Run::on_tick()
 
+  [[nodiscard]] const Timeouts& timeouts() const { return peers.timeouts(); }
   void wake_at(Instant time) { next_deadline = std::min(next_deadline, time); }
   /// Sends a status at once, because something in it has changed.
   void announce(Instant now) {
@@ -150,6 +151,9 @@ struct JoinedRun {
   [[nodiscard]] double elapsed_s(Instant now) const;
   /// Founders that are not in the run may still come.
   [[nodiscard]] bool is_gathering(Instant now) const;
+  /// Returns true if another member trains, or is a founder that is about to. Without the latter,
+  /// the creator of a short run would be through before the others begin.
+  [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
   /// With --split: whether --epochs asks for all of the current epoch. It is then trained to its
   /// last block, also if blocks that were trained twice have made up the number of updates.
   [[nodiscard]] bool owes_epoch() const;
@@ -163,9 +167,14 @@ struct JoinedRun {
   /// The rule by which the run stops here; empty: none.
   [[nodiscard]] std::string_view met_stop_rule(Instant now) const;
 
+  /// Returns true if a synchronous run has not committed this member's latest contribution yet.
+  [[nodiscard]] bool has_uncommitted_work() const {
+    return rounds && replica.applied_through(replica.self()) < replica.last_seq();
+  }
   /// Datagrams that a live member has and that are not applied here.
   [[nodiscard]] std::uint64_t divergence() const;
-  /// Datagrams of this member that another one is not known to have: the median over the others.
+  /// Returns how many datagrams of this member another one is not known to have: the median over
+  /// the next kMaxWitnesses members.
   [[nodiscard]] std::uint64_t lag() const;
 };
 

@@ -21,7 +21,16 @@ bool Peer::has_any(OriginId origin, std::span<const SeqRange> ranges) const {
   return at != coverage.end() && at->second.covers_any(ranges);
 }
 
-bool Peer::is_fresh(Instant now) const { return now - heard_at < kFreshWord; }
+void Peer::acknowledge(OriginId origin, std::uint64_t seq) {
+  unanswered_requests = 0;
+  if (seq <= contiguous(origin)) return;
+  // The next status brings the ranges after a gap again.
+  coverage.insert_or_assign(origin, OriginCoverage{origin, seq, {}});
+}
+
+bool Peers::is_fresh(const Peer& peer, Instant now) const {
+  return now - peer.heard_at < timeouts_.extended(kFreshWord);
+}
 
 Peers::Turnover Peers::set(const std::vector<MemberView>& members, Instant now) {
   Turnover change{.fresh = {}, .gone = std::exchange(live_, {})};
@@ -48,6 +57,8 @@ Peers::Turnover Peers::set(const std::vector<MemberView>& members, Instant now) 
       live_.insert(std::move(known));
     }
   }
+  std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
+  timeouts_.set_member_count(live_.size() + 1);
   return change;
 }
 
@@ -60,7 +71,15 @@ void Peers::enter(RunId run, std::vector<PeerId> founders) {
 bool Peers::hear(PeerId from, const Status& status, Instant now) {
   Peer& peer = live_.at(from);
   // A newer status has arrived before. If that is long ago, the number may be forged.
-  if (peer.has_status && status.number < peer.status.number && peer.is_fresh(now)) return false;
+  if (peer.has_status && status.number < peer.status.number && is_fresh(peer, now)) return false;
+  measure_round_trip(peer, status, now);
+  if (peer.status.origin != status.origin) {
+    const auto old = owners_.find(peer.status.origin);
+    if (old != owners_.end() && old->second == from) owners_.erase(old);
+    peer.requested_ack = 0;
+  }
+  if (status.origin != 0) owners_.try_emplace(status.origin, from);
+  peer.unanswered_requests = 0;
   if (peer.status.run != status.run) peer.coverage.clear();
   if (status.run != 0 && !peer.claimed_at) peer.claimed_at = now;
   for (const OriginCoverage& coverage : status.coverage) {
@@ -77,6 +96,19 @@ bool Peers::hear(PeerId from, const Status& status, Instant now) {
   peer.status.points.clear();
   peer.status.given.clear();
   return true;
+}
+
+void Peers::measure_round_trip(Peer& peer, const Status& status, Instant now) {
+  if (status.echo_us == 0 || status.echo_us > to_timestamp(now)) return;
+  const std::chrono::nanoseconds measured =
+      std::chrono::microseconds(static_cast<std::int64_t>(to_timestamp(now) - status.echo_us));
+  peer.best_round_trip = std::min(peer.best_round_trip, measured);
+  timeouts_.add_round_trip(measured, peer.best_round_trip);
+}
+
+PeerId Peers::owner_of(OriginId origin) const {
+  const auto owner = owners_.find(origin);
+  return owner != owners_.end() && is_in_run(live_.at(owner->second)) ? owner->second : 0;
 }
 
 const Peer* Peers::find(PeerId id) const {
@@ -108,7 +140,7 @@ PeerId Peers::choose(std::vector<PeerId> candidates, std::mt19937_64& random) co
     if (!good.empty()) candidates = std::move(good);
   };
   prefer([](const Peer& peer) { return !peer.failing_since; });
-  prefer([newest](const Peer& peer) { return peer.is_fresh(newest); });
+  prefer([&](const Peer& peer) { return is_fresh(peer, newest); });
   return candidates.empty() ? 0 : candidates[random() % candidates.size()];
 }
 
@@ -125,8 +157,8 @@ void Peers::note_answer(PeerId from, bool is_good, Instant now) {
 }
 
 bool Peers::speaks_for_itself(OriginId origin, Instant now) const {
-  return any_in_run(
-      [&](const Peer& peer) { return peer.status.origin == origin && peer.is_fresh(now); });
+  const Peer* owner = find(owner_of(origin));
+  return owner != nullptr && is_fresh(*owner, now);
 }
 
 void Peers::reject(PeerId from, Rejection reason) {

@@ -15,6 +15,7 @@
 #include "sgd/replica/rates.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/status.hpp"
+#include "sgd/replica/timeouts.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
@@ -41,6 +42,10 @@ struct Peer {
   std::optional<Instant> failing_since;  ///< no request was answered since
   Instant ask_again{};                   ///< for a run that only it is known to have
   RejectionCounts rejections{};
+  /// The shortest round trip that its statuses have shown.
+  std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
+  std::uint64_t requested_ack = 0;        ///< it waits for an Ack of its deltas up to this number
+  std::uint32_t unanswered_requests = 0;  ///< for an Ack, since it was last heard
   /// Limits the datagrams that are sent to it again. An honest member needs fewer.
   Budget resends{10'000, 2'000};
 
@@ -48,9 +53,12 @@ struct Peer {
   [[nodiscard]] std::uint64_t contiguous(OriginId origin) const;
   /// Whether it has any of these datagrams of an origin.
   [[nodiscard]] bool has_any(OriginId origin, std::span<const SeqRange> ranges) const;
-  /// Whether its latest status is recent.
-  [[nodiscard]] bool is_fresh(Instant now) const;
+  /// Records that it has all of an origin's datagrams up to `seq`.
+  void acknowledge(OriginId origin, std::uint64_t seq);
 };
+
+/// The number of members that stand for all others in flow control and congestion control.
+inline constexpr std::size_t kMaxWitnesses = 8;
 
 /// The other members of the cluster, their runs, and which one to ask for something.
 /// Threads: network thread only.
@@ -64,7 +72,7 @@ class Peers {
   Turnover set(const std::vector<MemberView>& members, Instant now);
   /// This member is in `run` now, with these founders.
   void enter(RunId run, std::vector<PeerId> founders);
-  /// Takes a status into account; returns false if a newer one was heard.
+  /// Records a status, and the round trip that it shows. Returns false if a newer one was heard.
   bool hear(PeerId from, const Status& status, Instant now);
 
   [[nodiscard]] auto begin() const { return live_.begin(); }
@@ -75,6 +83,13 @@ class Peers {
   /// Null if it is not alive.
   [[nodiscard]] const Peer* find(PeerId id) const;
   [[nodiscard]] Peer* find(PeerId id);
+
+  /// Returns the live member of this run that publishes as `origin`, or 0.
+  [[nodiscard]] PeerId owner_of(OriginId origin) const;
+  /// Returns the timers that suit these members and the delays of their statuses.
+  [[nodiscard]] const Timeouts& timeouts() const { return timeouts_; }
+  /// Returns true if the member's latest status is recent.
+  [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;
 
   [[nodiscard]] bool is_in_run(const Peer& peer) const {
     return run_ != 0 && peer.has_status && peer.status.run == run_;
@@ -96,7 +111,18 @@ class Peers {
     }
     return found;
   }
-  /// The same among in_run().
+  /// Returns the first `count` members after `id`, in the ring of ids, for which
+  /// `wanted(id, peer)` is true.
+  [[nodiscard]] std::vector<PeerId> successors(PeerId id, std::size_t count, auto&& wanted) const {
+    std::vector<PeerId> found;
+    auto next = live_.upper_bound(id);
+    for (std::size_t seen = 0; seen < live_.size() && found.size() < count; ++seen, ++next) {
+      if (next == live_.end()) next = live_.begin();
+      if (wanted(next->first, next->second)) found.push_back(next->first);
+    }
+    return found;
+  }
+  /// Returns the ids of the members of in_run() for which `wanted(peer)` is true.
   [[nodiscard]] std::vector<PeerId> where_in_run(auto&& wanted) const {
     return where([&](const Peer& peer) { return is_in_run(peer) && wanted(peer); });
   }
@@ -130,7 +156,11 @@ class Peers {
   [[nodiscard]] RejectionCounts rejections_of(PeerId id) const;
 
  private:
+  void measure_round_trip(Peer& peer, const Status& status, Instant now);
+
   std::map<PeerId, Peer> live_;
+  std::map<OriginId, PeerId> owners_;  ///< the origin in the latest status of each live member
+  Timeouts timeouts_;
   std::set<PeerId> lost_;
   bool may_come_back_ = false;
   RunId run_ = 0;

@@ -10,8 +10,8 @@
 
 // One member does each of these tasks for all: creating the run, coordinating its rounds, measuring
 // it, finishing it, and uploading its files. Members sort each other by Rank, and the first one,
-// the nominee, does a task at once. The next one steps in if it sees no work for kPatience, the one
-// after it waits twice as long, and so on.
+// the nominee, does a task at once. The next one steps in if it sees no work for
+// Timeouts::leader_timeout(), the one after it waits twice as long, and so on.
 //
 // No member is elected or deposed, because a task may be done twice: of two runs or final records
 // one wins, and borders merge. Only a member that would do the task worse must not step in.
@@ -19,8 +19,6 @@
 
 namespace hogwild::sgd {
 
-/// How long a task waits for each member that shows no work on it.
-inline constexpr std::chrono::milliseconds kPatience{1500};
 /// How long members wait for one evaluation, one transfer, or the loading of data.
 inline constexpr std::chrono::minutes kLongestTask{10};
 
@@ -72,12 +70,14 @@ class TaskTimer {
  public:
   /// Returns true if this member should do the task. Call it on each tick while the task is due.
   /// A member that is not able to do it as well as the nominee assumes that the others work.
-  [[nodiscard]] bool take_turn(const Ranking& ranking, bool is_able, Instant now) {
+  /// `timeout` is the wait for each member ahead that shows no work.
+  [[nodiscard]] bool take_turn(const Ranking& ranking, bool is_able,
+                               std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
-    if (now - std::exchange(asked_at_, now) > kPatience / 3) due_at_ = now;
+    if (now - std::exchange(asked_at_, now) > timeout / 3) due_at_ = now;
     const Instant worked_at = std::clamp<Instant>(is_able ? ranking.worked_at() : now, due_at_,
                                                   due_at_ + ranking.ahead() * kLongestTask);
-    return now - worked_at >= ranking.ahead() * kPatience;
+    return now - worked_at >= ranking.ahead() * timeout;
   }
   /// The task is done. The next one has its own time.
   void restart(Instant now) { due_at_ = now; }

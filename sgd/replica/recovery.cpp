@@ -21,6 +21,9 @@ constexpr milliseconds kShortestPause{500};
 constexpr seconds kLongestPause{30};
 /// How long members look for one that loses nothing by taking another one's state.
 constexpr seconds kLongestMerging{4};
+/// One call of forget_stable() looks at so many origins, because each takes a pass over the
+/// members.
+constexpr std::size_t kOriginsPerPass = 32;
 
 }  // namespace
 
@@ -59,12 +62,34 @@ void Recovery::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& ou
   }
 }
 
+void Recovery::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out) {
+  Peer* peer = run_.own.peers.find(from);
+  if (ack.run != run_.info.id || peer == nullptr || !run_.own.peers.is_in_run(*peer)) return;
+  Replica& replica = run_.replica;
+  if (!ack.is_request) {
+    if (ack.origin != replica.self() || ack.seq > replica.last_seq()) return;
+    return peer->acknowledge(ack.origin, ack.seq);
+  }
+  if (ack.origin != peer->status.origin) return;
+  peer->requested_ack = ack.seq;
+  replica.heard_of(ack.origin, ack.seq, now);
+  if (replica.contiguous(ack.origin) < ack.seq) run_.own.wake_at(replica.next_repair());
+  send_requested_ack(ack.origin, out);
+}
+
+void Recovery::send_requested_ack(OriginId origin, RunOutbox& out) {
+  const PeerId owner = run_.own.peers.owner_of(origin);
+  Peer* peer = run_.own.peers.find(owner);
+  const std::uint64_t received = run_.replica.contiguous(origin);
+  if (peer == nullptr || peer->requested_ack == 0 || received < peer->requested_ack) return;
+  peer->requested_ack = 0;
+  out.datagrams.push_back({owner, encode(Ack{run_.info.id, origin, received})});
+}
+
 PeerId Recovery::source_of(const RepairRequest& request, Instant now) {
   const Peers& peers = run_.own.peers;
-  if (request.tries < kTriesAtOrigin) {
-    for (const auto& [id, peer] : peers.in_run()) {
-      if (peer.status.origin == request.origin && peer.is_fresh(now)) return id;
-    }
+  if (request.tries < kTriesAtOrigin && peers.speaks_for_itself(request.origin, now)) {
+    return peers.owner_of(request.origin);
   }
   // The sender of the newest border has its deltas, before its next status shows that.
   if (run_.rounds && request.tries % 2 == 0 && peers.contains(run_.rounds->source())) {
@@ -73,10 +98,15 @@ PeerId Recovery::source_of(const RepairRequest& request, Instant now) {
   const auto has_some = [&](const Peer& peer) {
     return peer.has_any(request.origin, request.missing);
   };
-  return peers.choose(peers.where_in_run(has_some), run_.own.random);
+  std::vector<PeerId> sources = peers.where_in_run(has_some);
+  // In a large cluster, statuses are too rare to show who has a recent delta.
+  if (const PeerId owner = peers.owner_of(request.origin); sources.empty()) return owner;
+  return peers.choose(std::move(sources), run_.own.random);
 }
 
 void Recovery::send_nacks(Instant now, RunOutbox& out) {
+  const Timeouts& timeouts = run_.own.timeouts();
+  run_.replica.set_delays(timeouts.round_trip(), timeouts.queueing_delay());
   for (RepairRequest& request : run_.replica.take_due_repairs(now)) {
     const PeerId source = source_of(request, now);
     if (source == 0) continue;  // no live member has it
@@ -98,11 +128,10 @@ void Recovery::send_nacks(Instant now, RunOutbox& out) {
 void Recovery::tidy(bool keeps_deltas, Instant now) {
   if (!keeps_deltas) forget_stable(now);
   run_.replica.forget_hearsay([this](OriginId origin) {
-    return run_.own.peers.any_in_run([&](const Peer& peer) {
-      return peer.status.origin == origin || peer.coverage.contains(origin);
-    });
+    const auto knows_it = [&](const Peer& peer) { return peer.coverage.contains(origin); };
+    return run_.own.peers.owner_of(origin) != 0 || run_.own.peers.any_in_run(knows_it);
   });
-  if (run_.divergence() == 0) behind_since_.reset();
+  if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
 }
 
 // A datagram that every live member of the run has need not be kept, unless others are only cut
@@ -116,7 +145,9 @@ void Recovery::forget_stable(Instant now) {
            !(run_.is_gathering(now) && run_.own.peers.is_missing_founder(id, peer));
   });
   if (!all_known) return;
-  for (const OriginCoverage& own : run_.replica.coverage()) {
+  const std::vector<OriginCoverage> coverage = run_.replica.coverage();
+  for (std::size_t left = std::min(kOriginsPerPass, coverage.size()); left > 0; --left) {
+    const OriginCoverage& own = coverage[next_to_forget_++ % coverage.size()];
     std::uint64_t stable = own.contiguous;
     for (const auto& [id, peer] : run_.own.peers.in_run()) {
       stable = std::min(stable, peer.contiguous(own.origin));
@@ -156,7 +187,7 @@ bool Recovery::take(const RunState& state, PeerId donor, Instant now, RunOutbox&
   if (!run_.final_record && !state.final_record) {
     if (!replica.gains_by(state.image)) return false;  // the missing deltas came meanwhile
     const bool gives_in =
-        behind_since_ && now - *behind_since_ > kLongestMerging &&
+        behind_since_ && now - *behind_since_ > run_.own.timeouts().extended(kLongestMerging) &&
         std::pair(run_.examples(), run_.own.id) < std::pair(state.image.sums.examples(), donor);
     if (!gives_in && replica.loses_by(state.image)) {
       pause_ = {};  // soon another member may have more

@@ -20,6 +20,10 @@ class Recovery {
   /// Learns which deltas exist, and compares digests.
   void on_status(PeerId from, const Status& status, Instant now, RunOutbox& out);
   void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
+  /// Records an acknowledgement of this member's deltas, or a request for one.
+  void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
+  /// Sends the acknowledgement that the owner of `origin` has requested, if its deltas are here.
+  void send_requested_ack(OriginId origin, RunOutbox& out);
   /// Asks for the missing deltas that are due.
   void send_nacks(Instant now, RunOutbox& out);
   /// Forgets what no member needs any more. `keeps_deltas`: a member still reads an older state.
@@ -40,7 +44,8 @@ class Recovery {
   void forget_stable(Instant now);
 
   JoinedRun& run_;
-  bool has_mismatch_ = false;  ///< kDigestMismatch was reported
+  bool has_mismatch_ = false;       ///< kDigestMismatch was reported
+  std::size_t next_to_forget_ = 0;  ///< where forget_stable() continues among the origins
   bool needs_state_ = false;
   std::optional<Instant> behind_since_;  ///< repair does not help, and no state was taken since
   OriginId of_ = 0;                      ///< what is missing

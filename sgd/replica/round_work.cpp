@@ -13,30 +13,40 @@ constexpr double kFirstSpeed = 1e6;
 }  // namespace
 
 // Early rounds move the model far, so all nodes together add at most half of the updates so far.
-// Late rounds add at most the rest of the run.
+// Late rounds add at most the rest of the run. Where rounds do not wait for all, half of the
+// contributions may arrive after the others have finished the run (Rounds::is_time_over).
 RoundWork::Limit RoundWork::limit(Instant now) const {
-  const auto nodes = static_cast<double>(std::max<std::size_t>(1, supply_.trainers(now).size()));
+  const std::size_t trainers = std::max<std::size_t>(1, supply_.trainers(now).size());
+  const auto nodes = static_cast<double>(trainers);
   const auto rows = static_cast<double>(run_.info.trained_rows());
   const auto examples = static_cast<double>(run_.examples());
   const double unknown = is_numeric(run_.info.settings.loss) ? most_unknown_numbers(examples)
                                                              : std::max(2000.0, examples / 2);
   const double guard = std::min(rows / 2, unknown) / nodes;
   const double left = std::ceil(std::max(0.0, run_.most_updates() - examples) / nodes);
-  const double most = std::min(std::max(1.0, std::floor(guard)), left);
+  double most = std::min(std::max(1.0, std::floor(guard)), left);
   const Interval& interval = run_.info.settings.broadcast_interval;
   if (interval.in_updates) {
     const double amount = std::min(most, static_cast<double>(interval.amount));
     return {static_cast<std::uint64_t>(amount), true};
   }
+  if (trainers > 1) most = std::min(most, 2 * supply_.max_overshoot(trainers));
   const double seconds = std::chrono::duration<double>(run_.rounds->round_time()).count();
   const double in_time = 2 * (speed_ > 0 ? speed_ : kFirstSpeed) * seconds + 256;
   return {static_cast<std::uint64_t>(std::min(most, in_time)), most <= in_time};
 }
 
+// Further work on the same stale state would be added all at once when it is finally committed.
+bool RoundWork::may_begin() const {
+  const Rounds& rounds = *run_.rounds;
+  return rounds.border().is_open && rounds.contributed_round() <= rounds.border().round &&
+         !run_.has_uncommitted_work() && rounds.is_member();
+}
+
 void RoundWork::begin(RoundBoard& board, Instant now) {
+  if (!may_begin()) return;
   const Rounds& rounds = *run_.rounds;
   const std::uint64_t next = rounds.border().round + 1;
-  if (!rounds.border().is_open || !rounds.is_member() || next <= rounds.contributed_round()) return;
   Limit most = limit(now);
   if (most.rows == 0) return;  // all is done; the order to stop comes
   const double allowance = supply_.allowance(most.rows, now);
@@ -106,13 +116,14 @@ void RoundWork::set_wishes(Instant now) {
   });
   // Reproducible rounds wait for a member that still lays out its rows.
   const bool trains = run_.is_reproducible() ? run_.will_train() : run_.may_train();
-  run_.rounds->set_wishes({.trains = trains && !run_.own.leaving_since,
-                           .is_leaving = run_.own.leaving_since && !run_.own.is_training,
-                           .is_stopping = run_.stop.has_value(),
-                           .is_at_end = run_.is_at_reproducible_end(),
-                           .is_held = run_.is_reproducible() && run_.evaluator.is_busy(),
-                           .founders = std::max<std::size_t>(1, static_cast<std::size_t>(founders)),
-                           .ahead = run_.ranking(/*heard_since=*/now - kPatience).ahead()});
+  run_.rounds->set_wishes(
+      {.trains = trains && !run_.own.leaving_since,
+       .is_leaving = run_.own.leaving_since && !run_.own.is_training,
+       .is_stopping = run_.stop.has_value(),
+       .is_at_end = run_.is_at_reproducible_end(),
+       .is_held = run_.is_reproducible() && run_.evaluator.is_busy(),
+       .founders = std::max<std::size_t>(1, static_cast<std::size_t>(founders)),
+       .ahead = run_.ranking(/*heard_since=*/now - run_.own.timeouts().leader_timeout()).ahead()});
 }
 
 void RoundWork::on_tick(Instant now, RunOutbox& out) {

@@ -42,6 +42,8 @@ class RoundWork {
   /// Publishes this member's part of `round`.
   void contribute(OwnWork& own, std::uint64_t round, Instant now, RunOutbox& out);
 
+  /// Returns true if the workers get no rows until another border has come.
+  [[nodiscard]] bool awaits_border() const { return !shift_ && !may_begin(); }
   /// When the time of the workers' round is over. Instant::max() if they are in none.
   [[nodiscard]] Instant ends() const { return shift_ ? shift_->ends : Instant::max(); }
   /// The newest round that trained.
@@ -57,6 +59,7 @@ class RoundWork {
     bool is_bounded = false;  ///< that is all, however long the round takes
   };
   [[nodiscard]] Limit limit(Instant now) const;
+  [[nodiscard]] bool may_begin() const;
   void begin(RoundBoard& board, Instant now);
   void collect(RoundBoard& board, Instant now);
   void set_wishes(Instant now);

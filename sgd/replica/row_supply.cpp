@@ -18,16 +18,17 @@ constexpr double kSecondsAhead = 0.2;
 /// When others have finished their pieces, a member still finishes its own if that takes less than
 /// this time.
 constexpr double kMostSecondsLeft = 0.02;
-/// Members that were silent for longer do not delay others: in the middle of a run, and at its end,
-/// when surplus rows cannot be taken back.
-constexpr std::chrono::milliseconds kLongestUnheard{250};
-constexpr std::chrono::seconds kLongestUnheardAtEnd{5};
 /// How long the start of training waits for a private part that does not get ready.
 constexpr std::chrono::minutes kLongestWaitForPart{1};
 /// The most updates that are under way, unknown to other members. With more, the steps of all
 /// members together are too long.
 constexpr double kLeastUnderWay = 1'000;
 constexpr double kMostUnderWay = 0.125;  ///< of all updates so far; two epochs at most
+/// The share of a run's updates that all members together may have in flight. All of it can arrive
+/// after the others have reached the run's limit.
+constexpr double kMaxOvershoot = 0.04;
+/// Acknowledgements are requested this often per full window, so that they come before it closes.
+constexpr std::uint64_t kRequestsPerWindow = 4;
 
 }  // namespace
 
@@ -41,7 +42,6 @@ void RowSupply::start(Instant now) {
   waiting_blocks_ = 0;
   fed_rows_ = published_rows_ = 0;
   updates_before_ = run_.examples();
-  for (auto& [id, news] : news_) news.published_rows = 0;
   if (run_.info.settings.is_split) {
     split_.emplace(run_.info.segment_rows(), !run_.info.is_of_parts(), run_.info.settings.seed,
                    run_.own.options.name_key);
@@ -80,11 +80,10 @@ bool RowSupply::update_plan(Instant now) {
     // By rounds, a part that came late is not in the tally yet. All members must share out the same
     // blocks.
     const Replica& replica = run_.replica;
-    const bool is_late =
-        run_.rounds && replica.applied_through(replica.self()) < replica.last_seq();
     plan_.take_left_over(
         tally, [this](std::uint64_t epoch) { return share_of(epoch); },
-        is_late ? std::optional(replica.epoch_of(replica.self())) : std::nullopt);
+        run_.has_uncommitted_work() ? std::optional(replica.epoch_of(replica.self()))
+                                    : std::nullopt);
   }
   return false;
 }
@@ -102,7 +101,7 @@ std::set<std::uint64_t> RowSupply::holders(Instant now) const {
     const bool has_text =
         run_.own.peers.is_in_run(peer) && peer.status.text_id != 0 &&
         (peer.status.phase == Phase::kTraining || run_.own.peers.is_missing_founder(id, peer));
-    if (has_text || counts_as_trainer(id, peer, now)) keys.insert(peer.name_key);
+    if (has_text || run_.is_trainer(id, peer, now)) keys.insert(peer.name_key);
   }
   return keys;
 }
@@ -117,7 +116,7 @@ std::vector<PeerId> RowSupply::trainers(Instant now) const {
     }
   } else {
     for (const auto& [id, peer] : run_.own.peers) {
-      if (counts_as_trainer(id, peer, now)) ids.push_back(id);
+      if (run_.is_trainer(id, peer, now)) ids.push_back(id);
     }
   }
   if (const std::size_t most = run_.info.most_trainers(); ids.size() > most) {
@@ -183,7 +182,6 @@ void RowSupply::publish(OwnWork& own, Instant now, RunOutbox& out) {
   if (run_.rounds) {
     own.take(fresh);
   } else {
-    note_news(now);  // they were sent before what follows could be known
     own.collect(run_.replica.sums(), fresh);
   }
   if (fresh.empty()) return;
@@ -198,7 +196,10 @@ void RowSupply::publish(OwnWork& own, Instant now, RunOutbox& out) {
   run_.replica.publish(fresh, out.broadcasts);
   out.broadcast_to = run_.own.peers.where_in_run(
       [](const Peer& peer) { return peer.status.phase < Phase::kConfirmed; });
-  if (!run_.rounds) run_.check_overflow(now, out);
+  if (run_.rounds) return;
+  window_.add_published(rows);
+  request_acks(now, out);
+  run_.check_overflow(now, out);
 }
 
 // ── How many rows ──
@@ -217,37 +218,78 @@ std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
   return std::max(kLeastRowsAhead, static_cast<std::uint64_t>(most));
 }
 
+double RowSupply::max_overshoot(std::size_t trainers) const {
+  const double limit = run_.info.most_updates();
+  if (limit <= 0) return std::numeric_limits<double>::infinity();
+  return std::max<double>(BlockPlan::block_rows(run_.info.trained_rows()),
+                          kMaxOvershoot * limit / static_cast<double>(trainers));
+}
+
+// All members get equal shares, because only then the shares add up whatever each one knows of the
+// others' speeds. A fast member gets through its window more often.
+std::uint64_t RowSupply::max_rows_in_flight() const {
+  if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
+  const auto known = static_cast<double>(run_.examples());
+  const double of_all = std::min(2 * static_cast<double>(run_.info.trained_rows()),
+                                 is_numeric(run_.info.settings.loss)
+                                     ? most_unknown_numbers(known)
+                                     : std::max(kLeastUnderWay, kMostUnderWay * known));
+  const double share =
+      std::min(of_all / static_cast<double>(trainer_count_), max_overshoot(trainer_count_));
+  return std::max<std::uint64_t>(BlockPlan::block_rows(run_.info.trained_rows()),
+                                 static_cast<std::uint64_t>(share));
+}
+
+// Until all founders are there, everything counts as in flight, so that each of them takes part.
+std::uint64_t RowSupply::count_rows_in_flight(Instant now) {
+  const std::uint64_t unacknowledged = window_.update(now);
+  return awaits_founders(now) ? fed_rows_ : fed_rows_ - published_rows_ + unacknowledged;
+}
+
+void RowSupply::request_acks(Instant now, RunOutbox& out) {
+  window_.request_acks(max_rows_in_flight() / kRequestsPerWindow, is_held_back_, now, out);
+}
+
 Supply RowSupply::feed(RowQueue& queue, Instant now) {
-  note_news(now);
-  if (!is_trainer(now) || awaits_parts(now)) return Supply::kShort;
   const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
+  const auto has_room = [&] {
+    return count_rows_in_flight(now) + block_rows <= max_rows_in_flight();
+  };
+  // A member that waits calls this after every message, so this case must not look at all members.
+  if (is_held_back_ && queue.pushed() == queue.popped() && !has_room()) {
+    waiting_blocks_ = 0;
+    return Supply::kHeldBack;
+  }
+  is_held_back_ = false;
+  const std::vector<PeerId> ids = trainers(now);
+  trainer_count_ = ids.size();
+  if (std::ranges::count(ids, run_.own.id) == 0 || awaits_parts(now)) return Supply::kShort;
   const bool is_limited = std::isfinite(allowance(block_rows, now));
   if (update_plan(now)) withdraw(queue);
   const std::uint64_t most_ranges =
       std::min<std::uint64_t>(rows_ahead(queue, now) / block_rows, queue.capacity());
+  const std::uint64_t max_in_flight = max_rows_in_flight();
+  const std::uint64_t acknowledged = fed_rows_ - count_rows_in_flight(now);
+  const auto in_flight = [&] { return fed_rows_ - acknowledged; };
+  // Near the end, a member gets no more than its share of what is left. The look-ahead estimates
+  // the others' rows in flight from its own.
   const double lookahead_now = lookahead(now);
-  const auto known = static_cast<double>(run_.examples());
-  // Near the end, a member gets no more than its share of what is left. Surplus rows are taken
-  // back, and so are those of a member that turns out to be slow.
-  double most = run_.most_updates() - unheard_updates(lookahead_now, kLongestUnheardAtEnd, now);
-  if (lookahead_now > 1) {
-    const bool has_numbers = is_numeric(run_.info.settings.loss);
-    const double under_way =
-        std::min(2 * static_cast<double>(run_.info.trained_rows()),
-                 has_numbers ? most_unknown_numbers(known)
-                             : std::max(kLeastUnderWay, kMostUnderWay * known));
-    most = std::min(most, known + under_way - unheard_updates(lookahead_now, kLongestUnheard, now));
-  }
-  const auto expected = [&] {
-    return known + lookahead_now * static_cast<double>(fed_rows_ - published_rows_);
+  const auto updates_left = [&] {
+    const auto known = static_cast<double>(run_.examples() + fed_rows_ - published_rows_);
+    return run_.most_updates() - known - (lookahead_now - 1) * static_cast<double>(in_flight());
   };
+  // Surplus rows are taken back, and so are those of a member that turns out to be slow.
   const bool is_too_full = queue.pushed() - queue.popped() > 2 * most_ranges;
   const auto later_epoch = epoch_to_skip_to();
-  if (is_too_full || later_epoch || expected() >= most + lookahead_now * block_rows) {
+  if (is_too_full || later_epoch || in_flight() > max_in_flight ||
+      updates_left() <= -lookahead_now * block_rows) {
     withdraw(queue);
   }
   if (later_epoch) plan_.skip_to(*later_epoch);
-  while (expected() < most && queue.pushed() - queue.popped() < most_ranges) {
+  const auto must_wait = [&] {
+    return in_flight() + block_rows > max_in_flight || updates_left() <= 0;
+  };
+  while (!must_wait() && queue.pushed() - queue.popped() < most_ranges) {
     if (is_limited && allowance_ < block_rows) break;
     const auto range = next_block();
     if (!range) break;
@@ -255,9 +297,11 @@ Supply RowSupply::feed(RowQueue& queue, Instant now) {
     assert(is_pushed);
     allowance_ -= range->count;
     fed_rows_ += range->count;
+    assert(in_flight() <= max_in_flight);
   }
   waiting_blocks_ = queue.pushed() - queue.popped();
-  if (expected() >= most) return Supply::kHeldBack;
+  is_held_back_ = must_wait();
+  if (is_held_back_) return Supply::kHeldBack;
   return waiting_blocks_ >= most_ranges ? Supply::kFull : Supply::kShort;
 }
 
@@ -283,6 +327,7 @@ double RowSupply::allowance(std::uint64_t most, Instant now) {
 }
 
 std::vector<RowRange> RowSupply::take(std::uint64_t most, Instant now) {
+  assert(!run_.has_uncommitted_work());
   if (!is_trainer(now) || awaits_parts(now)) return {};
   update_plan(now);
   if (const auto later_epoch = epoch_to_skip_to()) plan_.skip_to(*later_epoch);
@@ -315,12 +360,15 @@ void RowSupply::put_back(const std::vector<RowRange>& rows) {
 
 // ── What the others do ──
 
-// A founder that has not come yet counts, too. Otherwise the creator of a short run would be
-// through before the others begin.
-bool RowSupply::counts_as_trainer(PeerId id, const Peer& peer, Instant now) const {
+bool RowSupply::awaits_founders(Instant now) {
+  if (has_all_founders_) return false;
   const Peers& peers = run_.own.peers;
-  if (peers.is_in_run(peer) && peer.status.phase == Phase::kTraining) return peer.status.has_train;
-  return run_.is_gathering(now) && peers.is_missing_founder(id, peer);
+  const auto is_missing = [&](const auto& entry) {
+    return peers.is_missing_founder(entry.first, entry.second);
+  };
+  has_all_founders_ = now - started_at_ > peers.timeouts().leader_timeout() ||
+                      std::ranges::none_of(peers, is_missing);
+  return !has_all_founders_;
 }
 
 // Private parts begin together. No member can stand in for another one, and the owner of a small
@@ -328,42 +376,16 @@ bool RowSupply::counts_as_trainer(PeerId id, const Peer& peer, Instant now) cons
 // rounds wait by themselves.
 bool RowSupply::awaits_parts(Instant now) {
   if (has_begun_ || !run_.is_sharded() || run_.is_reproducible()) return false;
-  const std::vector<PeerId> ids = trainers(now);
+  std::vector<PeerId> ids = trainers(now);
+  std::ranges::sort(ids);
   const auto is_on_its_way = [&](const auto& entry) {
     const Status& status = entry.second.status;
     return status.is_part && status.phase <= Phase::kTraining &&
-           (status.part_rows == 0 || std::ranges::count(ids, entry.first) == 0);
+           (status.part_rows == 0 || !std::ranges::binary_search(ids, entry.first));
   };
   has_begun_ = now - started_at_ >= kLongestWaitForPart ||
                std::ranges::none_of(run_.own.peers, is_on_its_way);
   return !has_begun_;
-}
-
-// Notes what this member had done when the latest message of each other member arrived.
-void RowSupply::note_news(Instant now) {
-  std::erase_if(news_, [&](const auto& entry) { return !run_.own.peers.contains(entry.first); });
-  for (const auto& [id, peer] : run_.own.peers) {
-    News& news = news_.try_emplace(id, News{.at = now}).first->second;
-    const std::uint64_t seq = run_.replica.contiguous(peer.status.origin);
-    const bool has_told = peer.status.number != news.status && seq >= peer.status.last_seq;
-    if (seq != news.seq || has_told) news = {peer.status.number, seq, published_rows_, now};
-  }
-}
-
-// Estimates the others' updates that have not arrived, from the look-ahead and this member's own
-// updates since their last news. On a machine with many more nodes than cores a node hears nothing
-// while it runs.
-double RowSupply::unheard_updates(double lookahead, std::chrono::nanoseconds longest,
-                                  Instant now) const {
-  double trainers = 0;
-  double published = 0;
-  for (const PeerId id : other_trainers(now)) {
-    const News& news = news_.at(id);
-    if (now - news.at > longest) continue;
-    ++trainers;
-    published += static_cast<double>(published_rows_ - news.published_rows);
-  }
-  return trainers > 0 ? (lookahead - 1) * published / trainers : 0.0;
 }
 
 // A member without a rate yet counts as the median of the rest. All count alike before any rate is

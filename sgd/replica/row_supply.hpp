@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -11,6 +10,7 @@
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/joined_run.hpp"
 #include "sgd/replica/rates.hpp"
+#include "sgd/replica/send_window.hpp"
 #include "sgd/replica/split_plan.hpp"
 
 namespace hogwild::sgd {
@@ -19,11 +19,18 @@ namespace hogwild::sgd {
 enum class Supply : std::uint8_t {
   kFull,
   kShort,     ///< by the rate limit, or nothing is trained
-  kHeldBack,  ///< until the next flush or news: much work is under way, or the run nearly over
+  kHeldBack,  ///< until the next flush or acknowledgement: the limit of rows in flight is reached
 };
 
 /// Chooses the rows for this member's workers, limits their number, and publishes what the workers
 /// have learned.
+///
+/// A row is *in flight* from the time when the workers get it until the other members are known to
+/// have its update. Rows in flight make the model stale, and may come on top of the run's limit.
+/// Invariants, whatever is late or lost, unless this member is cut off:
+/// * asynchronous: no rows are released while that would put more than max_rows_in_flight() in
+/// flight;
+/// * synchronous: no rows are released while a contribution of this member is uncommitted.
 /// Threads: network thread only.
 class RowSupply {
  public:
@@ -37,10 +44,16 @@ class RowSupply {
   /// Fills the workers' queue as far as the plan, the rate limit and the end of the run allow.
   Supply feed(RowQueue& queue, Instant now);
 
+  /// Asks other members to acknowledge this member's deltas, if feed() will soon need that.
+  void request_acks(Instant now, RunOutbox& out);
+  /// Returns the most rows that one of `trainers` members may have in flight near the end of the
+  /// run, so that late work exceeds the run's limit by less than 5 %. At least one block.
+  [[nodiscard]] double max_overshoot(std::size_t trainers) const;
+
   // ── By rounds ──
   /// Rows that the rate limit allows now, of `most` that are wanted; infinity without a limit.
   [[nodiscard]] double allowance(std::uint64_t most, Instant now);
-  /// The next rows, up to `most`.
+  /// Returns the next rows, up to `most`. REQUIRES: !JoinedRun::has_uncommitted_work().
   [[nodiscard]] std::vector<RowRange> take(std::uint64_t most, Instant now);
   /// Returns untrained rows of the last take(). They come again.
   void put_back(const std::vector<RowRange>& rows);
@@ -66,7 +79,9 @@ class RowSupply {
  private:
   bool update_plan(Instant now);
   [[nodiscard]] bool awaits_parts(Instant now);
-  void note_news(Instant now);
+  [[nodiscard]] bool awaits_founders(Instant now);
+  [[nodiscard]] std::uint64_t max_rows_in_flight() const;
+  [[nodiscard]] std::uint64_t count_rows_in_flight(Instant now);
   [[nodiscard]] std::set<std::uint64_t> holders(Instant now) const;
   [[nodiscard]] std::optional<RowRange> next_block();
   [[nodiscard]] std::uint64_t key_of(PeerId peer) const;
@@ -75,19 +90,8 @@ class RowSupply {
   [[nodiscard]] BlockPlan::Sharers sharers(Instant now) const;
   [[nodiscard]] BlockPlan::Share share_of(std::uint64_t epoch) const;
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to() const;
-  [[nodiscard]] bool counts_as_trainer(PeerId id, const Peer& peer, Instant now) const;
   [[nodiscard]] std::uint64_t rows_ahead(const RowQueue& queue, Instant now) const;
-  [[nodiscard]] double unheard_updates(double lookahead, std::chrono::nanoseconds longest,
-                                       Instant now) const;
   void withdraw(RowQueue& queue);
-
-  /// The latest progress of a member, and this member's own work until then.
-  struct News {
-    std::uint64_t status = 0;
-    std::uint64_t seq = 0;
-    std::uint64_t published_rows = 0;
-    Instant at{};
-  };
 
   JoinedRun& run_;
   BlockPlan plan_;
@@ -103,7 +107,10 @@ class RowSupply {
   std::uint64_t fed_rows_ = 0;        ///< released to the workers
   std::uint64_t published_rows_ = 0;  ///< of these, in published deltas
   std::uint64_t updates_before_ = 0;  ///< of the cluster, when this member began to train
-  std::map<PeerId, News> news_;
+  SendWindow window_{run_};
+  std::size_t trainer_count_ = 1;  ///< at the last feed() that could release rows
+  bool is_held_back_ = false;      ///< the result of the last feed()
+  bool has_all_founders_ = false;  ///< see awaits_founders()
 };
 
 }  // namespace hogwild::sgd

@@ -15,7 +15,8 @@ enum class MessageType : std::uint8_t {
   kStatus = 2,
   kNack = 3,
   kRound = 4,
-  kFounding = 5
+  kFounding = 5,
+  kAck = 6
 };
 
 /// Payload of a datagram at most: with counts, envelope, seal and IPv6 headers a packet has at most

@@ -166,6 +166,19 @@ BOOST_AUTO_TEST_CASE(the_ceiling_holds_where_more_would_arrive) {
   BOOST_TEST(sender.arrived_bytes() > 0.8 * 10 * 1e6);
 }
 
+BOOST_AUTO_TEST_CASE(control_messages_leave_half_of_the_rate_to_deltas) {
+  constexpr double kRate = 100e3;
+  SendRate rate(kRate, Instant());
+  double delta_bytes = 0;
+  for (Instant now{}; now < Instant(10s); now += 1ms) {
+    rate.sent_control(500, now);  // five times the rate
+    if (!rate.may_send(now, 0, 1)) continue;
+    rate.sent(1000);
+    delta_bytes += 1000;
+  }
+  BOOST_TEST(delta_bytes / 10 == kRate / 2, boost::test_tools::tolerance(0.05));
+}
+
 BOOST_AUTO_TEST_CASE(receipts_count_from_the_reset_on_and_wrap_around) {
   Arrivals arrivals;
   arrivals.heard({100, 90});

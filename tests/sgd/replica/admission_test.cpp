@@ -75,7 +75,7 @@ std::chrono::nanoseconds creation_beside(PeerId other, std::optional<Status> sta
 
 BOOST_AUTO_TEST_CASE(the_member_with_data_that_started_first_creates_the_run) {
   BOOST_CHECK(creation_beside(kLater, loaded()) == 0s);
-  BOOST_CHECK(creation_beside(kEarlier, loaded()) == kPatience);
+  BOOST_CHECK(creation_beside(kEarlier, loaded()) == kMinLeaderTimeout);
   Status without_data = loaded();
   without_data.has_train = false;
   BOOST_CHECK(creation_beside(kEarlier, without_data) == 0s);

@@ -125,7 +125,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_measures_a_row_only_if_the_nominee_does_not, Cl
   BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1min);
   own.data->has_test = true;
   monitor.copy_rows(0, {{.updates = 50}}, now, out);
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kPatience);
+  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kMinLeaderTimeout);
 }
 
 // It may be of an older state than that row.
@@ -162,8 +162,8 @@ BOOST_AUTO_TEST_CASE(the_finisher_uploads_and_the_next_member_only_if_no_links_a
                               [&] { cluster.ending.on_tick(false, cluster.now, cluster.out); });
   };
   BOOST_CHECK(upload_after(kSelf, false) == 0s);
-  BOOST_CHECK(upload_after(3, false) == kPatience);
-  BOOST_CHECK(upload_after(12, false) == 2 * kPatience);
+  BOOST_CHECK(upload_after(3, false) == kMinLeaderTimeout);
+  BOOST_CHECK(upload_after(12, false) == 2 * kMinLeaderTimeout);
   BOOST_CHECK(upload_after(3, true) == 1min);
   // Its empty links would end the upload of the finisher.
   BOOST_CHECK(upload_after(3, false, /*uploads=*/false) == 1min);
@@ -305,43 +305,41 @@ BOOST_FIXTURE_TEST_CASE(the_others_count_by_their_rates, Cluster) {
   BOOST_TEST(supply.lookahead(now) == 1 + 0.5 + 2);
 }
 
-// Steps from old news are too long together. So a member waits for news of the others, but not of
-// members that have fallen silent.
-BOOST_FIXTURE_TEST_CASE(little_is_under_way_that_the_others_do_not_know, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluster) {
   meet({3, 7, 12});
   supply.start(now);
   RowQueue queue(64);
-  // Trains on all that is released until no more is, and publishes it.
-  const auto train_all = [&](Instant at) {
+  // Trains on all rows that are released, publishes them, and returns their number.
+  const auto train_all = [&] {
     std::int64_t rows = 0;
-    while (supply.feed(queue, at) == Supply::kHeldBack && queue.pushed() > queue.popped()) {
+    while (supply.feed(queue, now) == Supply::kHeldBack && queue.pushed() > queue.popped()) {
       OwnWork work(run.info.layout());
       while (const auto range = queue.pop()) work.add_scalar(SumsLayout::kExamples, range->count);
       const std::int64_t more = work.unsent_scalar(SumsLayout::kExamples);
-      supply.publish(work, at, out);
+      supply.publish(work, now, out);
       run.replica.sums().add({SumsLayout::kExamples, -more});  // the limit stays as it was
       rows += more;
     }
-    return 3 * rows;  // as much as the others do meanwhile
+    return rows;
   };
-  const auto is_about = [](std::int64_t updates, std::int64_t expected) {
-    return expected <= updates && updates < expected + 3 * 128;  // to whole blocks
+  const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
+    return rows <= all / 4 && rows + BlockPlan::block_rows(run.info.trained_rows()) > all / 4;
   };
-  const auto say_all = [&] {
-    for (const PeerId id : {3, 7, 12}) say(id);
+  const auto acknowledge_all = [&] {
+    for (const PeerId id : {3, 7}) {
+      recovery.on_ack(id, {kRun, run.replica.self(), run.replica.last_seq()}, now, out);
+    }
   };
-  BOOST_TEST(is_about(train_all(now), 1'000));
-  BOOST_TEST(train_all(now + 100ms) == 0);
-  say_all();
-  BOOST_TEST(is_about(train_all(now + 100ms), 1'000));
-  BOOST_TEST(train_all(now + 200ms) == 0);
+  BOOST_TEST(is_quarter_of(train_all(), 1'000));
+  now += 1min;
+  for (const PeerId id : {3, 7, 12}) say(id);
+  BOOST_TEST(train_all() == 0);  // neither time nor other messages release rows
+  acknowledge_all();
+  BOOST_TEST(is_quarter_of(train_all(), 1'000));
   // Later, when steps are short, there may be more.
   train(30, 1, 12'000);
-  say_all();
-  BOOST_TEST(is_about(train_all(now + 200ms), 1'500));
-  BOOST_TEST(train_all(now + 400ms) == 0);
-  static_cast<void>(supply.feed(queue, now + 500ms));
-  BOOST_TEST(queue.pushed() > queue.popped());
+  acknowledge_all();
+  BOOST_TEST(is_quarter_of(train_all(), 1'500));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_rate_limit_releases_so_many_rows, Cluster) {

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "sgd/replica/timeouts.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(ranking)
@@ -24,7 +26,7 @@ std::chrono::nanoseconds wait_behind(std::uint64_t ahead, Instant work_before = 
     for (std::uint64_t i = 0; i < ahead; ++i) {
       ranking.add({.start_time = i}, i == 0 ? std::min(now, work_before) : Instant{});
     }
-    if (timer.take_turn(ranking, is_able, now)) return now - kDue;
+    if (timer.take_turn(ranking, is_able, kMinLeaderTimeout, now)) return now - kDue;
   }
 }
 
@@ -37,28 +39,29 @@ BOOST_AUTO_TEST_CASE(each_member_waits_for_each_one_before_it) {
 }
 
 BOOST_AUTO_TEST_CASE(only_work_of_members_before_this_one_delays_its_turn) {
-  BOOST_CHECK(wait_behind(1, kDue + 60s) == 60s + kPatience);
-  BOOST_CHECK(wait_behind(1, {}, kDue + 60s) == kPatience);
+  BOOST_CHECK(wait_behind(1, kDue + 60s) == 60s + kMinLeaderTimeout);
+  BOOST_CHECK(wait_behind(1, {}, kDue + 60s) == kMinLeaderTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(work_that_never_ends_is_not_waited_for_forever) {
-  BOOST_CHECK(wait_behind(1, Instant::max()) == kLongestTask + kPatience);
-  BOOST_CHECK(wait_behind(2, Instant::max()) == 2 * (kLongestTask + kPatience));
+  BOOST_CHECK(wait_behind(1, Instant::max()) == kLongestTask + kMinLeaderTimeout);
+  BOOST_CHECK(wait_behind(2, Instant::max()) == 2 * (kLongestTask + kMinLeaderTimeout));
 }
 
 BOOST_AUTO_TEST_CASE(a_member_that_is_not_able_waits_as_if_the_others_worked) {
   BOOST_CHECK(wait_behind(0, {}, {}, /*is_able=*/false) == 0s);
-  BOOST_CHECK(wait_behind(1, {}, {}, /*is_able=*/false) == kLongestTask + kPatience);
+  BOOST_CHECK(wait_behind(1, {}, {}, /*is_able=*/false) == kLongestTask + kMinLeaderTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(time_before_a_suspension_or_of_an_earlier_task_does_not_count) {
   Ranking ranking(kOwn);
   ranking.add({}, {});
   TaskTimer timer;
-  BOOST_TEST(!timer.take_turn(ranking, true, kDue - 60s));
-  for (Instant now = kDue; now < kDue + 2 * kPatience; now += 100ms) {
+  BOOST_TEST(!timer.take_turn(ranking, true, kMinLeaderTimeout, kDue - 60s));
+  for (Instant now = kDue; now < kDue + 2 * kMinLeaderTimeout; now += 100ms) {
     if (now == kDue + 1s) timer.restart(now);
-    BOOST_TEST(timer.take_turn(ranking, true, now) == (now >= kDue + 1s + kPatience));
+    BOOST_TEST(timer.take_turn(ranking, true, kMinLeaderTimeout, now) ==
+               (now >= kDue + 1s + kMinLeaderTimeout));
   }
 }
 
