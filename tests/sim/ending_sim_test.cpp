@@ -167,7 +167,9 @@ BOOST_AUTO_TEST_CASE(a_final_record_whose_state_died_with_its_maker_is_made_anew
 
 // Large packets to one member vanish: it is alive and never hears of the end.
 BOOST_AUTO_TEST_CASE(all_reports_name_a_member_that_was_not_reached) {
-  Started cluster({.seed = 5, .epochs = 20, .expect = 4});
+  // At this speed and width, every delta is large. With all deltas, the member could finish alone.
+  Started cluster(
+      {.seed = 5, .features = 20'000, .epochs = 80, .updates_per_second = 160'000, .expect = 4});
   cluster.run_for(1s);
   const std::size_t deaf = (*cluster.nominee() + 1) % 4;
   cluster.on_the_way = [deaf](std::size_t to, Bytes& message) {

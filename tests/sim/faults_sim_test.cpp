@@ -216,11 +216,12 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_train_on_and_their_work_coun
       if (cluster.run(node).is_training())
         rounds_done[node] = cluster.run(node).rounds()->contributed_round();
     }
-    cluster.run_for(3s);
-    for (const auto& [node, before] : rounds_done) {
-      BOOST_TEST(cluster.run(node).rounds()->contributed_round() > before + 2,
-                 "node " << node << " stands still" << cluster.describe());
-    }
+    // Heavy loss makes rounds last up to a second, and a late member sits out the next one.
+    require_within(cluster, 20s, [&] {
+      return std::ranges::all_of(rounds_done, [&](const auto& entry) {
+        return cluster.run(entry.first).rounds()->contributed_round() > entry.second + 2;
+      });
+    });
     BOOST_TEST_REQUIRE(!rounds_done.empty());
     const std::size_t first = rounds_done.begin()->first;
     cluster.request_stop(first);

@@ -7,7 +7,8 @@
 namespace hogwild::sim {
 namespace {
 
-constexpr double kFlushSeconds = std::chrono::duration<double>(kFlushInterval).count();
+/// The interval at which a short supply of rows is polled, as in the daemon.
+constexpr std::chrono::milliseconds kShortSupply{20};
 
 /// Of the data that nodes fetch from each other.
 std::byte data_byte(std::uint64_t offset) {
@@ -82,12 +83,13 @@ daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t inde
 
 }  // namespace
 
-SimNode::SimNode(const SimOptions& options, std::size_t index, bool must_meet_peer,
-                 std::mt19937_64& random, Instant now)
+SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t index,
+                 bool must_meet_peer, std::mt19937_64& random, Instant now)
     : core(core_options(options, index, must_meet_peer, random, now), now),
       speed(index < options.slow_nodes ? 0.25 : 1),
       row_counts(options.rows),
       options_(options),
+      dataset_(dataset),
       index_(index),
       random_(random) {}
 
@@ -109,6 +111,8 @@ sgd::LocalData SimNode::data(sgd::SurveyShare share) const {
   constants.test_fingerprint = 78;
   constants.metric.assign(options_.features, 1.0F);
   for (std::uint32_t j = 0; j < options_.features; ++j) constants.file_index.push_back(j);
+  if (dataset_ != nullptr) constants.metric = dataset_->metric();
+  if (options_.tested == 0) data.test_fingerprint = constants.test_fingerprint = 0;
   return data;
 }
 
@@ -142,70 +146,90 @@ void SimNode::store(const sgd::Arrival& piece, Instant now, NodeOutbox& out) {
   core.call_run(now, out, &sgd::Run::data_loaded, data());
 }
 
-void SimNode::stop_workers(Instant now, sgd::RunOutbox& out) {
-  core.run().workers_stopped(&workers_->own, now, out);
-  workers_.reset();
+// ── Training ──
+
+void SimNode::start_training(Instant now, const std::function<void()>& wake) {
+  require(!session_, "training started twice");
+  sgd::Run& run = core.run();
+  session_.emplace(*run.info(), run.replica()->sums(),
+                   dataset_ == nullptr ? nullptr : &dataset_->train(), random_, wake);
+  set_pace(now);
+  if (run.rounds() == nullptr) feed(now);
+  next_flush_ = now;
 }
 
-void SimNode::work(Instant now, NodeOutbox& out) {
-  if (!workers_) return;
-  if (options_.is_sync) {
-    core.call_run(now, out, &sgd::Run::work_round, workers_->own, workers_->board, true);
-    train_round();
-    core.call_run(now, out, &sgd::Run::work_round, workers_->own, workers_->board, true);
+void SimNode::stop_training() {
+  if (session_) session_->stop();
+}
+
+void SimNode::take_turn(Instant now, NodeOutbox& out) {
+  if (session_ && session_->has_left()) {
+    require(!session_->pace.has_overflowed, "training overflowed");
+    core.call_run(now, out, &sgd::Run::workers_stopped, &session_->own);
+    session_.reset();
+  }
+  core.on_tick(now, out);
+  if (session_) step_training(now, out);
+}
+
+Instant SimNode::next_deadline() const {
+  if (!session_ || core.run().rounds() != nullptr) return core.next_deadline();
+  return std::min({core.next_deadline(), next_flush_, next_feed_});
+}
+
+// Keep this in step with NodeTraining::step(), work_round() and flush(). It leaves out bursts,
+// asynchronous intervals in updates, and the wait for a full send buffer.
+void SimNode::step_training(Instant now, NodeOutbox& out) {
+  SimSession& session = *session_;
+  if (core.run().rounds() != nullptr) {
+    if (!session.board.is_running() && !core.run().round_work().awaits_border()) set_pace(now);
+    core.call_run(now, out, &sgd::Run::work_round, session.own, session.board, core.may_send(now));
     return;
   }
-  train();
-  core.with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    run.flush(workers_->own, now, wanted);
-    static_cast<void>(run.feed(workers_->queue, now));
+  const bool wants_rows = session.pace.wants_rows;
+  if (now >= next_flush_ || (is_held_back_ && wants_rows)) {
+    next_flush_ = now + flush_interval();
+    const bool publishes = core.may_send(now);
+    core.with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
+      if (publishes) run.flush(session.own, now, wanted);
+      feed(now);
+    });
+    set_pace(now);
+  } else if (now >= next_feed_ || is_held_back_ || wants_rows) {
+    feed(now);
+  }
+}
+
+Duration SimNode::flush_interval() const { return core.run().broadcast_interval(); }
+
+void SimNode::feed(Instant now) {
+  sgd::RowQueue& queue = session_->queue;
+  session_->pace.wants_rows = false;
+  const sgd::Supply supply = core.run().feed(queue, now);
+  is_held_back_ = supply == sgd::Supply::kHeldBack;
+  next_feed_ = supply == sgd::Supply::kShort ? now + kShortSupply : Instant::max();
+  const std::uint64_t half_empty = queue.popped() + (queue.pushed() - queue.popped()) / 2;
+  session_->pace.refill_at = supply == sgd::Supply::kFull ? half_empty : sgd::Pace::kNever;
+}
+
+void SimNode::set_pace(Instant now) {
+  if (dataset_ == nullptr) return;  // only a real learner reads these
+  session_->pace.lookahead = static_cast<float>(core.lookahead(now));
+  session_->pace.row_weight = static_cast<float>(core.run().row_weight(now));
+}
+
+std::optional<Duration> SimNode::step_worker() {
+  if (!session_) return std::nullopt;
+  return session_->step(speed * options_.updates_per_second, [this](sgd::RowRange rows) {
+    trained += rows.count;
+    for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
   });
 }
 
-void SimNode::train() {
-  allowance_ += speed * options_.updates_per_second * kFlushSeconds;
-  while (allowance_ > 0) {
-    const auto range = workers_->queue.pop();
-    if (!range) break;
-    learn(*range);
-  }
-  allowance_ = std::min(allowance_, 0.0);
-}
+// ── Invariants ──
 
-// The one worker of a node trains for as long as it has time, and parks when its part is done or
-// closed.
-void SimNode::train_round() {
-  const double rate = speed * options_.updates_per_second;
-  allowance_ = std::min(allowance_ + rate * kFlushSeconds, rate);
-  sgd::RoundBoard& board = workers_->board;
-  if (!board.is_running()) return;
-  if (!std::exchange(workers_->has_begun_round, true)) static_cast<void>(board.await(0));
-  while (allowance_ > 0) {
-    const auto range = board.next(0);
-    if (!range) {
-      allowance_ = 0;
-      workers_->has_begun_round = false;
-      return board.finish(0);
-    }
-    learn(*range);
-  }
-}
-
-void SimNode::learn(sgd::RowRange rows) {
-  allowance_ -= rows.count;
-  trained += rows.count;
-  for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
-  sgd::OwnWork& own = workers_->own;
-  own.add_scalar(sgd::SumsLayout::kExamples, rows.count);
-  own.add_scalar(sgd::SumsLayout::curvature(0), rows.count * 100);
-  for (std::uint32_t i = 0; i < rows.count / 4; ++i) {
-    const auto index = static_cast<std::uint32_t>(random_() % options_.features);
-    const auto stripe = index / sgd::OwnWork::kStripe;
-    const auto claim = own.try_claim(stripe);
-    own.unsent(stripe)[index - own.stripe_begin(stripe)] +=
-        static_cast<std::int32_t>(random_() % 41) - 20;
-    ++own.versions(stripe)[(index - own.stripe_begin(stripe)) / sgd::kBlock];
-  }
+void SimNode::require(bool holds, const char* otherwise) {
+  if (!holds && std::ranges::count(violations, otherwise) == 0) violations.emplace_back(otherwise);
 }
 
 bool SimNode::check_progress() {
@@ -220,6 +244,11 @@ bool SimNode::check_progress() {
   const bool is_replaced = before == sgd::Phase::kConfirmed && run.phase() == sgd::Phase::kStopped;
   require(run.phase() >= before || is_replaced, "the phase fell");
   if (run.rounds() == nullptr) return false;
+  // This bounds the work in flight: each member has at most one uncommitted contribution.
+  const sgd::Replica& replica = *run.replica();
+  const bool is_committed = replica.applied_through(replica.self()) >= replica.last_seq();
+  require(is_committed || !session_ || !session_->is_training(),
+          "trained while its previous contribution was uncommitted");
   // What repair brings after the stop may come too late for the end that the others have made.
   if (run.phase() == sgd::Phase::kTraining) {
     most_examples = std::max(most_examples, run.replica()->sums().examples());

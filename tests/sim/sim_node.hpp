@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <random>
@@ -9,15 +10,14 @@
 #include <vector>
 
 #include "daemon/node/node_core.hpp"
-#include "sgd/learn/own_work.hpp"
-#include "sgd/learn/round_board.hpp"
-#include "sgd/learn/row_queue.hpp"
+#include "tests/sim/sim_data.hpp"
+#include "tests/sim/sim_resources.hpp"
+#include "tests/sim/sim_session.hpp"
 
 namespace hogwild::sim {
 
 using daemon::Bytes;
 using daemon::Endpoint;
-using daemon::Instant;
 using daemon::NodeCore;
 using daemon::NodeOutbox;
 
@@ -32,7 +32,7 @@ struct SimOptions {
   std::uint64_t rows = 20'000;
   std::uint32_t features = 300;
   double epochs = 2;
-  double updates_per_second = 40'000;  ///< of each node
+  double updates_per_second = 40'000;  ///< of each node, while its worker has a core
   std::size_t slow_nodes = 0;          ///< of those started first, a quarter as fast
   std::uint32_t expect = 1;
   std::size_t retained_bytes = std::size_t{64} << 20U;
@@ -61,11 +61,13 @@ struct SimOptions {
   std::chrono::milliseconds transfer{0};          ///< how long an answer of 1 kB or more takes
   std::chrono::milliseconds upload{10};           ///< how long it takes
   std::size_t tested = 1000;                      ///< nodes from this one on have no test data
+  /// Nodes train and evaluate a real model on SimData. Not with shards, split text or numbers.
+  bool is_learning = false;
+  Limits limits{};
 };
 
 inline constexpr std::uint16_t kGossipPort = 7420;
 inline constexpr std::uint16_t kDataPort = 7422;
-inline constexpr std::chrono::milliseconds kFlushInterval{5};
 
 inline Endpoint endpoint_of(std::size_t node, std::uint16_t port = kGossipPort) {
   return Endpoint::v4(
@@ -73,13 +75,12 @@ inline Endpoint endpoint_of(std::size_t node, std::uint16_t port = kGossipPort) 
       port);
 }
 
-/// One simulated process: a production NodeCore, with stand-ins for its data and its workers.
-///
-/// The workers take rows from the production queue at a given rate, and add random integers to the
-/// production OwnWork.
+/// One simulated process: a production NodeCore, driven as the daemon drives it, with stand-ins for
+/// its data and its worker thread. SimCluster decides when its two threads run.
 class SimNode {
  public:
-  SimNode(const SimOptions& options, std::size_t index, bool must_meet_peer,
+  /// `dataset` is null without real learning. All references must outlive the node.
+  SimNode(const SimOptions& options, const SimData* dataset, std::size_t index, bool must_meet_peer,
           std::mt19937_64& random, Instant now);
 
   /// What it has loaded. With `share`, it has surveyed that share of split text.
@@ -88,10 +89,17 @@ class SimNode {
   void share_data(Instant now);
   /// Stores and checks a piece of fetched data. Loads the data after the last piece.
   void store(const sgd::Arrival& piece, Instant now, NodeOutbox& out);
-  void start_workers() { workers_.emplace(core.run().info()->layout()); }
-  void stop_workers(Instant now, sgd::RunOutbox& out);
-  /// Trains for one flush interval, publishes the work and releases more rows.
-  void work(Instant now, NodeOutbox& out);
+  /// Starts the worker. It calls `wake` when it needs a turn of the network thread.
+  void start_training(Instant now, const std::function<void()>& wake);
+  /// Tells the worker to leave. The run learns of it in the turn after the worker has left.
+  void stop_training();
+  /// Takes a turn of the network thread, as Node::take_turn() does.
+  void take_turn(Instant now, NodeOutbox& out);
+  /// Returns when the next turn is due if no input arrives.
+  [[nodiscard]] Instant next_deadline() const;
+  /// Runs one step of the worker thread; see Scheduler::Step.
+  [[nodiscard]] std::optional<Duration> step_worker();
+  [[nodiscard]] bool worker_has_work() const { return session_ && session_->has_work(); }
   /// Checks that phase, round and border never fall within a run. Returns true in a new round.
   bool check_progress();
 
@@ -112,14 +120,6 @@ class SimNode {
   std::vector<std::string> violations;
 
  private:
-  struct Workers {
-    explicit Workers(const sgd::SumsLayout& layout) : own(layout) {}
-
-    sgd::OwnWork own;
-    sgd::RowQueue queue{1024};
-    sgd::RoundBoard board{1, [] {}};
-    bool has_begun_round = false;
-  };
   struct Progress {
     sgd::RunId run = 0;
     sgd::Phase phase = sgd::Phase::kNoRun;
@@ -127,18 +127,23 @@ class SimNode {
     std::uint64_t border = 0;
   };
 
-  void train();
-  void train_round();
-  void learn(sgd::RowRange rows);
-  void require(bool holds, const char* otherwise) {
-    if (!holds) violations.emplace_back(otherwise);
-  }
+  // These mirror the functions of NodeTraining in daemon/node/node_training.cpp.
+  void step_training(Instant now, NodeOutbox& out);
+  void feed(Instant now);
+  void set_pace(Instant now);
+  [[nodiscard]] Duration flush_interval() const;
+
+  /// Records a violation, once, unless `holds`.
+  void require(bool holds, const char* otherwise);
 
   const SimOptions& options_;
+  const SimData* dataset_;
   std::size_t index_;
   std::mt19937_64& random_;
-  std::optional<Workers> workers_;
-  double allowance_ = 0;  ///< rows that the workers have time for
+  std::optional<SimSession> session_;
+  Instant next_flush_{};
+  Instant next_feed_ = Instant::max();  ///< set if the queue could not be filled
+  bool is_held_back_ = false;           ///< see Supply::kHeldBack
   Progress progress_;
 };
 

@@ -1,0 +1,262 @@
+// Clusters that lack CPU time, bandwidth or buffers. Overload may slow a run, but never breaks it:
+// all nodes end with one model that is as good as a single node's, after the wanted updates.
+//
+// HOGWILD_SIM_SEEDS=N runs N seeds, HOGWILD_SIM_SEED=S one alone, to replay a failure. From 100
+// seeds on, the largest clusters have 100 nodes. --log_level=message prints the figures of each
+// run.
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <functional>
+#include <iomanip>
+#include <random>
+#include <sstream>
+
+#include "tests/sim/sim_checks.hpp"
+#include "tests/support/seeds.hpp"
+
+namespace hogwild::sim {
+
+BOOST_AUTO_TEST_SUITE(overload)
+
+namespace {
+
+/// How much worse than a single node's model the last state of a cluster may be.
+constexpr double kMaxObjectiveRatio = 1.10;
+constexpr double kMaxTestLossRatio = 1.10;
+constexpr milliseconds kMaxRunTime = 120s;
+
+/// Returns the options of a run that learns at full speed, with the daemon's costs and buffers.
+SimOptions full_speed(std::uint32_t nodes) {
+  return {.delay = 50us,
+          .rows = 40'000,
+          .features = 16'384,
+          .epochs = 5,
+          .updates_per_second = 2e6,
+          .expect = nodes,
+          .loss_interval = 1s,
+          .is_learning = true,
+          .limits = {.cpu = CpuCosts::typical(),
+                     .gossip_buffer_datagrams = 360,
+                     .data_buffer_datagrams = 2'900}};
+}
+
+SimOptions on_two_cores(std::uint32_t nodes) {
+  SimOptions options = full_speed(nodes);
+  options.limits.cores = 2;
+  return options;
+}
+
+std::uint64_t wanted_updates(const SimOptions& options) {
+  return static_cast<std::uint64_t>(options.epochs * static_cast<double>(options.rows));
+}
+
+/// Returns the quality of the model that one node learns alone.
+const sgd::EvaluationReport& single_node_result() {
+  static const sgd::EvaluationReport result = [] {
+    Started cluster(full_speed(1));
+    require_equal_end(cluster, 10s);
+    return cluster.evaluate(0);
+  }();
+  return result;
+}
+
+/// Runs the cluster to its end, and checks everything that overload must not change.
+void check_run(SimCluster& cluster) {
+  const SimOptions& options = cluster.options();
+  const std::uint64_t wanted = wanted_updates(options);
+  const Instant start = cluster.now();
+  const bool has_ended = cluster.run_until([&] { return cluster.all_done(); }, kMaxRunTime);
+  const std::size_t first = cluster.up().front();
+  BOOST_TEST_REQUIRE(cluster.run(first).info() != nullptr, "no run began" << cluster.describe());
+
+  const std::uint64_t updates = cluster.examples(first);
+  const sgd::EvaluationReport result = cluster.evaluate(first);
+  const sgd::EvaluationReport& alone = single_node_result();
+  const SimCluster::Drops& drops = cluster.drops();
+  std::ostringstream figures;
+  figures << std::setprecision(3) << (options.is_sync ? "sync " : "async ") << cluster.size()
+          << ": " << std::chrono::duration<double>(cluster.now() - start).count() << " s, "
+          << cluster.run(first).info()->epochs_of(updates) << " epochs, objective "
+          << result.objective << " (alone " << alone.objective << "), test loss "
+          << result.test_loss << " (" << alone.test_loss << "), accuracy " << result.test_accuracy
+          << " (" << alone.test_accuracy << "), drops " << drops.link << " link, "
+          << drops.gossip_buffer << " gossip, " << drops.data_buffer << " data";
+  BOOST_TEST_MESSAGE(figures.str());
+
+  const std::uint64_t block_per_node = cluster.size() * sgd::BlockPlan::block_rows(options.rows);
+  BOOST_TEST(updates >= wanted);
+  BOOST_TEST(updates <= wanted + std::max(wanted / 20, block_per_node));
+  BOOST_TEST(result.objective <= kMaxObjectiveRatio * alone.objective);
+  BOOST_TEST(result.test_loss <= kMaxTestLossRatio * alone.test_loss);
+  BOOST_TEST(cluster.false_deaths() == 0U);
+
+  std::size_t idle_nodes = 0;
+  std::size_t unreached_live_nodes = 0;
+  for (const std::size_t node : cluster.up()) {
+    const auto misses_node = [&](std::size_t other) {
+      return std::ranges::count(cluster.run(other).unreached(), cluster.id_of(node)) > 0;
+    };
+    idle_nodes += cluster.trained(node) == 0;
+    unreached_live_nodes += cluster.find(misses_node).has_value();
+  }
+  BOOST_TEST(idle_nodes == 0U);
+  BOOST_TEST(unreached_live_nodes == 0U);
+  // Only a crash may lose work, so each node's updates are part of the result.
+  if (cluster.up().size() == cluster.size()) BOOST_TEST(updates == cluster.trained_by_all());
+
+  BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
+  has_ended ? require_equal_end(cluster, 0s) : check_invariants(cluster);
+}
+
+/// Runs `test` in both modes. Runs take long, so only every 50th seed of a series is used.
+void for_some_seeds(SimOptions options, const std::function<void(SimCluster&)>& test = check_run) {
+  const auto seeds = seeds_to_run(1);
+  for (std::size_t i = 0; i < seeds.size(); i += 50) {
+    options.seed = seeds[i];
+    BOOST_TEST_CONTEXT(options.expect << " nodes") { in_both_modes(options, test); }
+  }
+}
+
+/// Returns the size of the largest clusters: fewer nodes if only a few seeds are asked for, as
+/// under the sanitizers, and more from 100 seeds on.
+std::uint32_t max_nodes() {
+  if (!is_thorough()) return 24;
+  return seeds_to_run(1).size() >= 100 ? 100 : 48;
+}
+
+/// Crashes every other node, the leader among them, when a third of the updates is done.
+void kill_half(SimCluster& cluster) {
+  const std::uint64_t third = wanted_updates(cluster.options()) / 3;
+  require_within(cluster, kMaxRunTime, [&] { return cluster.examples(0) >= third; });
+  const std::size_t leader = cluster.coordinator().value_or(cluster.nominee().value_or(0));
+  for (std::size_t node = leader % 2; node < cluster.size(); node += 2) cluster.crash(node);
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(a_single_node_learns_the_data) {
+  BOOST_TEST(single_node_result().test_accuracy > 0.85);
+  for_some_seeds(full_speed(1));
+}
+
+BOOST_AUTO_TEST_CASE(a_few_nodes_share_two_cores) {
+  for (const std::uint32_t nodes : {2U, 8U}) for_some_seeds(on_two_cores(nodes));
+}
+
+BOOST_AUTO_TEST_CASE(many_nodes_share_two_cores) { for_some_seeds(on_two_cores(max_nodes())); }
+
+// Without test data, no earlier state can stand in for a last state that has diverged.
+BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core) {
+  SimOptions options = full_speed(std::min(48U, max_nodes()));
+  options.limits.cpu.receive = options.limits.cpu.send = 7us;
+  options.limits.cores = 1;
+  options.tested = 0;
+  for_some_seeds(options);
+}
+
+BOOST_AUTO_TEST_CASE(links_are_slow) {
+  SimOptions options = full_speed(12);
+  options.limits.link_bytes_per_second = 250e3;
+  options.limits.link_queue_bytes = 32'000;
+  for_some_seeds(options, [](SimCluster& cluster) {
+    check_run(cluster);
+    BOOST_TEST(cluster.drops().link > 0U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(receive_buffers_are_small) {
+  SimOptions options = on_two_cores(16);
+  options.limits.gossip_buffer_datagrams = 16;
+  options.limits.data_buffer_datagrams = 16;
+  for_some_seeds(options, [](SimCluster& cluster) {
+    check_run(cluster);
+    BOOST_TEST(cluster.drops().data_buffer > 0U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(latency_is_high) {
+  SimOptions options = full_speed(8);
+  options.delay = 100ms;
+  for_some_seeds(options);
+}
+
+BOOST_AUTO_TEST_CASE(a_fifth_of_the_datagrams_is_lost) {
+  SimOptions options = on_two_cores(16);
+  options.drop = 0.2;
+  options.reorder = 0.1;
+  for_some_seeds(options);
+}
+
+BOOST_AUTO_TEST_CASE(half_of_the_nodes_are_killed) {
+  for_some_seeds(on_two_cores(max_nodes() / 2), [](SimCluster& cluster) {
+    kill_half(cluster);
+    check_run(cluster);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards) {
+  const SimOptions options{.epochs = 100'000, .expect = 8};
+  in_both_modes(options, [](SimCluster& cluster) {
+    const auto deltas_in_a_second = [&] {
+      const std::uint64_t before = cluster.run(1).replica()->last_seq();
+      cluster.run_for(1s);
+      return cluster.run(1).replica()->last_seq() - before;
+    };
+    cluster.run_for(2s);
+    const std::uint64_t healthy = deltas_in_a_second();
+
+    cluster.options().limits = {.cpu = {.receive = 500us, .send = 500us}, .cores = 1};
+    cluster.run_for(10s);
+    BOOST_TEST(deltas_in_a_second() < healthy / 3);
+    BOOST_CHECK(cluster.run(1).timeouts().broadcast_interval(5ms) > 5ms);
+
+    cluster.options().limits = {};
+    cluster.run_for(10s);
+    BOOST_TEST(deltas_in_a_second() > healthy * 3 / 4);
+    BOOST_CHECK(cluster.run(1).timeouts().broadcast_interval(5ms) == 5ms);
+    BOOST_TEST(cluster.false_deaths() == 0U);
+    cluster.request_stop(0);
+    require_equal_end(cluster, 10s);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluster) {
+  const auto bytes_per_second = [](std::uint32_t nodes) {
+    Started cluster({.epochs = 100'000, .expect = nodes});
+    require_within(cluster, 10s, [&] { return cluster.examples(1) > 50'000; });
+    for (const std::size_t node : cluster.up()) cluster.node(node).speed = 0;  // no more deltas
+    cluster.run_for(2s);
+    const std::uint64_t before = cluster.core(1).traffic().sent_bytes_total;
+    cluster.run_for(4s);
+    return (cluster.core(1).traffic().sent_bytes_total - before) / 4;
+  };
+  BOOST_TEST(bytes_per_second(is_thorough() ? 100 : 40) < bytes_per_second(20) * 5 / 4);
+}
+
+BOOST_AUTO_TEST_CASE(any_mix_of_limits_gives_a_good_model) {
+  for (const std::uint64_t seed : seeds_to_run(3)) {
+    std::mt19937_64 random(seed);
+    const auto below = [&](std::uint32_t end) {
+      return static_cast<std::uint32_t>(random() % end);
+    };
+    SimOptions options = full_speed(2 + below(15));
+    options.seed = seed;
+    if (below(3) != 0) options.limits.cores = 1 + below(4);
+    if (below(3) == 0) options.limits.link_bytes_per_second = 250e3 * (1 + below(8));
+    if (below(3) == 0) options.limits.data_buffer_datagrams = 16U << below(4);
+    if (below(3) == 0) options.delay = milliseconds(1 + below(50));
+    if (below(3) == 0) options.drop = 0.05 * (1 + below(3));
+    if (below(2) == 0) options.tested = 0;
+    const bool kills = below(4) == 0;
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed << ", " << options.expect << " nodes") {
+      in_both_modes(options, [&](SimCluster& cluster) {
+        if (kills) kill_half(cluster);
+        check_run(cluster);
+      });
+    }
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sim

@@ -1,0 +1,94 @@
+#pragma once
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <cstdint>
+#include <random>
+#include <vector>
+
+#include "sgd/data/training_rows.hpp"
+#include "sgd/learn/evaluate.hpp"
+#include "sgd/replica/run_info.hpp"
+#include "sgd/replica/run_outbox.hpp"
+
+namespace hogwild::sim {
+
+/// A generated two-class data set that resembles short texts, for simulations with real learning.
+///
+/// The frequency of features follows Zipf's law. Odd features hint at the positive class and even
+/// features at the negative class, except for the most frequent ones, which are stop words. A third
+/// of the rows is positive. Stop words and unequal classes make the gradients of all rows alike, as
+/// in real text, so that too much work from a stale state overshoots.
+/// The rows depend only on the shape, so runs with different seeds are comparable.
+class SimData {
+ public:
+  static constexpr std::uint64_t kTestRows = 2'000;
+  static constexpr std::size_t kRowEntries = 16;
+  static constexpr float kValue = 0.25F;  ///< of each entry, so that a row has the norm 1
+
+  /// REQUIRES: features >= 2 * kRowEntries.
+  SimData(std::uint64_t rows, std::uint32_t features)
+      : train_(generate(rows, features, 1)), test_(generate(kTestRows, features, 2)) {
+    std::vector<double> mean_square(features);
+    for (const std::uint32_t feature : train_.sparse().feature()) {
+      mean_square[feature] += static_cast<double>(kValue * kValue) / static_cast<double>(rows);
+    }
+    metric_ = sgd::metric_of(mean_square, rows);
+  }
+
+  [[nodiscard]] const sgd::TrainingRows& train() const { return train_; }
+  /// Returns RunConstants::metric.
+  [[nodiscard]] const std::vector<float>& metric() const { return metric_; }
+
+  /// Returns the test loss, the test accuracy and the training objective of a state. The objective
+  /// takes a pass over the training rows, so it is computed only `with_objective`.
+  [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsImage& state, const sgd::Rule& rule,
+                                               bool with_objective) const {
+    const sgd::Weights weights = sgd::weights_of(state, rule);
+    const sgd::Evaluation test = sgd::evaluate(weights, test_, rule.loss, 1);
+    sgd::EvaluationReport report{.test_loss = test.mean_loss, .test_accuracy = test.accuracy()};
+    if (with_objective) {
+      const double loss = sgd::evaluate(weights, train_, rule.loss, 1).mean_loss;
+      report.objective = sgd::objective(weights, rule, loss);
+    }
+    return report;
+  }
+
+ private:
+  // Uses only integers, so that the data are equal on all platforms.
+  static sgd::TrainingRows generate(std::uint64_t count, std::uint32_t features,
+                                    std::uint64_t seed) {
+    constexpr std::uint64_t kWrongLabelOneIn = 50;
+    constexpr std::uint32_t kStopWords = 8;
+    assert(features >= 2 * kRowEntries);
+    std::mt19937_64 random(seed);
+    const auto octaves = static_cast<std::uint64_t>(std::bit_width(features - 1));
+    sgd::SparseRows rows(count, count * kRowEntries);
+    std::ranges::fill(rows.value(), kValue);
+    std::vector<float> signs;
+    for (std::uint64_t row = 0; row < count; ++row) {
+      rows.starts()[row + 1] = (row + 1) * kRowEntries;
+      const auto entries = rows.feature().subspan(row * kRowEntries, kRowEntries);
+      const bool is_positive = random() % 3 == 0;
+      for (std::size_t size = 0; size < kRowEntries;) {
+        const std::uint64_t end = std::min<std::uint64_t>(features, 2U << random() % octaves);
+        auto feature = static_cast<std::uint32_t>(random() % end);
+        const bool is_hint = feature >= kStopWords && random() % 2 == 0;
+        if (is_hint) feature = (feature & ~1U) | (is_positive ? 1U : 0U);
+        if (feature >= features || std::ranges::count(entries.first(size), feature) > 0) continue;
+        entries[size++] = feature;
+      }
+      std::ranges::sort(entries);
+      const bool is_wrong = random() % kWrongLabelOneIn == 0;
+      signs.push_back(is_positive != is_wrong ? 1.0F : -1.0F);
+    }
+    return {std::move(rows), std::move(signs), features};
+  }
+
+  sgd::TrainingRows train_;
+  sgd::TrainingRows test_;
+  std::vector<float> metric_;
+};
+
+}  // namespace hogwild::sim

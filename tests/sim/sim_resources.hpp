@@ -1,0 +1,220 @@
+// Simulated time, and the resources that nodes compete for: cores and links.
+//
+// Nothing here knows the protocol, and nothing draws random numbers. All limits are read at each
+// use, so a test may change them in the middle of a run.
+#pragma once
+
+#include <algorithm>
+#include <cassert>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace hogwild::sim {
+
+using Instant = std::chrono::steady_clock::time_point;
+using Duration = std::chrono::nanoseconds;
+
+/// The CPU time that a node's network thread needs for its work. The default is none.
+/// SimOptions::updates_per_second sets the cost of training.
+struct CpuCosts {
+  Duration receive{0};       ///< per datagram
+  Duration receive_byte{0};  ///< per byte of a datagram or stream: decoding and applying it
+  Duration send{0};          ///< per datagram
+  Duration send_byte{0};     ///< per byte of a datagram or stream
+  Duration stream{0};        ///< per TCP request or response, at each end
+  Duration turn{0};          ///< per turn of the event loop
+
+  /// Returns costs like those of the daemon on loopback: 5 to 15 µs to receive a datagram.
+  [[nodiscard]] static constexpr CpuCosts typical() {
+    using namespace std::chrono_literals;
+    return {.receive = 5us,
+            .receive_byte = 8ns,
+            .send = 5us,
+            .send_byte = 1ns,
+            .stream = 50us,
+            .turn = 5us};
+  }
+};
+
+/// Returns the time that `bytes` bytes take at `per_byte` each.
+[[nodiscard]] inline Duration time_for(std::size_t bytes, Duration per_byte) {
+  return per_byte * static_cast<Duration::rep>(bytes);
+}
+
+/// The resources of a simulated cluster. By default, all are unlimited.
+struct Limits {
+  CpuCosts cpu{};
+  /// The cores that all threads of all nodes share. Without a value, each thread has its own core.
+  std::optional<std::size_t> cores{};
+  /// How long a thread may keep a shared core while other threads wait.
+  Duration time_slice = std::chrono::milliseconds(3);
+  /// The capacity of each node's link, in each direction.
+  std::optional<double> link_bytes_per_second{};
+  /// The queue in front of a limited link. A datagram that does not fit is dropped.
+  std::size_t link_queue_bytes = 128U << 10U;
+  /// The receive buffers of a node's two sockets. The daemon asks for about 360 and 2,900
+  /// datagrams. Without privileges, Linux grants about 180 each.
+  std::optional<std::size_t> gossip_buffer_datagrams{};
+  std::optional<std::size_t> data_buffer_datagrams{};
+};
+
+/// The simulated clock and its pending events. Events with equal times run in the order in which
+/// they were scheduled.
+class EventQueue {
+ public:
+  [[nodiscard]] Instant now() const { return now_; }
+
+  void schedule(Duration delay, std::function<void()> action) {
+    assert(delay >= Duration::zero());
+    events_.push_back({now_ + delay, ++last_sequence_, std::move(action)});
+    std::ranges::push_heap(events_, IsLater{});
+  }
+
+  /// Runs the next event. If none is due by `end`, advances the clock to `end` and returns false.
+  bool run_next(Instant end) {
+    if (events_.empty() || events_.front().time > end) {
+      now_ = end;
+      return false;
+    }
+    std::ranges::pop_heap(events_, IsLater{});
+    const Event event = std::move(events_.back());
+    events_.pop_back();
+    now_ = event.time;
+    event.action();
+    return true;
+  }
+
+ private:
+  struct Event {
+    Instant time;
+    std::uint64_t sequence;
+    std::function<void()> action;
+  };
+  struct IsLater {
+    bool operator()(const Event& a, const Event& b) const {
+      return std::tie(a.time, a.sequence) > std::tie(b.time, b.sequence);
+    }
+  };
+
+  Instant now_{std::chrono::seconds(1000)};
+  std::uint64_t last_sequence_ = 0;
+  std::vector<Event> events_;  ///< a heap with the earliest event in front
+};
+
+/// Runs simulated threads on Limits::cores cores, round robin.
+///
+/// A thread keeps its core until it has no more work or its time slice is over. It is preempted
+/// only between two steps. A thread that wakes up has no priority: it waits behind all others.
+class Scheduler {
+ public:
+  using ThreadId = std::size_t;
+  /// Does a thread's next piece of work and returns the CPU time that it takes. Returns nothing if
+  /// there is no work; the thread then sleeps until wake().
+  using Step = std::function<std::optional<Duration>()>;
+
+  /// The time from wake() until a thread can run. It also makes time pass for a thread that wakes
+  /// itself with a timer that is already due.
+  static constexpr std::chrono::microseconds kWakeLatency{50};
+
+  /// `events` and `limits` must outlive the scheduler.
+  Scheduler(EventQueue& events, const Limits& limits) : events_(events), limits_(limits) {}
+
+  /// Adds a sleeping thread.
+  [[nodiscard]] ThreadId spawn(Step step) {
+    threads_.push_back({.step = std::move(step)});
+    return threads_.size() - 1;
+  }
+
+  /// Makes a sleeping thread runnable. Does nothing if the thread is awake.
+  void wake(ThreadId id) {
+    if (std::exchange(threads_[id].is_awake, true)) return;
+    events_.schedule(kWakeLatency, [this, id] {
+      runnable_.push_back(id);
+      dispatch();
+    });
+  }
+
+ private:
+  struct Thread {
+    Step step;
+    bool is_awake = false;  ///< it is waking up, waits for a core or has one
+    Instant slice_end{};
+  };
+
+  /// Gives the free cores to the threads that have waited longest.
+  void dispatch() {
+    while (!runnable_.empty() && (!limits_.cores || busy_cores_ < *limits_.cores)) {
+      const ThreadId id = runnable_.front();
+      runnable_.pop_front();
+      ++busy_cores_;
+      threads_[id].slice_end = events_.now() + limits_.time_slice;
+      run(id);
+    }
+  }
+
+  /// Runs the steps of a thread that has a core, until a step takes time or the thread sleeps.
+  void run(ThreadId id) {
+    while (const auto cost = threads_[id].step()) {
+      if (*cost == Duration::zero()) continue;
+      return events_.schedule(*cost, [this, id] { end_step(id); });
+    }
+    threads_[id].is_awake = false;
+    --busy_cores_;
+  }
+
+  void end_step(ThreadId id) {
+    if (events_.now() < threads_[id].slice_end) {
+      run(id);
+    } else {
+      --busy_cores_;
+      runnable_.push_back(id);
+    }
+    dispatch();
+  }
+
+  EventQueue& events_;
+  const Limits& limits_;
+  std::deque<Thread> threads_;
+  std::deque<ThreadId> runnable_;
+  std::size_t busy_cores_ = 0;
+};
+
+/// One direction of a node's link: a drop-tail queue in front of a wire with limited capacity.
+class Link {
+ public:
+  /// The Ethernet, IP and UDP headers of a datagram.
+  static constexpr std::size_t kHeaderBytes = 42;
+
+  /// Queues a datagram at `now`. Returns when its last byte has passed, or nothing if the queue is
+  /// full.
+  [[nodiscard]] std::optional<Instant> send_datagram(std::size_t bytes, Instant now,
+                                                     const Limits& limits) {
+    if (!limits.link_bytes_per_second) return now;
+    const double backlog_s = std::chrono::duration<double>(idle_at_ - now).count();
+    const double queued = std::max(0.0, backlog_s) * *limits.link_bytes_per_second;
+    if (queued + static_cast<double>(bytes) > static_cast<double>(limits.link_queue_bytes)) {
+      return std::nullopt;
+    }
+    return send_stream(bytes, now, limits);
+  }
+
+  /// Queues a TCP message at `now`, and returns when its last byte has passed. It is never dropped.
+  [[nodiscard]] Instant send_stream(std::size_t bytes, Instant now, const Limits& limits) {
+    if (!limits.link_bytes_per_second) return now;
+    const std::chrono::duration<double> serialization(static_cast<double>(bytes + kHeaderBytes) /
+                                                      *limits.link_bytes_per_second);
+    idle_at_ = std::max(idle_at_, now) + std::chrono::round<Duration>(serialization);
+    return idle_at_;
+  }
+
+ private:
+  Instant idle_at_{};
+};
+
+}  // namespace hogwild::sim

@@ -1,0 +1,131 @@
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <random>
+#include <utility>
+
+#include "sgd/learn/worker.hpp"
+#include "sgd/replica/run_info.hpp"
+#include "tests/sim/sim_resources.hpp"
+
+namespace hogwild::sim {
+
+/// The simulator's daemon::TrainingSession: one worker, and what it shares with the network thread.
+///
+/// step() follows sgd::Worker::run(), but returns where that would block or take time. With
+/// training rows, a production Worker learns from them. Without, the worker adds random integers
+/// to the sums, which is enough to test replication.
+class SimSession {
+ public:
+  /// `published`, `rows` and `random` must outlive the session. `rows` may be null. `wake` asks for
+  /// a turn of the network thread.
+  SimSession(const sgd::RunInfo& info, const sgd::PublishedSums& published,
+             const sgd::TrainingRows* rows, std::mt19937_64& random,
+             const std::function<void()>& wake)
+      : own(info.layout()),
+        pace{.wake = wake},
+        board(1, wake),
+        is_sync_(info.settings.is_by_rounds()),
+        random_(random) {
+    if (rows == nullptr) return;
+    rule_ = info.rule();
+    // The portable kernels give the same bits on every processor.
+    learner_.emplace(sgd::Workplace{*rows, rule_, published, own, queue, pace,
+                                    sgd::kPortableKernels, 1, is_sync_ ? &board : nullptr},
+                     0);
+  }
+
+  /// Trains on the rows that the previous step took, passes them to `on_trained`, and takes the
+  /// next rows. Returns how long those take, or nothing if the worker parks or leaves. A worker
+  /// with a rate of 0 hangs until it is stopped.
+  std::optional<Duration> step(double rows_per_second, const auto& on_trained) {
+    if (const auto rows = std::exchange(current_, std::nullopt)) {
+      learner_ ? learner_->train_rows(*rows) : add_random_work(rows->count);
+      on_trained(*rows);
+    }
+    if (has_left_ || (rows_per_second == 0 && !queue.is_stopped())) return std::nullopt;
+    current_ = is_sync_ ? take_from_board() : take_from_queue();
+    if (current_) {
+      return std::chrono::ceil<Duration>(
+          std::chrono::duration<double>(current_->count / rows_per_second));
+    }
+    has_left_ = queue.is_stopped();
+    if (has_left_) pace.wake();
+    return std::nullopt;
+  }
+
+  /// Tells the worker to merge its work and leave.
+  void stop() {
+    queue.stop();
+    board.stop();
+  }
+
+  /// Returns true if a parked worker has a reason to wake up.
+  [[nodiscard]] bool has_work() const {
+    if (queue.is_stopped()) return !has_left_;
+    return is_sync_ ? board.is_running() : queue.popped() != queue.pushed();
+  }
+  /// Returns true while the worker is busy with rows.
+  [[nodiscard]] bool is_training() const { return current_.has_value(); }
+  [[nodiscard]] bool has_left() const { return has_left_; }
+
+  sgd::OwnWork own;
+  sgd::RowQueue queue{1024};
+  sgd::Pace pace;
+  sgd::RoundBoard board;
+
+ private:
+  std::optional<sgd::RowRange> take_from_queue() {
+    const auto rows = queue.pop();
+    const bool was_parked = std::exchange(is_parked_, !rows);
+    if (was_parked != is_parked_ || (learner_ && learner_->is_window_full())) synchronize();
+    if (rows) {
+      pace.taken(queue.popped());
+    } else if (!was_parked) {
+      pace.ask_for_rows();
+    }
+    return rows;
+  }
+
+  std::optional<sgd::RowRange> take_from_board() {
+    if (is_parked_) {
+      if (!board.is_running() || !board.await(0)) return std::nullopt;
+      is_parked_ = false;
+      synchronize();
+    }
+    if (const auto rows = board.next(0)) return rows;
+    synchronize();
+    is_parked_ = true;
+    board.finish(0);
+    return std::nullopt;
+  }
+
+  void synchronize() {
+    if (learner_) learner_->synchronize();
+  }
+
+  void add_random_work(std::uint32_t rows) {
+    own.add_scalar(sgd::SumsLayout::kExamples, rows);
+    own.add_scalar(sgd::SumsLayout::curvature(0), rows * 100);
+    for (std::uint32_t i = 0; i < rows / 4; ++i) {
+      const auto index = static_cast<std::uint32_t>(random_() % own.layout().features());
+      const auto stripe = index / sgd::OwnWork::kStripe;
+      const auto claim = own.try_claim(stripe);
+      own.unsent(stripe)[index - own.stripe_begin(stripe)] +=
+          static_cast<std::int32_t>(random_() % 41) - 20;
+      ++own.versions(stripe)[(index - own.stripe_begin(stripe)) / sgd::kBlock];
+    }
+  }
+
+  bool is_sync_;
+  std::mt19937_64& random_;
+  sgd::Rule rule_;
+  std::optional<sgd::Worker> learner_;
+  std::optional<sgd::RowRange> current_;  ///< taken by the last step, trained by the next one
+  bool is_parked_ = true;
+  bool has_left_ = false;
+};
+
+}  // namespace hogwild::sim
