@@ -215,14 +215,6 @@ class LocalSwarm {
       }
       options_.on_finish = OnFinish::kServe;
     }
-    // Each node sends to all others. At the default of 5 ms, many nodes on few CPUs would do
-    // nothing else. 20,000 datagrams per second and CPU leave most of the time for training.
-    const auto most = nodes_.size() * nodes_.size() / (20 * std::max(1U, options_.learn.threads));
-    if (is_given("broadcast-interval") || options_.mode != NodeMode::kAsync || most <= 5) return;
-    options_.broadcast_interval = {.in_updates = false, .amount = most};
-    say(stdout,
-        "Many nodes for {}: each one sends its updates every {} ms (--broadcast-interval)\n",
-        plural(options_.learn.threads, "CPU"), most);
   }
 
   /// Threads of a node. If the CPUs do not divide evenly, the first nodes get one more.
@@ -364,6 +356,8 @@ class LocalSwarm {
     node.gossip.port = static_cast<std::uint16_t>(kDefaultGossipPort + 2 * index);
     node.http.port = static_cast<std::uint16_t>(kDefaultHttpPort + 2 * index);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].ports.gossip}};
+    // The first node is known to listen, but it shares the CPUs with all nodes that are starting.
+    node.join_warning_delay = seconds(30);
     node.on_start = [=](const NodeOptions& started) {
       const Ports ports{static_cast<unsigned>(index), started.gossip.port, started.http.port};
       static_cast<void>(!::write(pipe, &ports, sizeof ports));

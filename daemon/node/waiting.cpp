@@ -104,7 +104,10 @@ void Waiting::look() {
   const std::string waiting_for = text().value_or("");
   // How much is read changes all the time, and has lines of its own.
   const bool is_news = waiting_for != logged_ && !data_.is_loading();
-  if (!waiting_for.empty() && (is_news || now - logged_at_ >= kWaitLoggedAgain)) {
+  const bool may_still_answer = is_joining() && node_.core->refused_by().empty() &&
+                                now - begun_at_ < node_.options.join_warning_delay;
+  if (!waiting_for.empty() && !may_still_answer &&
+      (is_news || now - logged_at_ >= kWaitLoggedAgain)) {
     logged_ = waiting_for;
     logged_at_ = now;
     if (is_joining()) {

@@ -134,6 +134,8 @@ struct NodeOptions {
   std::optional<double> rate;  ///< updates per second
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
+  /// How long the seeds may be silent before the node warns that it cannot join.
+  std::chrono::seconds join_warning_delay{1};
   OnFinish on_finish = OnFinish::kExit;
   std::filesystem::path out;      ///< empty: ./hogwild-out/NAME
   std::filesystem::path model;    ///< empty: written only to `out`

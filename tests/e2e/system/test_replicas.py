@@ -1,0 +1,20 @@
+"""Many nodes at full speed on this machine: the short form of the table in bench/README.md."""
+
+import subprocess
+import sys
+
+import pytest
+
+from support import HOGWILD, REPOSITORY, clean_environment
+from support.wordnet import needs_wordnet
+
+
+@needs_wordnet
+@pytest.mark.timing
+@pytest.mark.parametrize("arguments", [["--nodes", "2,64"], ["--nodes", "32", "--kill-half"]], ids=["all", "half"])
+def test_overloaded_nodes_end_with_one_good_model(arguments):
+    # The accuracy varies by 0.2 points from run to run. A model that overload has spoiled loses 7 or more.
+    command = [sys.executable, REPOSITORY / "bench/replicas.py", "--tolerance", "1", *arguments]
+    environment = clean_environment(BINARY=str(HOGWILD))
+    ended = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600, check=False)
+    assert ended.returncode == 0, ended.stdout + ended.stderr
