@@ -30,6 +30,13 @@ constexpr double kMaxOvershoot = 0.04;
 /// Acknowledgements are requested this often per full window, so that they come before it closes.
 constexpr std::uint64_t kRequestsPerWindow = 4;
 
+/// Returns the size of the blocks that this member trains on. A private part has blocks of its own
+/// size, and one that joins late may be larger than all rows of the run.
+std::uint32_t own_block_rows(const JoinedRun& run) {
+  const bool has_part = run.is_sharded() && run.own.data && run.own.data->part;
+  return BlockPlan::block_rows(has_part ? run.own.data->part->rows : run.info.trained_rows());
+}
+
 }  // namespace
 
 RowSupply::RowSupply(JoinedRun& run)
@@ -163,7 +170,7 @@ BlockPlan::Share RowSupply::share_of(std::uint64_t epoch) const {
 
 std::optional<std::uint64_t> RowSupply::epoch_to_skip_to() const {
   if (run_.is_sharded() || split_ || run_.is_reproducible()) return std::nullopt;
-  const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
+  const std::uint32_t block_rows = own_block_rows(run_);
   return plan_.epoch_to_skip_to(kMostSecondsLeft * rate() / block_rows);
 }
 
@@ -209,8 +216,7 @@ std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
   if (run_.own.peers.empty()) return kMostRowsAhead;
   double rate = rate_.per_second();
   if (rate <= 0) {  // not known yet
-    const std::uint64_t waiting =
-        (queue.pushed() - queue.popped()) * BlockPlan::block_rows(run_.info.trained_rows());
+    const std::uint64_t waiting = (queue.pushed() - queue.popped()) * own_block_rows(run_);
     const double seconds = std::max(seconds_between(started_at_, now), kSecondsAhead / 20);
     rate = static_cast<double>(fed_rows_ - std::min(fed_rows_, waiting)) / seconds;
   }
@@ -221,7 +227,7 @@ std::uint64_t RowSupply::rows_ahead(const RowQueue& queue, Instant now) const {
 double RowSupply::max_overshoot(std::size_t trainers) const {
   const double limit = run_.info.most_updates();
   if (limit <= 0) return std::numeric_limits<double>::infinity();
-  return std::max<double>(BlockPlan::block_rows(run_.info.trained_rows()),
+  return std::max<double>(own_block_rows(run_),
                           kMaxOvershoot * limit / static_cast<double>(trainers));
 }
 
@@ -236,8 +242,7 @@ std::uint64_t RowSupply::max_rows_in_flight() const {
                                      : std::max(kLeastUnderWay, kMostUnderWay * known));
   const double share =
       std::min(of_all / static_cast<double>(trainer_count_), max_overshoot(trainer_count_));
-  return std::max<std::uint64_t>(BlockPlan::block_rows(run_.info.trained_rows()),
-                                 static_cast<std::uint64_t>(share));
+  return std::max<std::uint64_t>(own_block_rows(run_), static_cast<std::uint64_t>(share));
 }
 
 // Until all founders are there, everything counts as in flight, so that each of them takes part.
@@ -251,7 +256,7 @@ void RowSupply::request_acks(Instant now, RunOutbox& out) {
 }
 
 Supply RowSupply::feed(RowQueue& queue, Instant now) {
-  const std::uint32_t block_rows = BlockPlan::block_rows(run_.info.trained_rows());
+  const std::uint32_t block_rows = own_block_rows(run_);
   const auto has_room = [&] {
     return count_rows_in_flight(now) + block_rows <= max_rows_in_flight();
   };

@@ -342,6 +342,20 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
   BOOST_TEST(is_quarter_of(train_all(), 1'500));
 }
 
+BOOST_AUTO_TEST_CASE(the_window_of_a_private_part_holds_one_of_its_own_blocks) {
+  RunSettings settings;
+  settings.is_sharded = true;
+  Cluster cluster(settings);
+  cluster.own.data->part = std::make_shared<const PartSummary>(PartSummary{.rows = 1'000'000});
+  cluster.own.data->laid_out_for = kRun;
+  cluster.meet({3, 7, 12, 13, 14});
+  cluster.supply.start(cluster.now);
+  RowQueue queue(64);
+  BOOST_CHECK(cluster.supply.feed(queue, cluster.now) == Supply::kHeldBack);
+  BOOST_TEST(queue.pop().value().count == 256U);  // the run's own blocks have 64 rows
+  BOOST_CHECK(!queue.pop());
+}
+
 BOOST_FIXTURE_TEST_CASE(a_rate_limit_releases_so_many_rows, Cluster) {
   own.options.rate_limit = 1'000;
   supply.start(now);
