@@ -124,8 +124,9 @@ run_pytest_with_namespaces() {
   # shellcheck disable=SC2016 # the inner shell expands it
   loopback_up='PATH=$PATH:/usr/sbin:/sbin ip link set lo up'
   if [ "$(id -u)" -ne 0 ] && unshare --map-root-user --net --mount sh -c "$loopback_up" 2>/dev/null; then
+    # pytest would take /tmp/pytest-of-root, which may belong to the real root.
     unshare --map-root-user --net --mount sh -c "$loopback_up"' && exec "$@"' sh \
-      "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
+      "$venv/bin/python" -m pytest "--basetemp=$build/pytest-tmp" "--junitxml=$reports/pytest.xml" "$@"
   else
     run_pytest "$@"
   fi
