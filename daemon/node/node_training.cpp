@@ -75,10 +75,12 @@ void NodeTraining::step(Instant now) {
   } else if (now >= next_feed_ || is_held_back_ || wants_rows) {
     feed(now);
   }
-  is_waiting_ = is_held_back_ && !may_publish();
+  const bool has_no_rows = session_->queue.popped() == session_->queue.pushed();
+  const bool awaits_acks = has_no_rows && pending_updates() == 0;
+  is_waiting_ = is_held_back_ && (awaits_acks || !may_publish());
 }
 
-// Workers wait for the network if they get no rows while nothing may be published.
+// Workers wait for the network if they get no rows until their work is sent or acknowledged.
 void NodeTraining::note_waiting(Instant now) {
   const double seconds = std::chrono::duration<double>(now - stepped_at_).count();
   stepped_at_ = now;
