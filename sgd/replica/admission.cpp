@@ -14,7 +14,7 @@ using std::chrono::seconds;
 /// All parts of a member's first status arrive within this time.
 constexpr milliseconds kWholeStatus{200};
 /// How long a new run waits for the status of a live member.
-constexpr seconds kLongestSilence{10};
+constexpr seconds kMaxSilenceWait{10};
 /// How long requests for a private part may fail until the run begins without it.
 constexpr seconds kLongestPartFailure{60};
 
@@ -177,7 +177,7 @@ std::string contradiction_of_test(std::uint64_t fingerprint, const RunInfo& info
 
 bool Admission::is_awaited(const Peer& peer, Instant now) const {
   if (!peer.has_status) {
-    return now - peer.since < own_.timeouts().extended(kLongestSilence) &&
+    return now - peer.since < own_.timeouts().extended(kMaxSilenceWait) &&
            now - loaded_at_ < kLongestTask;
   }
   if (peer.status.phase >= Phase::kTraining) {

@@ -8,14 +8,14 @@ namespace {
 using std::chrono::seconds;
 
 /// How long the end waits for members to stop and to hold the same datagrams.
-constexpr seconds kLongestBarrier{10};
+constexpr seconds kMaxBarrierWait{10};
 /// How long a confirmed member waits for the others.
-constexpr seconds kLongestConfirmation{15};
+constexpr seconds kMaxConfirmationWait{15};
 /// The same for a member without a run. A short run may be over before that member has heard of it.
-constexpr seconds kLongestJoin{2};
+constexpr seconds kMaxJoinWait{2};
 /// How long a finished member waits for the links of the upload, and for others to know them.
-constexpr seconds kLongestUpload{60};
-constexpr seconds kLongestFarewell{3};
+constexpr seconds kMaxUploadWait{60};
+constexpr seconds kMaxFarewellWait{3};
 /// A resumed run does not end before this time, because others may have saved more of it.
 constexpr seconds kQuickReturn{10};
 
@@ -66,7 +66,7 @@ bool Ending::may_measure(Instant now) const {
   if (run_.resumed && run_.resumed->has_others && now < run_.resumed->at + kQuickReturn) {
     return false;
   }
-  if (now - run_.phase_since > run_.own.timeouts().extended(kLongestBarrier)) return true;
+  if (now - run_.phase_since > run_.own.timeouts().extended(kMaxBarrierWait)) return true;
   // A run that goes on from a checkpoint may be over before the rows to measure it with are read.
   if (run_.info.constants.test_fingerprint != 0 && !run_.may_measure()) return false;
   if (monitor_.best_state_source() != 0) return false;
@@ -168,7 +168,7 @@ void Ending::give_up_stateless_record(bool is_fetching, Instant now) {
     return stateless_since_.reset();
   }
   if (!stateless_since_) stateless_since_ = now;
-  if (now - *stateless_since_ < run_.own.timeouts().extended(kLongestConfirmation)) return;
+  if (now - *stateless_since_ < run_.own.timeouts().extended(kMaxConfirmationWait)) return;
   stateless_since_.reset();
   given_up_ = id;
   run_.final_record.reset();
@@ -187,7 +187,7 @@ void Ending::finish_if_confirmed(Instant now, RunOutbox& out) {
   for (const auto& [id, peer] : peers) {
     if (peer.has_status && !peers.is_in_run(peer)) {
       const bool is_about_to_join = peer.status.run == 0 && peer.status.is_loaded;
-      if (is_about_to_join && now - run_.phase_since < run_.own.timeouts().extended(kLongestJoin))
+      if (is_about_to_join && now - run_.phase_since < run_.own.timeouts().extended(kMaxJoinWait))
         return;
       continue;
     }
@@ -200,7 +200,7 @@ void Ending::finish_if_confirmed(Instant now, RunOutbox& out) {
     }
   }
   const bool is_too_long =
-      now - run_.phase_since > run_.own.timeouts().extended(kLongestConfirmation);
+      now - run_.phase_since > run_.own.timeouts().extended(kMaxConfirmationWait);
   if (!late.empty() && !others_are_done && !is_too_long) return;
   holders_ = in_run;
   if (!others_are_done || !others_reached_all) {
@@ -222,7 +222,7 @@ void Ending::upload_if_due(Instant now, RunOutbox& out) {
 bool Ending::may_exit(Instant now) const {
   if (run_.phase != Phase::kDone) return false;
   const auto since = now - run_.phase_since;
-  if (!run_.links) return !is_uploader_ && since > run_.own.timeouts().extended(kLongestUpload);
+  if (!run_.links) return !is_uploader_ && since > run_.own.timeouts().extended(kMaxUploadWait);
   // The member that has the links stays until the others know them. While a member still loads, one
   // stays, so that it does not train a model of its own.
   return std::ranges::none_of(run_.own.peers, [&](const auto& entry) {
@@ -231,7 +231,7 @@ bool Ending::may_exit(Instant now) const {
       return peer.has_status && !peer.status.is_loaded && since < kLongestTask;
     }
     return (peer.status.phase != Phase::kDone || !peer.status.knows_links) &&
-           since <= run_.own.timeouts().extended(kLongestUpload + kLongestFarewell);
+           since <= run_.own.timeouts().extended(kMaxUploadWait + kMaxFarewellWait);
   });
 }
 
