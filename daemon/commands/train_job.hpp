@@ -43,7 +43,7 @@ struct Trained {
   sgd::Weights weights{};
   std::optional<sgd::Evaluation> test{};  ///< of these weights
   sgd::LastLosses losses{};
-  /// Of the training rows. Only an estimate of its loss if no user or report sees it.
+  /// The evaluation on the training rows. If nothing shows it, it holds only an estimated loss.
   sgd::Evaluation fit{};
   double objective = 0;
   bool has_diverged = false;
