@@ -54,10 +54,10 @@ struct NodeBase {
   [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
   [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
-  /// Whether rounds stand still, because no coordinator reaches enough members.
-  [[nodiscard]] bool lacks_quorum() const {
+  /// Returns true if a synchronous run is stalled because it has no coordinator.
+  [[nodiscard]] bool lacks_coordinator() const {
     return run().rounds() != nullptr && run().phase() <= sgd::Phase::kStopped &&
-           run().rounds()->is_waiting(Clock::now());
+           run().rounds()->lacks_coordinator(Clock::now());
   }
 
   /// Begins to leave the cluster. The process then exits with `code`.

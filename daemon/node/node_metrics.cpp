@@ -57,7 +57,7 @@ void NodeBackend::add_rounds(http::Exposition& out) const {
   const sgd::Rounds* rounds = run.rounds();
   const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(rounds && rounds->is_coordinator() && !base_.lacks_quorum());
+      .sample(rounds && rounds->is_coordinator() && !base_.lacks_coordinator());
   out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
       .sample(rounds ? rounds->border().term : 0);
   out.counter("hogwild_elections_total", "Elections seen.").sample(counters.elections_total);

@@ -93,7 +93,7 @@ http::NodeState NodeBackend::state() const {
   if (base_.has_failed) return State::kFailed;
   if (node_.results_.is_reported()) return State::kFinished;
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
-  if (base_.lacks_quorum()) return State::kWaiting;
+  if (base_.lacks_coordinator()) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
   if (run.is_training()) return State::kTraining;
   if (node_.data_.is_loading() || node_.data_.is_fetching()) return State::kLoading;
@@ -119,7 +119,7 @@ http::TrainingInfo NodeBackend::training() const {
   if (run.rounds() != nullptr) training.round = run.rounds()->border().round;
   const auto rows = static_cast<double>(run.info()->trained_rows());
   const std::uint64_t examples = run.replica()->sums().examples();
-  const bool is_moving = run.phase() == sgd::Phase::kTraining && !base_.lacks_quorum();
+  const bool is_moving = run.phase() == sgd::Phase::kTraining && !base_.lacks_coordinator();
   training.updates_total = examples;
   training.epoch = static_cast<double>(examples) / rows;
   training.updates_per_second = is_moving ? run.cluster_rate() : 0.0;
@@ -175,7 +175,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   if (const auto* member = base_.members().find(run.nominee().bits)) {
     cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
   }
-  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !base_.lacks_quorum()) {
+  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !base_.lacks_coordinator()) {
     if (const auto* member = base_.members().find(rounds->coordinator().bits)) {
       cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
                              rounds->border().term, wall_time(rounds->coordinator_since()),
@@ -197,8 +197,8 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;
-  if (base_.lacks_quorum()) {
-    info.waiting = "no quorum";
+  if (base_.lacks_coordinator()) {
+    info.waiting = "coordinator";
   } else if (!rounds->border().is_open) {
     info.waiting = "members";
   }
@@ -303,11 +303,11 @@ http::MemberStatus NodeBackend::row_of(const membership::Member& member) const {
   }
   const sgd::Run& run = base_.run();
   const sgd::PeerId id(member.short_id());
-  if (run.rounds() != nullptr && run.rounds()->coordinator() == id && !base_.lacks_quorum()) {
+  if (run.rounds() != nullptr && run.rounds()->coordinator() == id && !base_.lacks_coordinator()) {
     row.roles.emplace_back("coordinator");
   }
   if (run.nominee() == id) row.roles.emplace_back("evaluator");
-  if (run.phase() != sgd::Phase::kTraining || base_.lacks_quorum()) return row;
+  if (run.phase() != sgd::Phase::kTraining || base_.lacks_coordinator()) return row;
   if (member.is_self) {
     row.updates_per_second = run.own_rate();
   } else if (const sgd::Status* said = run.peers().status_of(id)) {

@@ -44,7 +44,6 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   run.trains = options.mode != NodeMode::kIdle;
   run.uploads = run.trains && !options.upload.empty();
   run.rate_limit = options.rate.value_or(0);
-  run.needs_majority = options.quorum == Quorum::kMajority;
   return run;
 }
 

@@ -58,7 +58,7 @@ std::string Waiting::why_alone() const {
 std::optional<std::string> Waiting::text() const {
   const sgd::Run& run = node_.run();
   const NodeOptions& options = node_.options;
-  if (node_.lacks_quorum()) return "the members of the run";
+  if (node_.lacks_coordinator()) return "the members of the run";
   const auto has_train = [](const auto& peer) { return peer.second.status.has_train; };
   const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
   if (data_.is_fetching() && !others_have_data) return std::string(kNodeWithData);

@@ -39,8 +39,6 @@ inline constexpr std::array<std::string_view, 3> kWords<Pinning>{"auto", "on", "
 template <>
 inline constexpr std::array<std::string_view, 3> kWords<NodeMode>{"async", "sync", "idle"};
 template <>
-inline constexpr std::array<std::string_view, 2> kWords<Quorum>{"any", "majority"};
-template <>
 inline constexpr std::array<std::string_view, 2> kWords<OnFinish>{"exit", "serve"};
 template <>
 inline constexpr std::array<std::string_view, 2> kWords<LogFormat>{"text", "json"};

@@ -197,10 +197,6 @@ constexpr OptionSpec kTable[] = {
      "async: each node trains without waiting for the others. sync: all nodes train in rounds, "
      "from the same state. idle: the node takes part without training.",
      into<&Options::mode>()},
-    {"quorum", "WHICH", kNodes, "any", {},
-     "sync: what nodes do if fewer than half of the members are left. any: they continue. "
-     "majority: they wait, so that a split network cannot train two models.",
-     into<&Options::quorum>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "--train is the private part of this node. Its rows never leave the node, and other nodes "
      "do not train on them. --expect is the number of parts.",

@@ -109,7 +109,6 @@ struct StopOptions {
 };
 
 enum class NodeMode { kAsync, kSync, kIdle };
-enum class Quorum { kAny, kMajority };
 enum class OnFinish { kExit, kServe };
 
 struct NodeOptions {
@@ -125,7 +124,6 @@ struct NodeOptions {
   std::filesystem::path key_file;  ///< empty: nothing between nodes is sealed
   bool insecure = false;
   NodeMode mode = NodeMode::kAsync;
-  Quorum quorum = Quorum::kAny;
   sgd::Interval loss_interval;
   sgd::Interval broadcast_interval;
   bool shard = false;

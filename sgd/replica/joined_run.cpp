@@ -10,9 +10,8 @@ namespace {
 /// How long all deltas are kept for founders that have not joined yet.
 constexpr std::chrono::seconds kGathering{10};
 
-RoundOptions round_options(const RunOptions& options, const Interval& interval) {
-  RoundOptions rounds{.needs_majority = options.needs_majority,
-                      .waits_for_all = interval.in_updates};
+RoundOptions round_options(const Interval& interval) {
+  RoundOptions rounds{.waits_for_all = interval.in_updates};
   if (!interval.in_updates) rounds.round_time = std::chrono::milliseconds(interval.amount);
   return rounds;
 }
@@ -31,7 +30,7 @@ JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Ins
                       std::chrono::duration<double>(elapsed_s))) {
   if (!info.settings.is_by_rounds()) return;
   rounds =
-      std::make_unique<Rounds>(own.id, round_options(own.options, info.settings.broadcast_interval),
+      std::make_unique<Rounds>(own.id, round_options(info.settings.broadcast_interval),
                                replica, own.timeouts(), now);
 }
 

@@ -26,7 +26,6 @@ struct RunOptions {
   double rate_limit = 0;        ///< updates per second at most; 0 none
   std::size_t retained_bytes = std::size_t{64} << 20U;
   bool uploads = true;                    ///< false: it has nowhere to send the files of a run
-  bool needs_majority = false;            ///< by rounds: survivors without a majority wait
   std::uint64_t name_key = 0;             ///< of this member's name, see MemberView
   double donor_bytes_per_second = 0;      ///< of all that members get over streams; 0: no limit
   std::size_t piece_bytes = kPieceBytes;  ///< the largest piece of a transfer

@@ -90,8 +90,8 @@ $ node --max-time 60
 --max-time '60': expected a time with its unit, such as 5ms, 60s or 2m
 $ node --mode asinc
 --mode 'asinc': expected async or sync or idle
-$ node --quorum some
---quorum 'some': expected any or majority
+$ node --on-finish some
+--on-finish 'some': expected exit or serve
 $ status --format xml
 --format 'xml': expected text or json
 $ HOGWILD_JSON=maybe status

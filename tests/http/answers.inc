@@ -59,7 +59,7 @@ run       none yet
 2026-11-23T05:13:20.000Z state=starting alive=0 epoch=- updates=- updates_per_second=- train_loss=- test_loss=- test_accuracy=-
 
 === sync: /v1/status?format=json
-{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"lambdas":[0.0001,0.001],"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"no quorum"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false}}
+{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"lambdas":[0.0001,0.001],"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false}}
 
 === sync: /v1/status?format=text
 node.id                            1f
@@ -129,7 +129,7 @@ rounds.contributors                3
 rounds.round_seconds               0.02
 rounds.elections_total             5
 rounds.stragglers_total            6
-rounds.waiting                     no quorum
+rounds.waiting                     coordinator
 checkpoint.updates                 300000
 checkpoint.age_seconds             1.5
 checkpoint.bytes                   446136
@@ -230,7 +230,7 @@ node      a, training, up 13 s, http://h:2, hogwild 0.1.0
 waits     for rain
 cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, c evaluates
 leads     b, term 7, since 1970-01-01T00:00:00.000Z, won term 7
-rounds    3 contribute, 20.0 ms each, 6 stragglers, waits: no quorum
+rounds    3 contribute, 20.0 ms each, 6 stragglers, waits: coordinator
 run       hinge, lambda 0.0001 (best of 2), 200000 rows, 47236 features,
           seed 18446744073709551615
 progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M/s,

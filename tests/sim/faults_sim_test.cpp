@@ -177,8 +177,7 @@ BOOST_AUTO_TEST_CASE(every_seed_of_rounds_ends_with_equal_bits) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
     options.epochs = static_cast<double>(4 + faults.below(300));
-    options.rows = 5'000;
-    options.needs_majority = faults.below(4) == 0;
+    options.rows = faults.below(4) == 0 ? 2'000 : 5'000;
     if (faults.below(4) == 0) options.round_updates = 200 + faults.below(800);
     SimCluster cluster(options);
     faults.start(cluster, 2 + faults.below(5));
@@ -186,9 +185,7 @@ BOOST_AUTO_TEST_CASE(every_seed_of_rounds_ends_with_equal_bits) {
     if (faults.below(4) == 0) faults.restart_everybody(cluster);
     if (faults.below(3) == 0) faults.break_a_link(cluster);
     repair_by_hand(cluster);
-    if (!options.needs_majority) return require_equal_end(cluster, 240s, /*may_have_islands=*/true);
-    cluster.run_for(30s);  // it may wait forever for dead members, and that is right
-    check_invariants(cluster);
+    require_equal_end(cluster, 240s, /*may_have_islands=*/true);
   });
 }
 

@@ -73,7 +73,6 @@ daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t inde
                                       : sgd::Interval{false, 20};
     settings.seed = options.run_seed;
     core.run.given["broadcast-interval"] = settings.broadcast_interval.text();
-    core.run.needs_majority = options.needs_majority;
   }
   core.run.retained_bytes = options.retained_bytes;
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;

@@ -45,7 +45,6 @@ struct SimOptions {
   std::size_t bad_donors = 0;  ///< nodes before this one give wrong data
   bool is_sealed = false;      ///< all nodes have one cluster key
   bool is_sync = false;
-  bool needs_majority = false;      ///< sync: `--quorum majority`
   std::uint64_t round_updates = 0;  ///< sync: a round's length in updates; 0: 20 ms
   std::uint64_t run_seed = 0;       ///< `--seed`
   bool is_sharded = false;          ///< `rows` are those of each node's private part

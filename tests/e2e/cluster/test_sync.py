@@ -71,22 +71,8 @@ class Sync(SwarmTest):
         self.assert_same_result(nodes)
 
     def test_a_finished_node_does_not_wait_for_those_that_have_ended(self):
-        sync = [*DATA, "--mode", "sync", "--quorum", "majority", "--epochs", 1]
+        sync = [*DATA, "--mode", "sync", "--epochs", 1]
         nodes = self.start_together([*sync, "--on-finish", "serve"], sync, sync)
         self.assert_same_result(nodes[1:])
         time.sleep(2)  # longer than rounds wait for a member
         self.assertIsNone(nodes[0].await_finished()["node"]["waiting_for"])
-
-    def test_a_minority_says_that_it_waits(self):
-        nodes = self.start_sync(3, *ENDLESS, "--quorum", "majority")
-        self.await_round(nodes[2], 20)
-        for node in nodes[:2]:
-            node.signal(SIGKILL)
-        status = nodes[2].await_status(lambda s: s["rounds"]["waiting"], "waiting")
-        self.assertEqual(status["rounds"]["waiting"], "no quorum")
-        self.assertEqual(status["node"]["state"], "waiting")
-        self.assertIsNone(status["cluster"]["coordinator"])
-        self.assertEqual(status["training"]["updates_per_second"], 0)
-        self.assertIn("\nhogwild_coordinator 0\n", nodes[2].text("/metrics"))
-        nodes[2].signal(SIGTERM)
-        self.assertEqual(nodes[2].end(), 143)
