@@ -21,8 +21,7 @@ constexpr double kMostWaiting = 0.2;
 NodeTraining::NodeTraining(NodeBase& node, const NodePorts& ports)
     : node_(node), ports_(ports), wake_(node.context) {
   wake_.start([this] {
-    if (!session_ || session_->pool.has_running()) return;
-    if (!session_->is_in_bursts || session_->is_over()) workers_left();
+    if (session_ && !session_->pool.has_running()) workers_left();
   });
 }
 
@@ -36,14 +35,12 @@ void NodeTraining::start(const sgd::TrainingRows& rows) {
       run.rounds() != nullptr, [this] { wake_.raise(); });
   const Instant now = NodeBase::Clock::now();
   set_pace(now);
-  session_->is_in_bursts =
-      !session_->rounds && workers == 1 && learn.seed && !node_.options.rate && run.peers().empty();
   if (!session_->rounds) feed(now);
   next_flush_ = now;
   stepped_at_ = now;
   waiting_ratio_ = 0;
   is_waiting_ = false;
-  if (!session_->is_in_bursts) session_->pool.start();
+  session_->pool.start();
   node_.log.event(LogLevel::kMembership, "training_started",
                   {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
   if (const std::size_t most = run.info()->most_trainers(); most < run.info()->founders.size()) {
@@ -57,7 +54,6 @@ void NodeTraining::stop() {
   if (!session_ || session_->is_stopping) return;
   session_->is_stopping = true;
   session_->pool.stop();  // the last worker wakes this thread
-  if (session_->is_in_bursts) wake_.raise();
 }
 
 bool NodeTraining::may_publish() const {
@@ -67,7 +63,6 @@ bool NodeTraining::may_publish() const {
 void NodeTraining::step(Instant now) {
   if (!session_) return;
   if (session_->rounds) return work_round(now);
-  if (session_->is_in_bursts) return start_burst(now);
   note_waiting(now);
   const bool wants_rows = session_->pace.wants_rows.load(std::memory_order_relaxed);
   if (now >= next_flush_ || (is_held_back_ && wants_rows)) {
@@ -92,7 +87,7 @@ void NodeTraining::note_waiting(Instant now) {
 }
 
 Instant NodeTraining::next_deadline() const {
-  if (!session_ || session_->rounds || session_->is_in_bursts) return Instant::max();
+  if (!session_ || session_->rounds) return Instant::max();
   return std::min(next_flush_, next_feed_);
 }
 
@@ -124,28 +119,6 @@ void NodeTraining::work_round(Instant now) {
   if (!board.is_running() && !node_.run().round_work().awaits_border()) set_pace(now);
   node_.core->call_run(now, node_.outbox, &sgd::Run::work_round, session_->own, board,
                        may_publish());
-}
-
-// A burst is one filling of the queue. Publishing and evaluating happen only between bursts, so
-// the speed of the threads has no effect on the model. The first peer ends this for the session.
-void NodeTraining::start_burst(Instant now) {
-  if (session_->pool.has_running() || session_->is_over()) return;
-  session_->pool.join();
-  sgd::RowQueue& queue = session_->queue;
-  if (queue.popped() == queue.pushed()) {
-    queue.reopen();
-    feed(now);
-    node_.call_run(&sgd::Run::flush, session_->own);
-  }
-  node_.call_run(&sgd::Run::on_tick);  // begins the evaluation or the stop that is due
-  const sgd::Run& run = node_.run();
-  if (run.stop_order() || run.joined()->evaluator.is_busy()) return;
-  session_->is_in_bursts = run.peers().empty();
-  if (session_->is_in_bursts) {
-    if (queue.popped() == queue.pushed()) return;
-    queue.close();
-  }
-  session_->pool.start();
 }
 
 void NodeTraining::flush(Instant now) {

@@ -42,7 +42,6 @@ class NodeTraining {
   void feed(Instant now);
   void flush(Instant now);
   void work_round(Instant now);
-  void start_burst(Instant now);
   void set_pace(Instant now);
   void workers_left();
   void note_waiting(Instant now);

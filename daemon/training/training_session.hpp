@@ -26,16 +26,12 @@ class TrainingSession {
         pool({rows, rule, published, own, queue, pace, kernels, threads, rounds.get()}, wake,
              cpus_to_keep(pinning, threads)) {}
 
-  /// Whether workers that have left must not start again.
-  [[nodiscard]] bool is_over() const { return is_stopping || pace.has_overflowed.load(); }
-
   static constexpr std::size_t kQueueRanges = 1024;
 
   sgd::OwnWork own;
   sgd::RowQueue queue;
   sgd::Pace pace;
   std::unique_ptr<sgd::RoundBoard> rounds;  ///< of a synchronous run, in place of the queue
-  bool is_in_bursts = false;  ///< a single worker without peers, whose run must be repeatable
   bool is_stopping = false;
   WorkerPool pool;  ///< last, so that it ends first
 };

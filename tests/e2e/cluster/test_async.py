@@ -52,31 +52,10 @@ class Undisturbed(SwarmTest):
             self.assertGreaterEqual(page.count("<svg "), 2)
             self.assertIn(node.digest(), page)
 
-    def test_one_thread_with_a_seed_repeats_bit_for_bit_under_any_name(self):
-        for more in [], ["--epochs", 7, "--broadcast-interval", "200i"], ["--epochs", 3, "--split"]:
-            nodes = [
-                self.start(name, *DATA, "--threads", 1, "--loss-interval", "60s", "--seed", seed, *more)
-                for name, seed in [("a", 3), ("b", 3), ("c", 4)]
-            ]
-            for node in nodes:
-                node.assert_ends()
-            first, second, other = ((node.out / "model.bin").read_bytes() for node in nodes)
-            self.assertTrue(first == second != other, more)
-
     def test_a_time_limit_leaves_no_empty_model_and_an_unknown_error_is_not_zero(self):
         node = self.start("node-1", "--train", TRAIN, "--loss", "squared", "--max-time", "1ms", "--rate", 1000)
         node.assert_ends(0, "test_rmse=- ")
         self.assertGreater(node.report()["result"]["updates"], 0)
-
-    def test_a_repeatable_run_takes_in_a_peer(self):
-        first = self.start("node-1", *DATA, "--threads", 1, "--seed", 3, "--max-time", "60s")
-        first.await_own_updates()
-        second = self.start("node-2", *DATA, "--join", first.gossip)
-        second.await_own_updates()
-        before = first.status()["training"]["node_updates_total"]
-        first.await_status(lambda s: s["training"]["node_updates_total"] > before + 100_000, "more updates")
-        second.stop_run()
-        self.assert_same_result([first, second])
 
     def test_an_idle_member_trains_nothing_and_writes_nothing(self):
         trainer, idle = self.start_together([*DATA, "--epochs", 3], IDLE)
