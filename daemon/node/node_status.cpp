@@ -219,7 +219,7 @@ http::RunOverview NodeBackend::run_info() const {
   shown.seed = std::to_string(info.settings.seed);
   shown.rows_missing = run.joined()->rows_missing();
   if (const auto& resumed = run.joined()->resumed) {
-    shown.resumed_from = hex(resumed->from_run);
+    shown.resumed_from = shown.id;
     shown.resumed_updates = resumed->updates;
   }
   const Instant now = Node::Clock::now();

@@ -142,7 +142,7 @@ NodeReport report_on(const sgd::Run& run) {
       data.test_fingerprint == 0 ? std::nullopt : std::optional(sgd::hex(data.test_fingerprint)),
       std::ldexp(1.0, data.scale_exponent)};
   if (const auto& resumed = run.joined()->resumed) {
-    report.run->resumed_from = sgd::hex(resumed->from_run);
+    report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }
   // Reports may be uploaded: classes have their numbers there, and no names.

@@ -343,18 +343,16 @@ bool Admission::store_part(PeerId of, PartSummary part) {
 
 // ── Going on from a checkpoint ──
 
-// The id and the settings that the run of the checkpoint will have.
-RunInfo Admission::saved_run() const {
-  RunInfo info{.id = checkpoint_->info.id,
-               .settings = checkpoint_->info.settings,
-               .constants = {},
-               .founders = {}};
-  info.change_limits(given_limits(own_.data ? agreed_settings() : std::nullopt));
-  return info;
+// --expect is the only setting of a resumed run that may change, because a host may be gone.
+std::uint32_t Admission::expected_members() const {
+  const auto agreed = own_.data ? agreed_settings() : std::nullopt;
+  const SettingTexts& given = agreed ? agreed->given : own_.options.given;
+  if (!given.contains("expect")) return checkpoint_->info.settings.expect;
+  return (agreed ? agreed->settings : own_.options.settings).expect;
 }
 
 bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
-  if (!checkpoint_ || peer.status.run != saved_run().id) return false;
+  if (!checkpoint_ || peer.status.run != checkpoint_->info.id) return false;
   return std::ranges::any_of(checkpoint_->state.image.coverage, [&](const OriginCoverage& own) {
     return own.contiguous > peer.contiguous(own.origin);
   });
@@ -362,15 +360,14 @@ bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
 
 std::uint32_t Admission::members_awaited() const {
   if (!checkpoint_ || !checkpoint_->info.settings.is_sharded) return 0;
-  const RunInfo info = saved_run();
-  const bool is_over = checkpoint_->state.stop && info.id == checkpoint_->info.id;
-  if (is_over) return 0;
+  if (checkpoint_->state.stop) return 0;
   std::uint32_t present = 1;
   for (const auto& [id, peer] : own_.peers) {
     if (peer.status.phase >= Phase::kTraining) return 0;
     if (peer.status.is_loaded) ++present;
   }
-  return info.settings.expect - std::min(info.settings.expect, present);
+  const std::uint32_t expected = expected_members();
+  return expected - std::min(expected, present);
 }
 
 bool Admission::may_resume(Instant now) const {
@@ -383,13 +380,8 @@ bool Admission::may_resume(Instant now) const {
 }
 
 Snapshot Admission::take_checkpoint() {
-  const auto agreed = agreed_settings();
-  Snapshot checkpoint = std::move(*checkpoint_);
-  const RunId from_run = checkpoint.info.id;
-  checkpoint.info.change_limits(given_limits(agreed));
-  // An order to stop was given under the old limits.
-  if (checkpoint.info.id != from_run) checkpoint.state.stop.reset();
-  return checkpoint;
+  checkpoint_->info.settings.expect = expected_members();
+  return std::move(*checkpoint_);
 }
 
 }  // namespace hogwild::sgd

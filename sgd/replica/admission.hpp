@@ -77,7 +77,7 @@ class Admission {
   /// Whether this member should resume its checkpoint now. Its work and that of the others merge
   /// later.
   [[nodiscard]] bool may_resume(Instant now) const;
-  /// The checkpoint, with the limits that users gave since. REQUIRES: checkpoint().
+  /// Hands over the checkpoint, with the current value of --expect. REQUIRES: checkpoint().
   [[nodiscard]] Snapshot take_checkpoint();
 
   /// This member is in a run.
@@ -85,11 +85,8 @@ class Admission {
 
  private:
   [[nodiscard]] std::optional<UserSettings::Agreed> agreed_settings() const;
-  [[nodiscard]] const SettingTexts& given_limits(
-      const std::optional<UserSettings::Agreed>& agreed) const {
-    return agreed ? agreed->given : own_.options.given;
-  }
-  [[nodiscard]] RunInfo saved_run() const;
+  /// Returns the value of --expect for the run of the checkpoint. REQUIRES: checkpoint().
+  [[nodiscard]] std::uint32_t expected_members() const;
   /// Whether `peer` may have a run, or resume one.
   [[nodiscard]] bool is_awaited(const Peer& peer, Instant now) const;
   /// REQUIRES: `id` is this member or a live one.

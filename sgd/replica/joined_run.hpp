@@ -87,7 +87,6 @@ struct LocalMember {
 
 /// How a member continued from a checkpoint.
 struct Resumed {
-  RunId from_run = 0;
   std::uint64_t updates = 0;
   bool has_others = false;   ///< others may have saved more of the run
   bool was_stopped = false;  ///< so nothing is trained any more

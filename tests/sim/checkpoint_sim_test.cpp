@@ -64,7 +64,7 @@ BOOST_AUTO_TEST_CASE(a_run_that_is_over_when_it_goes_on_is_measured_all_the_same
     sgd::Snapshot saved = cluster.checkpoint(1);
     cluster.crash(0);
     cluster.crash(1);
-    saved.info.settings.epochs = 0.1;  // as --epochs 0.1 does
+    saved.info.settings.epochs = 0.1;
     const std::size_t begins = cluster.start({}, false, saved);
     const std::size_t measures = cluster.start({begins});
     require_equal_end(cluster, 60s);
@@ -95,7 +95,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_whose_owner_waits_for_more_members_is_resumed)
   require_within(cluster, 100ms, [&] { return cluster.run(keeps).is_training(); });
   const std::size_t empty = cluster.start({keeps});
   require_equal_end(cluster, 90s);
-  BOOST_TEST(cluster.run(empty).info()->line() == saved.info.id);
+  BOOST_TEST(cluster.run(empty).info()->id == saved.info.id);
 }
 
 // Nothing is added to it any more, and nobody is to blame.

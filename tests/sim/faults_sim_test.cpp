@@ -103,8 +103,8 @@ struct Faults {
     for (const std::size_t node : cluster.up()) cluster.crash(node);
     const auto newest = std::ranges::max_element(
         saved, {}, [](const sgd::Snapshot& one) { return one.state.image.sums.examples(); });
-    const sgd::RunId line = saved.empty() ? 0 : newest->info.line();
-    std::erase_if(saved, [&](const sgd::Snapshot& one) { return one.info.line() != line; });
+    const sgd::RunId run = saved.empty() ? 0 : newest->info.id;
+    std::erase_if(saved, [&](const sgd::Snapshot& one) { return one.info.id != run; });
     std::size_t first = 0;
     for (std::size_t i = 0; i < before.size(); ++i) {
       std::vector<std::size_t> seeds;

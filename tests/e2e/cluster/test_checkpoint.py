@@ -38,20 +38,22 @@ class Checkpoint(SwarmTest):
         rows = len(first.json("/v1/training/history")["points"])
         self.kill_nodes()
 
-        # Only one of them is given the data again. Rules to stop may change.
-        first = self.begin("a", *TRAINING, "--mode", mode, "--epochs", 6)
-        nodes = [first, self.begin("b", "--join", first.gossip, "--rate", 8000, "--epochs", 6)]
+        # Only one of them is given the data again. The settings come from the checkpoint.
+        first = self.begin("a", *TRAINING)
+        nodes = [first, self.begin("b", "--join", first.gossip, "--rate", 8000)]
         # The other one may have saved less, and take its state.
         resumer = wait_until(
             lambda: next((node for node in nodes if re.search(RESUMED, node.log)), None), "a node resumes"
         )
         from_run, new_run, updates, _ = resumer.await_log(RESUMED).groups()
-        self.assertEqual(from_run, run_id)
-        self.assertNotEqual(new_run, run_id)
+        self.assertEqual([from_run, new_run], [run_id, run_id])
         for node in nodes:
-            node.await_status(lambda s: s["run"] and s["run"]["id"] == new_run, "in the resumed run")
+            status = node.await_status(lambda s: s["training"]["node_updates_total"], "it trains again")
+            self.assertEqual([status["run"]["id"], status["cluster"]["mode"]], [run_id, mode])
         self.assertEqual(resumer.status()["run"]["resumed_from"], run_id)
-        self.assertGreaterEqual(self.assert_same_result(nodes)["result"]["updates"], max(saved, 6 * ROWS))
+        first.await_status(lambda s: s["training"]["updates_total"] > max(saved, 5 * ROWS), "five epochs are done")
+        first.stop_run()
+        self.assert_same_result(nodes)
         self.assertEqual(resumer.report()["run"]["resumed_updates"], int(updates))
         # Rows measured before the cut are still there, and time goes on where it was.
         table = [line.split(",") for line in (first.out / "val_stats.csv").read_text().splitlines()[1:]]
@@ -111,9 +113,11 @@ class Checkpoint(SwarmTest):
         node.signal(SIGTERM)
         node.assert_ends(143)
         left = node.report()["result"]
-        again = self.begin("node", *TRAINING, "--epochs", 2)
+        again = self.begin("node", *TRAINING)
+        again.await_training()
+        again.stop_run()
         again.assert_ends(0, f"event=run_resumed .* updates={left['updates']} digest={left['state_digest']}")
-        self.assertEqual([again.report()["result"]["stop_reason"], again.report()["settings"]["seed"]], ["epochs", "7"])
+        self.assertEqual([again.report()["settings"][name] for name in ("epochs", "seed")], [400, "7"])
 
     def test_a_result_that_could_not_be_written_is_written_by_the_next_start(self):
         (self.directory / "node/model.bin/obstacle").mkdir(parents=True)
@@ -135,11 +139,12 @@ class Checkpoint(SwarmTest):
         assert_refused(4, "belongs to cluster tests-", *SLOW, "--cluster", "other")
         assert_refused(
             4,
-            "--state has a checkpoint of another run: --lambda is 0.001 here and 1e-04 in the run",
+            "cannot resume the checkpoint in --state: --lambda is 0.001 here and 1e-04 in the run",
             *SLOW,
             "--lambda",
             "1e-3",
         )
+        assert_refused(4, "--epochs is 9 here and not set in the run; repeat the options", *SLOW, "--epochs", 9)
         assert_refused(
             4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", "--train", TEST
         )

@@ -126,11 +126,11 @@ class Local(SwarmTest):
 
     def test_a_run_goes_on_from_its_state(self):
         state = ["--state", self.directory / "state"]
-        first = self.begin("local", "async", "2", *ENDLESS, *state)
+        first = self.begin("local", "async", "2", "--rate", "20000", "--max-time", "5s", *state)
         first.await_text(ROW)
         first.process.send_signal(SIGINT)
         first.process.wait(60)
-        self.run_to_end("async", 2, *state, "--updates", 100_000)
+        self.run_to_end("async", 2, *state)
         self.assertTrue(
             any(json.loads(file.read_text())["run"]["resumed_from"] for file in self.directory.rglob("report.json"))
         )

@@ -178,7 +178,7 @@ BOOST_FIXTURE_TEST_CASE(a_run_is_not_wanted_before_it_trains_after_a_failure_or_
   BOOST_TEST(!wants(in_run(8, 0)));
 }
 
-BOOST_AUTO_TEST_CASE(a_checkpoint_is_kept_if_it_has_more_and_its_stop_unless_limits_changed) {
+BOOST_AUTO_TEST_CASE(a_checkpoint_is_kept_if_it_has_more_and_only_its_expect_changes) {
   Snapshot saved;
   saved.info.id = 7;
   saved.state.image.coverage = {{20, 5, {}}};
@@ -193,9 +193,12 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_kept_if_it_has_more_and_its_stop_unless_lim
                (has < 5));
   }
   BOOST_TEST(member.admission.take_checkpoint().state.stop.has_value());
-  Newcomer longer({.epochs = 9}, {{"epochs", "9"}});
-  longer.admission.offer(saved);
-  BOOST_TEST(!longer.admission.take_checkpoint().state.stop);
+  Newcomer other({.epochs = 9, .expect = 2}, {{"epochs", "9"}, {"expect", "2"}});
+  other.admission.offer(saved);
+  const Snapshot resumed = other.admission.take_checkpoint();
+  BOOST_TEST(resumed.info.id == saved.info.id);
+  BOOST_TEST(resumed.info.settings.expect == 2U);
+  BOOST_TEST(resumed.info.settings.epochs == saved.info.settings.epochs);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
