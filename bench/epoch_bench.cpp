@@ -34,7 +34,6 @@ int measure(const char* source, unsigned most_threads, unsigned epochs, unsigned
   sgd::RunInfo info;
   LearnOptions learn;
   learn.train = source;
-  learn.lambda = info.settings.lambda;
   learn.threads = most_threads;
   const auto data = load_training_data(learn, nullptr);
   if (!data) return fmt::print(stderr, "epoch_bench: {}\n", data.error().message.text), 3;

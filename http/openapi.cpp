@@ -87,7 +87,6 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"gossip", "HOST:PORT for other nodes."},
     {"keys", "Ids of its keys. It encrypts with the first one."},
     {"lambda", "With several values, the best one so far."},
-    {"lambdas", "All values of --lambda, in their order."},
     {"log_loss", "Null if the model has no probabilities."},
     {"mae", "Mean absolute error with numbers to predict, else null."},
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},

@@ -132,11 +132,8 @@ void add_cluster(Facts& summary, const ClusterInfo& cluster,
 }
 
 void add_training(Facts& summary, const RunOverview& run, const TrainingInfo& training) {
-  const std::size_t tried = run.lambdas ? run.lambdas->size() : 0;
-  summary.row("run", {word(run.loss),
-                      phrase(tried > 1 ? "lambda {} (best of {})" : "lambda {}", run.lambda, tried),
-                      phrase("{} rows", run.rows), phrase("{} features", run.features),
-                      phrase("seed {}", run.seed)});
+  summary.row("run", {word(run.loss), phrase("lambda {}", run.lambda), phrase("{} rows", run.rows),
+                      phrase("{} features", run.features), phrase("seed {}", run.seed)});
   summary.row("progress",
               {"epoch " + decimals(training.epoch, 2), fact("round {}", training.round),
                phrase("{} updates ({} here)", training.updates_total, training.node_updates_total),

@@ -267,7 +267,7 @@ class LocalSwarm {
     if (options_.log.level > 0) {
       for (const DataText& note : data->notes) say(stdout, "{}\n", note.text);
     }
-    const std::uint64_t columns = learn.lambda.size() * data->train.labels.column_count();
+    const std::uint64_t columns = data->train.labels.column_count();
     const std::uint64_t features = data->train.rows.feature_count();
     auto written = write_all(recipe_file, data->recipe);
     if (written && (learn.held_out_share() || !sgd::is_cache_file(learn.train))) {

@@ -85,7 +85,6 @@ Step load_data(TrainJob& job) {
   auto initial = load_initial_model(learn);
   if (!initial) return std::unexpected(initial.error());
   job.initial = std::move(*initial);
-  learn.lambda.resize(1);  // several are tried one by one, each in a state of its own
   NodeOptions completed = job.options;
   completed.learn = learn;
   const auto run =
@@ -160,7 +159,7 @@ Step search_lambda(TrainJob& job) {
         kFailed,
         job.learn.train + ": no lambda gave a finite loss: values of the rows are too large");
   }
-  job.info.settings.lambda = {best->lambda};
+  job.info.settings.lambda = best->lambda;
   job.search = search_json(results, best, plan.folds);
   return {};
 }

@@ -114,8 +114,7 @@ void print_result(const TrainJob& job, const Trained& trained, const TrainResult
     say(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
         fit.regression ? "the error" : "the accuracy");
   }
-  const std::string search =
-      job.search.is_null() ? fmt::format("--cv 5 {}", sgd::kStrengthsToSearch) : std::string();
+  const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
   const std::string advice = sgd::advice_of(losses, result.measures, search);
   if (!advice.empty() && !diverged) say(stdout, "{}\n", advice);
   const auto& labels = job.data.train->labels.labels;
@@ -135,7 +134,7 @@ boost::json::object report_of(const TrainJob& job, const Trained& trained,
       {"train", learn.train},
       {"test", learn.test},
       {"loss", sgd::to_string(learn.loss)},
-      {"lambda", job.info.settings.lambda.front()},
+      {"lambda", job.info.settings.lambda},
       {"l1", learn.l1},
       {"class_weight", learn.class_weight.text()},
       {"init", learn.init.string()},

@@ -165,9 +165,9 @@ http::ReportStatus NodeBackend::report() const {
 std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
   const sgd::Run& run = base_.run();
   if (run.info() != nullptr && base_.rule) {
-    return [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
-            rule = base_.rule, sigmoids = sigmoids_of(run)] {
-      return linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
+    return [image = run.model_image(), info = *run.info(), rule = base_.rule,
+            sigmoids = sigmoids_of(run)] {
+      return linear_model(sgd::weights_of(image, *rule), info, sigmoids);
     };
   }
   if (node_.data_.initial() == nullptr) return nullptr;
@@ -210,8 +210,7 @@ std::string NodeBackend::model_tag() const {
   const bool is_kept = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->kept_row;
   // Sigmoids are fitted to a state when it turns out to be the last one.
   return hex(is_kept ? run.final_record()->kept_digest : run.replica()->digest()) +
-         (sigmoids_of(run).empty() ? "" : "-p") +
-         (run.candidate() == 0 ? "" : "-" + std::to_string(run.candidate()));
+         (sigmoids_of(run).empty() ? "" : "-p");
 }
 
 struct NodeBackend::ReadyModel {

@@ -244,7 +244,7 @@ void Node::log_point() {
                    {"test_loss", point.test_loss},
                    {is_numeric ? "test_rmse" : "test_accuracy",
                     is_numeric ? point.test_rmse : point.test_accuracy},
-                   {"lambda", base_.run().info()->settings.lambda[point.candidate]},
+                   {"lambda", base_.run().info()->settings.lambda},
                    {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
 }
 

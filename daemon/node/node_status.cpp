@@ -212,8 +212,7 @@ http::RunOverview NodeBackend::run_info() const {
   http::RunOverview shown;
   shown.id = hex(info.id);
   shown.loss = std::string(sgd::to_string(info.settings.loss));
-  shown.lambda = info.settings.lambda[run.candidate()];
-  shown.lambdas = info.settings.lambda;
+  shown.lambda = info.settings.lambda;
   shown.features = info.constants.metric.size();
   shown.rows = info.constants.rows;
   shown.seed = std::to_string(info.settings.seed);
@@ -391,7 +390,7 @@ http::ModelSummary NodeBackend::model_summary() const {
   summary.updates = replica.sums().examples();
   summary.features = run.info()->constants.metric.size();
   if (run.info()->layout().sum_count() > kMostSummed) return summary;
-  const sgd::Weights weights = sgd::weights_of(run.model_image(), *base_.rule, run.candidate());
+  const sgd::Weights weights = sgd::weights_of(run.model_image(), *base_.rule);
   const sgd::RunConstants& constants = run.info()->constants;
   double square = 0;
   std::uint64_t nonzero = 0;

@@ -216,7 +216,6 @@ LearnOptions RunData::learn_of(const sgd::RunInfo& info) const {
   LearnOptions learn = node_.options.learn;
   if (learn.test.empty()) learn.test = info.settings.test_source;
   learn.shape = info.settings.shape;
-  learn.lambda = info.settings.lambda;
   learn.recipe_text = info.recipe;
   return learn;
 }

@@ -13,7 +13,7 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   sgd::RunSettings& settings = run.settings;
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
   settings.loss = learn.loss;
-  settings.lambda = learn.lambda;
+  settings.lambda = learn.lambda.front();
   settings.l1 = learn.l1;
   settings.class_weight = learn.class_weight;
   settings.shape = learn.shape;

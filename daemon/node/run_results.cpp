@@ -123,11 +123,9 @@ void RunResults::export_model() {
   }
   is_exporting_ = true;
   node_.in_background(
-      [image = run.model_image(), candidate = run.candidate(), info = *run.info(),
-       history = run.history(), rule = node_.rule, sigmoids = run.final_record()->result.sigmoids,
-       options = node_.options] {
-        const sgd::LinearModel model =
-            linear_model(sgd::weights_of(image, *rule, candidate), info, sigmoids);
+      [image = run.model_image(), info = *run.info(), history = run.history(), rule = node_.rule,
+       sigmoids = run.final_record()->result.sigmoids, options = node_.options] {
+        const sgd::LinearModel model = linear_model(sgd::weights_of(image, *rule), info, sigmoids);
         const sgd::FeatureNotes notes = feature_notes(model, info);
         const auto errors = write_result_files(options, model, notes, history);
         return std::tuple(errors, model.nonzero_weights(), sgd::main_effects(model, notes));
@@ -303,14 +301,6 @@ void RunResults::print_result() {
     node_.log.warning("diverged", {{"reason", sgd::kDivergedAdvice}});
   } else if (const auto advice = advice_for(*run.info(), record)) {
     node_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
-  }
-  for (std::size_t i = 0; i < record.result.candidates.size(); ++i) {
-    node_.log.event(LogLevel::kMinimal, "candidate",
-                    {{"lambda", run.info()->settings.lambda[i]},
-                     {"test_loss", record.result.candidates[i].test_loss},
-                     {judged_by, is_numeric ? record.result.candidates[i].test_rmse
-                                            : record.result.candidates[i].test_accuracy},
-                     {"best", i == record.result.candidate}});
   }
   if (measures.is_numeric()) {
     node_.log.event(LogLevel::kMinimal, "result_measures",

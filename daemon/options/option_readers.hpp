@@ -251,6 +251,7 @@ inline Read<std::string> read_test(const OptionSpec& option, std::string_view te
 
 /// One value; or several to choose from.
 inline Read<std::vector<double>> read_lambdas(const OptionSpec& option, std::string_view text) {
+  constexpr std::size_t kMaxLambdas = 1000;
   std::vector<double> lambdas;
   for (bool is_more = true; is_more;) {
     is_more = text.find(',') != std::string_view::npos;
@@ -261,8 +262,8 @@ inline Read<std::vector<double>> read_lambdas(const OptionSpec& option, std::str
     }
     lambdas.push_back(*lambda);
   }
-  if (lambdas.size() <= sgd::kMostCandidates) return lambdas;
-  return std::unexpected(fmt::format("expected {} values at most", sgd::kMostCandidates));
+  if (lambdas.size() <= kMaxLambdas) return lambdas;
+  return std::unexpected(fmt::format("expected {} values at most", kMaxLambdas));
 }
 
 inline Read<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {

@@ -82,8 +82,8 @@ constexpr OptionSpec kTable[] = {
     {"lambda", "L[,L...]", kLearning, "1e-4", {},
      "L2 regularization: the objective is L/2*|w|^2 + mean loss. Increase it if the model "
      "overfits. Smaller values fit the training rows more closely, and need more epochs. It "
-     "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. Of several values, the one "
-     "with the smallest loss on the test rows is used, or with --cv on the rows left out.",
+     "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. `train` accepts several "
+     "values, and uses the one with the smallest loss on the test rows, or with --cv.",
      read_by<read_lambdas, &Options::learn, &LearnOptions::lambda>(), Range{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Learn an intercept, which is not regularized. --bias=false leaves it out.",

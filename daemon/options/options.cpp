@@ -162,14 +162,17 @@ void check_recipe(const Options& options, const std::string& data, Violations& v
 
 void check_learning(const Options& options, Violations& violations) {
   const LearnOptions& learn = options.learn;
-  const bool has_folds = options.command == kTrainCommand;
   const bool has_lambdas = learn.lambda.size() > 1;
-  violations.add_if(
-      has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
-      "--lambda: several values need test rows to compare them; expected --test DATA{}",
-      has_folds ? " or --cv K" : "");
-  violations.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
-                    "--init: expected one --lambda{} with it", has_folds ? " and no --cv" : "");
+  if (options.command == kTrainCommand) {
+    violations.add_if(
+        has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
+        "--lambda: several values need test rows to compare them; expected --test DATA or --cv K");
+    violations.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
+                      "--init: expected one --lambda and no --cv with it");
+  } else {
+    violations.add_if(has_lambdas,
+                      "--lambda: nodes take one value; compare several with hogwild train --cv 5");
+  }
   check_recipe(options, learn.train, violations);
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
                                      {"class-weight", !learn.class_weight.empty()},

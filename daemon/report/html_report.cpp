@@ -245,10 +245,6 @@ std::string by_label(const MeasuresReport& measures) {
 std::string details(const NodeReport& report) {
   const ReportedResult& result = report.result;
   std::string text = "<details><summary>Details</summary>\n";
-  if (result.candidates && !result.candidates->empty()) {
-    text += "<h2>The choice of lambda</h2>\n" +
-            table(*result.candidates, report.rmse() ? "test_accuracy" : "test_rmse");
-  }
   if (result.measures) text += by_label(*result.measures);
   return text + values("Result", http::to_json(result)) +
          values("Measures", http::to_json(result.measures)) +

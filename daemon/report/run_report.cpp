@@ -45,12 +45,6 @@ void add_final_record(const sgd::RunInfo& run, const sgd::FinalRecord& record,
   if (result.micro_f1) result.micro_f1 = figures.micro_f1;
   if (result.macro_f1) result.macro_f1 = figures.macro_f1;
   result.measures = measures_report(figures.measures, run.constants.labels.labels);
-  if (result.lambda) result.lambda = run.settings.lambda[figures.candidate];
-  for (std::size_t i = 0; result.candidates && i < figures.candidates.size(); ++i) {
-    const sgd::CandidateFigures& each = figures.candidates[i];
-    result.candidates->push_back({run.settings.lambda[i], each.test_loss, each.test_accuracy,
-                                  each.test_rmse, i == figures.candidate});
-  }
   result.objective = figures.objective;
   result.elapsed_seconds = figures.elapsed_s;
   result.stop_reason = record.stop.reason;
@@ -67,10 +61,6 @@ ReportedResult result_on(const sgd::Run& run) {
   result.updates = replica.sums().examples();
   result.epochs = static_cast<double>(*result.updates) / static_cast<double>(info.trained_rows());
   if (info.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
-  if (info.candidate_count() > 1) {
-    result.lambda = sgd::kUnknown;
-    result.candidates.emplace();
-  }
   if (run.final_record()) add_final_record(info, *run.final_record(), result);
   result.sampling = sampling_of(replica);
   result.partial = !run.unreached().empty();
@@ -92,8 +82,7 @@ std::optional<std::string> advice_for(const sgd::RunInfo& run, const sgd::FinalR
   if (reason == "epochs" || reason == "updates" || reason == "max_time") {
     for (const auto& point : record.history) losses.add(point.train_loss, point.test_loss);
   }
-  std::string advice = sgd::advice_of(losses, record.result.measures,
-                                      run.candidate_count() > 1 ? "" : sgd::kStrengthsToSearch);
+  std::string advice = sgd::advice_of(losses, record.result.measures);
   return advice.empty() ? std::nullopt : std::optional(std::move(advice));
 }
 

@@ -68,16 +68,6 @@ BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                       (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
                        row_scale, resumed_from, resumed_updates))
 
-/// One of several values of lambda.
-struct ReportedCandidate {
-  double lambda = 0;
-  double test_loss = 0;
-  double test_accuracy = 0;
-  double test_rmse = 0;
-  bool best = false;
-};
-BOOST_DESCRIBE_STRUCT(ReportedCandidate, (), (lambda, test_loss, test_accuracy, test_rmse, best))
-
 struct ReportedResult {
   std::optional<std::string> state_digest;
   std::optional<std::uint64_t> updates;
@@ -86,8 +76,6 @@ struct ReportedResult {
   double test_loss = sgd::kUnknown;
   http::Omissible<double> micro_f1, macro_f1;  ///< With several labels per row.
   std::optional<MeasuresReport> measures;
-  http::Omissible<double> lambda;  ///< The best one, if there are several.
-  http::Omissible<std::vector<ReportedCandidate>> candidates;
   double objective = sgd::kUnknown;
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
@@ -101,8 +89,8 @@ struct ReportedResult {
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
-                       measures, lambda, candidates, objective, nonzero_weights, elapsed_seconds,
-                       stop_reason, best_row, advice, diverged, sampling, partial, unreached))
+                       measures, objective, nonzero_weights, elapsed_seconds, stop_reason, best_row,
+                       advice, diverged, sampling, partial, unreached))
 
 /// The node that wrote the report.
 struct ReportingNode {

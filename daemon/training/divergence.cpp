@@ -71,7 +71,7 @@ TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunIn
 
 bool has_diverged(const FinalModel& model, const sgd::RunInfo& info, const sgd::Rule& rule,
                   const TrainingData* data, unsigned threads) {
-  const double penalty = sgd::training_penalty(model.weights, rule, model.candidate);
+  const double penalty = sgd::training_penalty(model.weights, rule);
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!is_finite(penalty) || !std::ranges::all_of(model.weights.bias, is_finite)) return true;
   if (model.loss.rows == 0) return false;

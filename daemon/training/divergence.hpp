@@ -26,8 +26,7 @@ struct TrainingLoss {
 /// The model that a run writes.
 struct FinalModel {
   const sgd::Weights& weights;
-  std::uint32_t candidate = 0;  ///< The index of its value of lambda.
-  std::uint64_t updates = 0;    ///< The updates that made it, on all nodes together.
+  std::uint64_t updates = 0;  ///< The updates that made it, on all nodes together.
   TrainingLoss loss{};
 };
 

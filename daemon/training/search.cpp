@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <utility>
 
 #include "http/numbers.hpp"
@@ -69,7 +70,7 @@ std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& i
     const sgd::RowSpan left_out = plan.folds == 0 ? sgd::RowSpan{rows.row_count(), rows.row_count()}
                                                   : fold(rows.row_count(), plan.folds, index);
     sgd::RunInfo mine = info;
-    mine.settings.lambda = {result.lambda};
+    mine.settings.lambda = result.lambda;
     LocalTrainer trainer(rows, left_out, mine.rule(), plan.limits, info.settings.seed, kernels, 1,
                          Pinning::kOff);
     LocalProgress progress;
@@ -88,14 +89,16 @@ std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& i
 }
 
 const SearchResult* best_of(std::span<const SearchResult> results) {
-  std::vector<double> losses;
-  std::vector<double> lambdas;
+  const SearchResult* best = nullptr;
+  double best_loss = std::numeric_limits<double>::infinity();
   for (const SearchResult& result : results) {
-    losses.push_back(AllFigures{result}.loss.mean);
-    lambdas.push_back(result.lambda);
+    const double loss = AllFigures{result}.loss.mean;
+    if (!std::isfinite(loss) || loss > best_loss) continue;
+    if (loss == best_loss && result.lambda < best->lambda) continue;
+    best = &result;
+    best_loss = loss;
   }
-  const auto best = sgd::best_candidate(losses, lambdas);
-  return best ? &results[*best] : nullptr;
+  return best;
 }
 
 std::string search_text(std::span<const SearchResult> results, const SearchResult* best) {

@@ -226,7 +226,7 @@ void end_without_rows(const sgd::DataError& error) {
 DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
                               const LearnOptions& learn) {
   const std::uint64_t features = train.rows.feature_count();
-  const std::uint64_t columns = learn.lambda.size() * train.labels.column_count();
+  const std::uint64_t columns = train.labels.column_count();
   const std::string complaint = memory_complaint(
       fmt::format("training on {} with {} features and {} threads", what, features, learn.threads),
       sgd::learner_bytes(features, columns, learn.threads), available_bytes());

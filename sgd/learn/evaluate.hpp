@@ -131,14 +131,12 @@ struct RowSpan {
                                   std::span<const ClassWeight> class_weight = {});
 
 /// λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss, what training minimises, in the user's units (times
-/// rule.loss_scale): with several columns the sum of their objectives. `weights`: of `candidate`.
-[[nodiscard]] double objective(const Weights& weights, const Rule& rule, double mean_loss,
-                               std::uint32_t candidate = 0);
+/// rule.loss_scale): with several columns the sum of their objectives.
+[[nodiscard]] double objective(const Weights& weights, const Rule& rule, double mean_loss);
 
 /// Returns the regularisation term that training minimises, in the units of the loss. It differs
 /// from the term in objective() if columns were scaled; see Rule::square_unit.
-[[nodiscard]] double training_penalty(const Weights& weights, const Rule& rule,
-                                      std::uint32_t candidate = 0);
+[[nodiscard]] double training_penalty(const Weights& weights, const Rule& rule);
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.

@@ -27,15 +27,14 @@ struct Weights {
   }
 };
 
-/// The model that a state stands for, or of several candidates the one named; in each column c:
+/// The model that a state stands for; in each column c:
 /// w_jc = soft(S_jc·q, λ₁·t) / (δ + λ·t + sv_j·√(A_c + 1)), b_c = its increments (see Rule). Where
 /// labels are numbers both are then put into their unit.
 ///
 /// Every node computes it alike to the last bit from equal images: doubles, + × ÷ √ in this order,
 /// in a unit compiled without fused operations and never dispatched by instruction set.
-/// REQUIRES: image has rule.feature_count() sums a column, and as many columns for each candidate.
-[[nodiscard]] Weights weights_of(const SumsImage& image, const Rule& rule,
-                                 std::uint32_t candidate = 0);
+/// REQUIRES: image has rule.feature_count() sums a column.
+[[nodiscard]] Weights weights_of(const SumsImage& image, const Rule& rule);
 
 /// Weights that training starts from.
 struct StartingPoint {
@@ -44,7 +43,7 @@ struct StartingPoint {
   std::vector<float> metric{};        ///< see RunInfo::old_metric
 };
 
-/// The inverse of weights_of(), for rules of one candidate: a state without examples whose weights
+/// The inverse of weights_of(): a state without examples whose weights
 /// are those of `start`, to within half a unit of its sums. Nothing if these cannot hold a weight.
 [[nodiscard]] std::optional<SumsImage> image_of(const StartingPoint& start, const Rule& rule);
 

@@ -1,7 +1,6 @@
 #include "sgd/learn/rule.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cmath>
 
 namespace hogwild::sgd {
@@ -12,20 +11,6 @@ std::vector<float> metric_of(const std::vector<double>& mean_square, std::size_t
   std::transform(mean_square.begin(), mean_square.end(), metric.begin(),
                  [floor](double v) { return static_cast<float>(std::sqrt(std::max(v, floor))); });
   return metric;
-}
-
-std::optional<std::uint32_t> best_candidate(std::span<const double> losses,
-                                            std::span<const double> lambda) {
-  assert(losses.size() == lambda.size());
-  std::optional<std::uint32_t> best;
-  for (std::uint32_t i = 0; i < losses.size(); ++i) {
-    if (!std::isfinite(losses[i])) continue;
-    if (!best || losses[i] < losses[*best] ||
-        (losses[i] == losses[*best] && lambda[i] > lambda[*best])) {
-      best = i;
-    }
-  }
-  return best;
 }
 
 }  // namespace hogwild::sgd

@@ -32,14 +32,11 @@ void Evaluator::schedule_after(std::uint64_t examples, Instant now) {
 EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsImage image, double at_s) {
   assert(!current_);
   current_ = {++last_number_, kind, at_s, image, history_.size()};
-  return {last_number_, kind != EvaluationKind::kRow, std::move(image), candidate()};
+  return {last_number_, kind != EvaluationKind::kRow, std::move(image)};
 }
 
 std::optional<Evaluator::Measured> Evaluator::complete(const EvaluationReport& report) {
-  if (!current_ || report.number != current_->number ||
-      report.candidate >= info_.candidate_count()) {
-    return std::nullopt;
-  }
+  if (!current_ || report.number != current_->number) return std::nullopt;
   Current done = std::move(*current_);
   current_.reset();
   const std::vector<std::int64_t>& scalars = done.image.scalars;
@@ -51,13 +48,12 @@ std::optional<Evaluator::Measured> Evaluator::complete(const EvaluationReport& r
                      .test_loss = report.test_loss,
                      .test_accuracy = report.test_accuracy,
                      .test_rmse = report.test_rmse,
-                     .test_r2 = report.test_r2,
-                     .candidate = report.candidate};
+                     .test_r2 = report.test_r2};
   if (const double examples = grown(SumsLayout::kExamples); examples > 0) {
     const std::uint32_t width = info_.constants.labels.column_count();
     double loss = 0.0;
     double errors = 0.0;
-    for (std::uint32_t c = report.candidate * width; c < (report.candidate + 1) * width; ++c) {
+    for (std::uint32_t c = 0; c < width; ++c) {
       loss += grown(SumsLayout::loss(c)) * kCurvatureUnit;
       errors += grown(SumsLayout::errors(c));
     }

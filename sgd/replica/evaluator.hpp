@@ -56,10 +56,6 @@ class Evaluator {
   [[nodiscard]] std::optional<Measured> complete(const EvaluationReport& report);
 
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
-  /// The candidate (Rule) that was best at the newest row.
-  [[nodiscard]] std::uint32_t candidate() const {
-    return history_.empty() ? 0 : history_.back().candidate;
-  }
   /// Adds a row, of a state with these counters, and reports kPoint. False if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
   /// Takes a whole history, and the counters at its newest row.

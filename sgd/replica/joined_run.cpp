@@ -29,9 +29,8 @@ JoinedRun::JoinedRun(LocalMember& own_member, RunInfo run, double elapsed_s, Ins
       start(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                       std::chrono::duration<double>(elapsed_s))) {
   if (!info.settings.is_by_rounds()) return;
-  rounds =
-      std::make_unique<Rounds>(own.id, round_options(info.settings.broadcast_interval),
-                               replica, own.timeouts(), now);
+  rounds = std::make_unique<Rounds>(own.id, round_options(info.settings.broadcast_interval),
+                                    replica, own.timeouts(), now);
 }
 
 Ranking JoinedRun::ranking(Instant heard_since) const {

@@ -51,14 +51,7 @@ bool Monitor::on_status(PeerId from, const Status& status, Instant now, RunOutbo
     run_.own.peers.find(from)->worked_at = now;  // the row that is due here may be among them
     return false;
   }
-  const auto is_of_run = [this](const HistoryPoint& point) {
-    return point.candidate < run_.info.candidate_count();
-  };
-  if (std::ranges::all_of(status.points, is_of_run)) {
-    copy_rows(status.first_point, status.points, now, out);
-  } else {
-    run_.own.peers.reject(from, Rejection::kMessage);
-  }
+  copy_rows(status.first_point, status.points, now, out);
   return true;
 }
 

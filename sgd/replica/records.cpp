@@ -43,10 +43,6 @@ static void code(Codec& codec, Sigmoid& sigmoid) {
   codec.check([&] { return std::isfinite(sigmoid.slope) && std::isfinite(sigmoid.offset); });
 }
 
-static void code(Codec& codec, CandidateFigures& figures) {
-  codec.fixed(figures.test_loss, figures.test_accuracy, figures.test_rmse);
-}
-
 static void code(Codec& codec, Measures& measures, const RunInfo& info) {
   codec.counted(measures.rows);
   if (measures.rows == 0) return;
@@ -65,12 +61,9 @@ static void code(Codec& codec, RunResult& result, const RunInfo& info) {
   codec.flags(result.has_diverged);
   code(codec, result.measures, info);
   codec.list(result.sigmoids, kMostColumns);
-  codec.bounded(result.candidate, info.candidate_count() - 1);
-  codec.list(result.candidates, kMostCandidates);
   codec.check([&] {
-    return (result.sigmoids.empty() ||
-            result.sigmoids.size() == info.constants.labels.column_count()) &&
-           (result.candidates.empty() || result.candidates.size() == info.candidate_count());
+    return result.sigmoids.empty() ||
+           result.sigmoids.size() == info.constants.labels.column_count();
   });
 }
 
@@ -79,7 +72,7 @@ static void code(Codec& codec, FinalRecord& record, const RunInfo& info) {
   codec.counted(record.examples);
   code(codec, record.stop);
   code(codec, record.result, info);
-  codec.list(record.history, kMostHistoryPoints, info.candidate_count());
+  codec.list(record.history, kMostHistoryPoints);
   codec.flags(record.kept_row);
   if (record.kept_row) codec.counted(*record.kept_row);
   codec.fixed(record.kept_digest);
@@ -114,7 +107,7 @@ static void code(Codec& codec, ReplicaImage& image, const RunInfo& info) {
 static void code(Codec& codec, RunState& state, const RunInfo& info) {
   codec.fixed(state.elapsed_s);
   code(codec, state.image, info);
-  codec.list(state.history, kMostHistoryPoints, info.candidate_count());
+  codec.list(state.history, kMostHistoryPoints);
   bool has_lost = !state.lost.empty();
   codec.flags(state.kept, state.stop, state.final_record, state.border, has_lost);
   if (has_lost) codec.array(state.lost, Replica::kMostOrigins);
@@ -128,7 +121,7 @@ static void code(Codec& codec, RunState& state, const RunInfo& info) {
 }
 
 void code(Codec& codec, RunReport& report, const RunInfo& info) {
-  codec.list(report.history, kMostHistoryPoints, info.candidate_count());
+  codec.list(report.history, kMostHistoryPoints);
   codec.flags(report.final_record, report.kept, report.links);
   if (report.final_record) code(codec, *report.final_record, info);
   if (report.kept) code(codec, *report.kept, info);

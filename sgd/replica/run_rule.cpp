@@ -96,10 +96,8 @@ Rule RunInfo::rule() const {
   const double scale = loss_scale();
   const Target target = this->target();
   const double before = initial_examples();
-  std::vector<double> lambda = settings.lambda;
-  for (double& value : lambda) {
-    value = std::ldexp(value, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
-  }
+  const double lambda =
+      std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
   std::vector<double> square_unit(constants.column_factor.begin(), constants.column_factor.end());
   for (double& factor : square_unit) factor *= factor;
   double curvature = before;
@@ -128,7 +126,7 @@ Rule RunInfo::rule() const {
   }
   return {.loss = settings.loss,
           .has_bias = settings.bias,
-          .lambda = std::move(lambda),
+          .lambda = lambda,
           .delta = flatness *
                    first_denominator(settings.loss, std::min(founders.size(), most_trainers())),
           .metric = std::move(metric),

@@ -7,7 +7,6 @@
 #include <ranges>
 
 #include "sgd/data/mix64.hpp"
-#include "sgd/learn/rule.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -34,28 +33,6 @@ bool scan(std::string_view text, Number& value) {
 
 bool scan(std::string_view text, double& value) {
   return scan<double>(text, value) && std::isfinite(value) && value >= 0;
-}
-
-std::string print(const std::vector<double>& values) {
-  std::string text;
-  for (const double value : values) {
-    if (!text.empty()) text += ',';
-    text += print(value);
-  }
-  return text;
-}
-
-bool scan(std::string_view text, std::vector<double>& lambda) {
-  lambda.clear();
-  for (bool is_more = true; is_more;) {
-    const std::size_t comma = text.find(',');
-    is_more = comma != std::string_view::npos;
-    double value = 0;
-    if (lambda.size() == kMostCandidates || !scan(text.substr(0, comma), value)) return false;
-    lambda.push_back(value);
-    if (is_more) text.remove_prefix(comma + 1);
-  }
-  return true;
 }
 
 std::string print(const std::string& text) { return text; }
@@ -208,7 +185,7 @@ void code(Codec& codec, RunSettings& settings) {
   codec.check([&] {
     const auto read = RunSettings::from_items(items);
     if (read) settings = *read;
-    return read && std::max(std::ranges::max(read->lambda), read->l1) <= kLargestPenalty;
+    return read && std::max(read->lambda, read->l1) <= kLargestPenalty;
   });
 }
 

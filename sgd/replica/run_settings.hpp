@@ -34,8 +34,8 @@ using SettingTexts = std::map<std::string, std::string>;
 struct RunSettings {
   std::string mode = "async";
   Loss loss = Loss::kHinge;
-  std::vector<double> lambda{1e-4};  ///< in the user's units; several are candidates
-  double l1 = 0;                     ///< in the user's units
+  double lambda = 1e-4;  ///< in the user's units
+  double l1 = 0;         ///< in the user's units
   bool bias = false;
   bool probabilities = false;  ///< rows are held back to calibrate probabilities
   ClassWeightSetting class_weight{};

@@ -24,12 +24,12 @@ struct HingeRun {
   [[nodiscard]] bool diverges_at(double weight, std::uint64_t updates = 1'000'000) const {
     const sgd::Weights weights{.w = {weight}};
     const TrainingLoss loss = measure_training_loss(weights, info, rule, data.train->rows, 1);
-    return has_diverged({weights, 0, updates, loss}, info, rule, &data, 1);
+    return has_diverged({weights, updates, loss}, info, rule, &data, 1);
   }
 
   TrainingData data;
   sgd::RunInfo info;
-  sgd::Rule rule{.lambda = {0.0}, .metric = {1.0F}};
+  sgd::Rule rule{.lambda = 0.0, .metric = {1.0F}};
 };
 
 constexpr double kNotANumber = std::numeric_limits<double>::quiet_NaN();
@@ -44,11 +44,11 @@ BOOST_AUTO_TEST_CASE(the_limit_is_twice_the_objective_of_the_zero_model) {
 }
 
 BOOST_AUTO_TEST_CASE(the_penalty_counts_as_it_is_trained) {
-  rule.lambda = {1.0};
+  rule.lambda = 1.0;
   rule.square_unit = {1e6};
   BOOST_TEST(!diverges_at(1.99));
   BOOST_TEST(diverges_at(2.01));
-  rule.lambda = {0.0};
+  rule.lambda = 0.0;
   rule.l1 = 0.5;
   BOOST_TEST(!diverges_at(3.99));
   BOOST_TEST(diverges_at(4.01));
@@ -76,7 +76,7 @@ BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_is_short_for_longer) {
 
 BOOST_AUTO_TEST_CASE(without_rows_only_weights_that_are_not_finite_have_diverged) {
   const auto diverges = [&](const sgd::Weights& weights) {
-    return has_diverged({weights, 0, kRows}, info, rule, nullptr, 1);
+    return has_diverged({weights, kRows}, info, rule, nullptr, 1);
   };
   BOOST_TEST(!diverges({.w = {-100.0}}));
   BOOST_TEST(diverges({.w = {kNotANumber}}));

@@ -44,14 +44,13 @@ void check_page(const NodeReport& report, const std::vector<std::string>& presen
 }
 
 BOOST_AUTO_TEST_CASE(page_has_result_curves_settings_and_nodes_and_loads_nothing) {
-  check_page(
-      kReport,
-      {"<title>Run 5f00</title>", "Finished: 94.41 % accuracy", "0.20960", "5.00 k rows/s",
-       "the saved model, from epoch 1.0", "d68b576db87ffb56", "stop reason: epochs",
-       "<th scope=\"row\">lambda</th><td>0.0001</td>", "<th scope=\"row\">bias</th><td>no</td>",
-       "aria-label=\"Loss over time\"", "aria-label=\"Accuracy over time\"", "member_failed",
-       "prefers-color-scheme: dark"},
-      {"<script", "<link", "src=", "@import", "url(", "choice of lambda", "by label", "Partial"});
+  check_page(kReport,
+             {"<title>Run 5f00</title>", "Finished: 94.41 % accuracy", "0.20960", "5.00 k rows/s",
+              "the saved model, from epoch 1.0", "d68b576db87ffb56", "stop reason: epochs",
+              "<th scope=\"row\">lambda</th><td>0.0001</td>",
+              "<th scope=\"row\">bias</th><td>no</td>", "aria-label=\"Loss over time\"",
+              "aria-label=\"Accuracy over time\"", "member_failed", "prefers-color-scheme: dark"},
+             {"<script", "<link", "src=", "@import", "url(", "by label", "Partial"});
 }
 
 BOOST_AUTO_TEST_CASE(what_others_wrote_is_text_and_only_web_links_are_links) {
@@ -61,15 +60,11 @@ BOOST_AUTO_TEST_CASE(what_others_wrote_is_text_and_only_web_links_are_links) {
              {"javascript:"});
 }
 
-BOOST_AUTO_TEST_CASE(page_has_candidates_measures_and_a_warning_if_the_report_has_them) {
+BOOST_AUTO_TEST_CASE(page_has_measures_and_a_warning_if_the_report_has_them) {
   NodeReport report = kReport;
-  report.result.candidates.emplace(
-      {ReportedCandidate{0.5, 0.25, 0.75, 9, false}, {0.001, 0.125, 0.875, 9, true}});
   report.result.measures = measures_report(kMeasures, std::vector{-1.0F, 1.0F});
   report.result.partial = true;
-  check_page(report, {"<td>0.5</td><td>0.25</td><td>0.75</td><td>no</td>",
-                      "<td>0.001</td><td>0.125</td><td>0.875</td><td>yes</td>",
-                      "always predicting the largest class: 97.00 %",
+  check_page(report, {"always predicting the largest class: 97.00 %",
                       "<th scope=\"row\">roc_auc</th><td>0.875</td>", "Test rows by label",
                       "<th scope=\"row\">1</th><td>2</td><td>1</td>", "Partial"});
 }
@@ -136,7 +131,7 @@ BOOST_AUTO_TEST_CASE(a_setting_that_is_not_set_is_null_and_not_0) {
 
 BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {
   sgd::RunSettings run;
-  run.lambda = {0.25};
+  run.lambda = 0.25;
   run.bias = true;
   run.epochs = 2.5;
   run.updates = 1000;

@@ -132,10 +132,10 @@ $ node --upload http://
 # Options that contradict each other
 $ train x --lambda 1,2
 --lambda: several values need test rows to compare them; expected --test DATA or --cv K
-$ node --train x --lambda 1,2
---lambda: several values need test rows to compare them; expected --test DATA
-$ node --lambda 1,2 --init m
---init: expected one --lambda with it
+$ node --train x --test y --lambda 1,2
+--lambda: nodes take one value; compare several with hogwild train --cv 5
+$ local async 2 --lambda 1,2
+--lambda: nodes take one value; compare several with hogwild train --cv 5
 $ train x --cv 2 --init m
 --init: expected one --lambda and no --cv with it
 $ node --test 10%

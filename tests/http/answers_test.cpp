@@ -27,9 +27,8 @@ void fill(FakeBackend& node) {
                                {4, 1, 2, 3},
                                CoordinatorInfo{"2f", "b", 7, WallTime{}, "won term 7"},
                                EvaluatorInfo{"3f", "c"}};
-  node.status_value.run = {
-      "r1", "hinge", 1e-4, {{1e-4, 1e-3}}, 47236, 200000, "18446744073709551615",
-      3000, "r0",    7,    WallTime{}};
+  node.status_value.run = {"r1", "hinge", 1e-4, 47236,     200000, "18446744073709551615",
+                           3000, "r0",    7,    WallTime{}};
   node.status_value.training = {
       1.5,  300000, 75000, 1e6,  7.5e7, 0.31, 0.22,     0.94,
       0.52, 12.5,   0.75,  0.21, 3,     8.5,  "epochs", SamplingInfo{2, 782, 3, 4},

@@ -158,8 +158,11 @@ BOOST_AUTO_TEST_CASE(a_large_state_arrives_over_a_link_that_breaks_on_the_way) {
   const std::uint64_t mebibytes = number_in("HOGWILD_STATE_MIB", 16);
   sgd::Snapshot saved;
   saved.info.id = 5;
-  saved.info.settings.lambda.assign(mebibytes / 4, 1.0);
-  saved.info.constants = {.rows = 9, .positives = {4}, .metric = {}, .file_index = {}};
+  saved.info.constants = {.rows = 9, .positives = {}, .metric = {}, .file_index = {}};
+  saved.info.constants.positives.assign(mebibytes / 4, 4);
+  saved.info.constants.labels = {std::vector<float>(mebibytes / 4), /*is_multilabel=*/true};
+  std::vector<float>& labels = saved.info.constants.labels.labels;
+  std::iota(labels.begin(), labels.end(), 1.0F);
   saved.info.constants.metric.assign(kFeatures, 1.0F);
   for (std::uint32_t j = 0; j < kFeatures; ++j) saved.info.constants.file_index.push_back(j);
   sgd::SumsImage& image = saved.state.image.sums;

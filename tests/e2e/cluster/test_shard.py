@@ -73,13 +73,12 @@ class Shard(SwarmTest):
         )
 
     def test_every_loss_is_learned_from_parts(self):
-        for loss in [["--loss", "squared-hinge", "--l1", 1e-5], ["--loss", "logistic", "--lambda", "1e-5,1e-4,10"]]:
+        for loss in [["--loss", "squared-hinge", "--l1", 1e-5], ["--loss", "logistic", "--lambda", 1e-5]]:
             with self.subTest(loss):
                 report = self.assert_same_result(
                     self.start_thirds(2, "--epochs", 3, "--rate", 10000, *loss), accuracy=0.9
                 )
                 self.assertEqual(report["run"]["rows"], 6000)
-                self.assertNotEqual(report["result"].get("lambda"), 10)
 
     def test_a_part_that_is_lost_is_counted_and_a_later_one_must_fit(self):
         def await_all_parts(node):

@@ -1,11 +1,11 @@
-"""The search for lambda: by test rows, by cross-validation, and by all nodes of a run."""
+"""The search for lambda: by test rows, and by cross-validation."""
 
 import math
 import random
 import re
 import statistics
 
-from support import ENDLESS, SIGKILL, SwarmTest, hogwild, trained
+from support import SwarmTest, hogwild, trained
 
 LAMBDAS = [1e-6, 1e-3, 10]
 ALL_LAMBDAS = ["--lambda", "1e-6,1e-3,10"]
@@ -86,54 +86,3 @@ class Search(OnMadeRows):
             # Other parts of the rows: within two standard errors of the difference.
             error = math.hypot(setting["loss_spread"], statistics.stdev(losses)) / math.sqrt(10)
             self.assertAlmostEqual(setting["loss"], statistics.mean(losses), delta=2 * error)
-
-
-class Candidates(OnMadeRows):
-    """Several values of lambda, learned side by side by all nodes of a run."""
-
-    def assert_best_is_chosen(self, nodes):
-        result = self.assert_same_result(nodes, accuracy=0.7)["result"]
-        self.assertEqual([candidate["lambda"] for candidate in result["candidates"]], LAMBDAS)
-        chosen = min(result["candidates"], key=lambda candidate: candidate["test_loss"])
-        self.assertEqual([candidate for candidate in result["candidates"] if candidate["best"]], [chosen])
-        for key in ["lambda", "test_loss", "test_accuracy"]:
-            self.assertEqual(result[key], chosen[key])
-        self.assertLess(result["lambda"], 10)  # such a model says nothing of any row
-        return result
-
-    def test_all_nodes_choose_the_best_and_it_is_as_good_as_one_found_alone(self):
-        alone = self.fit("--test", self.test, "--loss", "logistic", *ALL_LAMBDAS)["test_loss"]
-        for mode in ["async", "sync"]:
-            with self.subTest(mode):
-                nodes = self.start_swarm(
-                    3,
-                    *ALL_LAMBDAS,
-                    "--epochs",
-                    20,
-                    "--mode",
-                    mode,
-                    "--rate",
-                    10000,
-                    "--loss",
-                    "logistic",
-                    data=self.data,
-                )
-                result = self.assert_best_is_chosen(nodes)
-                self.assertLess(result["test_loss"], alone + 0.02)
-                scored = hogwild("predict", "--data", self.test, "--model", nodes[2].out / "model.liblinear")
-                self.assertIn(f"accuracy {100 * result['test_accuracy']:.2f}", scored.stderr)
-
-    def test_the_evaluator_may_die_a_newcomer_needs_nothing_and_another_list_is_refused(self):
-        nodes = self.start_swarm(3, *ALL_LAMBDAS, *ENDLESS, data=self.data)
-        status = nodes[0].await_status(lambda s: s["training"]["test_loss"] is not None, "was measured")
-        self.assertEqual(status["run"]["lambdas"], LAMBDAS)
-        self.assertIn(status["run"]["lambda"], LAMBDAS)
-        self.launch("other", *self.data, "--lambda", 1e-3, "--join", nodes[0].gossip).assert_ends(4, "1e-06,0.001,10")
-        evaluator = next(node for node in nodes if node.name == status["cluster"]["evaluator"]["name"])
-        evaluator.signal(SIGKILL)
-        nodes.remove(evaluator)
-        nodes.append(self.start("node-4", "--join", nodes[0].gossip))
-        nodes[-1].await_training()
-        nodes[-1].text("/v1/predict", "POST", "1:0.3 45:0.3\n")
-        nodes[0].stop_run()
-        self.assert_best_is_chosen(nodes)
