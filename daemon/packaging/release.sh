@@ -44,34 +44,20 @@ if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | 
 program=$release/hogwild-$version-linux-$(uname -m)
 install -m 755 "$release_build/daemon/hogwild" "$program"
 
-# The licences of everything in the program. Those of Boost and of GCC's libraries require no notice in a binary.
-cp "$here/copyright" "$work/copyright"
-{
-  for package in libbz2-dev libc6-dev libeigen3-dev libfmt-dev libspdlog-dev libssl-dev libtomlplusplus-dev \
-    libzstd-dev zlib1g-dev; do
-    printf '\n==== %s ====\n\n' "$package"
-    cat "/usr/share/doc/$package/copyright"
-  done
-  printf '\n==== libjs-chart.js ====\n\n'
-  cat "${chart_js%"$debian_chart_js"}usr/share/doc/libjs-chart.js/copyright"
-} >>"$work/copyright"
+sh "$here/licenses.sh" "${chart_js%"$debian_chart_js"}" >"$work/copyright"
 cp "$work/copyright" "$release/hogwild-$version-copyright"
 
 sh "$here/build-deb.sh" "$program" "$release_build/daemon" "$work/copyright" "$version" "$release"
 
-# The image: the program, roots for uploads over https, and a directory that the program may write to.
-mkdir -p "$work/image/etc/ssl/certs" "$work/image/usr/share/doc/hogwild" "$work/empty"
-cp "$program" "$work/image/hogwild"
-cat /usr/share/ca-certificates/mozilla/*.crt >"$work/image/etc/ssl/certs/ca-certificates.crt"
-cp "$work/copyright" "$work/image/usr/share/doc/hogwild/"
+# The image. These files replace the stage `files` of the Containerfile, so that nothing is compiled or downloaded again.
+mkdir -p "$work/files/empty"
+cp "$program" "$work/files/hogwild"
+cp "$work/copyright" "$work/files/"
+cat /usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work/images" "$work/run" >"$work/storage.conf"
-export CONTAINERS_STORAGE_CONF="$work/storage.conf"
-image=$(buildah from scratch)
-buildah copy -q "$image" "$work/image" / >/dev/null
-buildah copy -q --chown 65532:65532 "$image" "$work/empty" /var/lib/hogwild >/dev/null
-buildah config --user 65532:65532 --workingdir /var/lib/hogwild --entrypoint '["/hogwild"]' --cmd node \
-  --port 7420/udp --port 7420/tcp --port 7421/tcp "$image"
-buildah commit -q --timestamp "$SOURCE_DATE_EPOCH" "$image" "docker-archive:$release/hogwild-$version-image-$(uname -m).tar:hogwild:$version" >/dev/null
+CONTAINERS_STORAGE_CONF="$work/storage.conf" buildah build --quiet --format docker --timestamp "$SOURCE_DATE_EPOCH" \
+  --build-context "files=$work/files" --file "$repository/manifests/Containerfile" \
+  --tag "docker-archive:$release/hogwild-$version-image-$(uname -m).tar:hogwild:$version" "$work/files/empty" >/dev/null
 
 # The wheel gets the licence notices, and the tags of a static program: it runs with any C library.
 "$python" -m wheel unpack --dest "$work/wheel" "$work"/*.whl >/dev/null
