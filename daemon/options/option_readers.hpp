@@ -296,7 +296,7 @@ inline Read<void> set_labels(const OptionSpec&, std::string_view text, Options& 
 inline Read<sgd::InstructionPath> read_instructions(const OptionSpec&, std::string_view text) {
   if (text == "auto") return sgd::best_instruction_path();
   const auto path = sgd::parse_instruction_path(text);
-  if (!path) return std::unexpected("expected auto, portable, avx2 or avx512");
+  if (!path) return std::unexpected("expected auto, portable or avx2");
   if (sgd::is_available(*path)) return *path;
   return std::unexpected("this CPU does not support it; its best is " +
                          std::string(to_string(sgd::best_instruction_path())));

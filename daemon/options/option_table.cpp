@@ -127,7 +127,7 @@ constexpr OptionSpec kTable[] = {
      "slower, and give worse models.",
      into<&Options::learn, &LearnOptions::threads>(), Range{1, 1024}},
     {"instructions", "PATH", kLearning, "auto", {},
-     "The instruction set of the training loops: auto, portable, avx2 or avx512. auto uses the "
+     "The instruction set of the training loops: auto, portable or avx2. auto uses the "
      "fastest one of the CPU. Runs repeat bit for bit only with the same instruction set.",
      read_by<read_instructions, &Options::learn, &LearnOptions::instructions>()},
     {"pin", "WHEN", kLearning, "auto", {},

@@ -9,8 +9,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Fastest first.
-constexpr std::array<std::pair<InstructionPath, std::string_view>, 3> kPaths{{
-    {InstructionPath::kAvx512, "avx512"},
+constexpr std::array<std::pair<InstructionPath, std::string_view>, 2> kPaths{{
     {InstructionPath::kAvx2, "avx2"},
     {InstructionPath::kPortable, "portable"},
 }};
@@ -35,10 +34,7 @@ bool is_available(InstructionPath path) {
 // The vector paths read sums that the network thread writes with plain vector loads. The thread
 // sanitizer would report a race.
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
-  const bool has_avx2 = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
-  if (path == InstructionPath::kAvx2) return has_avx2;
-  return has_avx2 && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl") &&
-         __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512dq");
+  return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
 #else
   return false;
 #endif
@@ -53,7 +49,6 @@ InstructionPath best_instruction_path() {
 const Kernels& kernels_of(InstructionPath path) {
   assert(is_available(path));
 #if defined(__x86_64__)
-  if (path == InstructionPath::kAvx512) return kAvx512Kernels;
   if (path == InstructionPath::kAvx2) return kAvx2Kernels;
 #endif
   return kPortableKernels;

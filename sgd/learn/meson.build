@@ -4,7 +4,7 @@ sgd_weights_lib = static_library('hogwild_sgd_weights', ['model.cpp'],
 # The kernels' loops become vectors only where no operation may set errno or trap.
 learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
 # Each compiles the same code for other instructions: never two in one unit.
-sgd_kernels_lib = static_library('hogwild_sgd_kernels', ['kernels_avx2.cpp', 'kernels_avx512.cpp', 'kernels_portable.cpp'],
+sgd_kernels_lib = static_library('hogwild_sgd_kernels', ['kernels_avx2.cpp', 'kernels_portable.cpp'],
   include_directories: root_include, dependencies: [eigen, sgd_data_dep, threads], cpp_args: learn_args, override_options: ['unity=off'])
 sgd_learn_lib = static_library('hogwild_sgd_learn',
   ['class_weight.cpp', 'evaluate.cpp', 'kernels.cpp', 'measures.cpp', 'own_work.cpp',

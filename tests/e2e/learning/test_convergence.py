@@ -68,7 +68,7 @@ class Quality(SwarmTest):
 
     def test_every_instruction_path_learns_alike(self):
         objectives = []
-        for path in ["portable", "avx2", "avx512"]:
+        for path in ["portable", "avx2"]:
             ended = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
             if ended.returncode != 2 or "this CPU does not support it" not in ended.stderr:
                 facts = json.loads(ended.stdout)
