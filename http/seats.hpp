@@ -16,7 +16,7 @@ struct Seat {
   boost::asio::steady_timer news{connection.socket().get_executor()};  ///< Until the next status.
   std::uint64_t last_activity = 0;                                     ///< See Seats::touch().
   std::size_t held_bytes = 0;                                          ///< Of a body or an answer.
-  std::optional<std::int64_t> widest_window{};  ///< Only an event stream has one.
+  std::optional<std::uint64_t> stream_start{};  ///< Only an event stream has one.
   bool is_answering = false;                    ///< The client waits for this side.
   bool is_idle = false;                         ///< Between two requests.
 
@@ -27,8 +27,6 @@ struct Seat {
     connection.close();
     wake();
   }
-  /// Call it before an event is sent, to find out later whether the client reads.
-  void note_window();
 };
 
 /// The clients of a server. At each limit, the client that makes least use of its seat loses it.
@@ -47,8 +45,8 @@ class Seats {
   [[nodiscard]] bool make_room_for_connection();
   /// Counts the body or answer that `seat` holds now. All together may hold `most` bytes.
   [[nodiscard]] bool hold(Seat& seat, std::size_t bytes, std::size_t most);
-  /// If there are `most` event streams, closes the one whose client has left most unread.
-  [[nodiscard]] bool make_room_for_stream(std::size_t most);
+  /// Makes `seat` an event stream. If there are `most` streams already, closes the oldest one.
+  [[nodiscard]] bool start_stream(Seat& seat, std::size_t most);
 
  private:
   /// Among the seats that hold at least `bytes`, the one with the longest silence. May be null.
