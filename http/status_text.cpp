@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
-#include <map>
 #include <span>
 #include <utility>
 #include <vector>
@@ -271,35 +270,6 @@ std::string status_summary(const NodeStatus& status, std::string_view scheme) {
     summary.row("run", {"none yet"});
   }
   return std::move(summary).text();
-}
-
-std::string status_line(const NodeStatus& status, WallTime now) {
-  const TrainingInfo& training = status.training;
-  return phrase(
-             "{} state={} alive={} epoch={} updates={} updates_per_second={} train_loss={} "
-             "test_loss={} "
-             "test_accuracy={}",
-             now, status.node.state, status.cluster.members.alive, decimals(training.epoch, 3),
-             training.updates_total, decimals(training.updates_per_second, 0),
-             decimals(training.train_loss, 5), decimals(training.test_loss, 5),
-             decimals(training.test_accuracy, 5)) +
-         fact(" test_rmse={}", training.test_rmse);
-}
-
-std::string changes_text(const MemberList& before, const MemberList& list, WallTime now) {
-  std::map<std::string_view, MemberState> states;
-  for (const MemberStatus& member : before.members) states[member.id] = member.state;
-  std::string text;
-  for (const MemberStatus& member : list.members) {
-    const auto old = states.extract(member.id);
-    if (old && old.mapped() == member.state) continue;
-    text += phrase("{} name={} state={}", now, member.name, member.state);
-    if (old) text += phrase(" was={}", old.mapped());
-    text += phrase(" gossip={} id={}\n", member.gossip, member.id);
-  }
-  for (const auto& [id, state] : states)
-    text += phrase("{} state=forgotten was={} id={}\n", now, state, id);
-  return text;
 }
 
 }  // namespace hogwild::http

@@ -32,10 +32,5 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
 /// A summary of 80 columns. `scheme` is that of the node's URL.
 [[nodiscard]] std::string status_summary(const NodeStatus& status,
                                          std::string_view scheme = "http");
-/// One line of `key=value`, with the time first.
-[[nodiscard]] std::string status_line(const NodeStatus& status, WallTime now);
-/// One line for each member that is new, is in another state than `before`, or is gone.
-[[nodiscard]] std::string changes_text(const MemberList& before, const MemberList& list,
-                                       WallTime now);
 
 }  // namespace hogwild::http

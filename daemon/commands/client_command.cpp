@@ -2,17 +2,13 @@
 #include <unistd.h>
 
 #include <boost/json.hpp>
-#include <cerrno>
 #include <chrono>
-#include <csignal>
 #include <cstdio>
 #include <expected>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/clocks.hpp"
 #include "daemon/host/console.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
@@ -26,16 +22,11 @@ namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
-using Clock = std::chrono::steady_clock;
-
-/// A watched node that has been silent for so long is given up; one that is gone is at once.
-constexpr std::chrono::seconds kLongestSilence{60};
 
 /// Why a question has no result.
 struct Failure {
   std::string text;  ///< A sentence.
   int exit_code = kFailed;
-  bool is_gone = false;  ///< No node is there.
 };
 
 /// What a refusal means, and what can be done about it.
@@ -69,7 +60,7 @@ struct NodeClient {
     if (!answer) {
       auto [text, is_gone] = answer.error();
       if (is_gone) text += kNoNodeHint;
-      return std::unexpected(Failure{std::move(text), kFailed, is_gone});
+      return std::unexpected(Failure{std::move(text)});
     }
     if (answer->status >= 300) return std::unexpected(refusal(options, *answer));
     return std::move(answer->body);
@@ -93,99 +84,28 @@ void print_line(std::string_view text) {
 
 // ── What shows something ──
 
-/// Shows `text` in place of what the terminal showed, cut to its size.
-void redraw(std::string_view text, TerminalSize size) {
-  // Erasing line by line does not flicker.
-  std::string out = "\x1b[H";
-  for (const char c : http::clipped(text, size.columns, size.rows - 1)) {
-    if (c == '\n') out += "\x1b[K";
-    out += c;
-  }
-  out += "\x1b[J";
-  say(stdout, "{}", out);
-  std::fflush(stdout);
+/// Returns the status or the member list of a node, in the format for standard output.
+std::expected<std::string, Failure> fetch_view(const NodeClient& node, bool is_terminal) {
+  const Options& options = node.options;
+  const bool is_status = options.command == kStatusCommand;
+  const char* const target = is_status ? "/v1/status" : "/v1/members";
+  if (options.format == OutputFormat::kJson) return node.ask(target, "application/json");
+  if (!is_status || !is_terminal) return node.ask(target, "text/plain");
+  const auto status = node.get<http::NodeStatus>(target);
+  if (!status) return std::unexpected(status.error());
+  return http::status_summary(*status, options.is_tls ? "https" : "http");
 }
 
-/// Shows the status or the members of a node. With --watch it redraws a terminal, and appends lines
-/// to anything else.
-class NodeView {
- public:
-  explicit NodeView(const NodeClient& node) : node_(node), options_(node.options) {}
-
-  int show_once() {
-    const auto text = next_text();
-    if (!text) return fail(text.error());
-    print_line(is_screen_ ? http::clipped(*text, size().columns, text->size()) : *text);
-    return kDone;
-  }
-
-  int watch() {
-    if (is_screen_) {
-      say(stdout, "\x1b[2J");
-      // The prompt comes below what was drawn.
-      static_cast<void>(std::signal(SIGINT, [](int) {
-        static_cast<void>(!::write(STDOUT_FILENO, "\n", 1));
-        ::_exit(kInterrupted);
-      }));
-    }
-    std::optional<Clock::time_point> heard;
-    for (std::string frame;; std::this_thread::sleep_for(options_.interval)) {
-      const auto text = next_text();
-      if (text) {
-        heard = Clock::now();
-        frame = *text;
-        is_screen_ ? redraw(frame, size()) : say(stdout, "{}", frame);
-      } else if (heard && text.error().is_gone) {
-        return node_has_ended();
-      } else if (!heard || Clock::now() - *heard > kLongestSilence) {
-        return fail(text.error());
-      } else if (is_screen_) {
-        redraw(frame + "\n" + text.error().text + "; trying again\n", size());
-      } else {
-        fail({text.error().text + "; trying again", kDone});
-      }
-      if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) continue;
-      if (errno == EPIPE) end_of_pipe();
-      return fail({"cannot write to standard output"});
-    }
-  }
-
- private:
-  static TerminalSize size() { return terminal_size(STDOUT_FILENO).value_or(TerminalSize()); }
-
-  /// Whole lines.
-  std::expected<std::string, Failure> next_text() {
-    const bool is_status = options_.command == kStatusCommand;
-    const char* const target = is_status ? "/v1/status" : "/v1/members";
-    if (options_.format == OutputFormat::kJson) return node_.ask(target, "application/json");
-    if (is_status && (is_screen_ || options_.watch)) {
-      const auto status = node_.get<http::NodeStatus>(target);
-      if (!status) return std::unexpected(status.error());
-      return is_screen_ ? http::status_summary(*status, options_.is_tls ? "https" : "http")
-                        : http::status_line(*status, wall_now()) + '\n';
-    }
-    if (is_screen_ || !options_.watch) return node_.ask(target, "text/plain");
-    const auto list = node_.get<http::MemberList>(target);
-    if (!list) return std::unexpected(list.error());
-    return http::changes_text(std::exchange(members_, *list), *list, wall_now());
-  }
-
-  int fail(const Failure& failure) const {
-    return complain(words_of(options_.command), failure.text, failure.exit_code);
-  }
-
-  [[nodiscard]] int node_has_ended() const {
-    if (is_screen_) say(stdout, "\n");
-    std::fflush(stdout);
-    say(stderr, "hogwild {}: {} has ended\n", words_of(options_.command), options_.nodes[0].text());
-    return kDone;
-  }
-
-  const NodeClient& node_;
-  const Options& options_;
-  const bool is_screen_ = options_.format == OutputFormat::kText && terminal_size(STDOUT_FILENO);
-  http::MemberList members_;  ///< of the last answer
-};
+/// Runs `status` or `members`. On a terminal, text is clipped to the terminal's width.
+int print_view(const NodeClient& node) {
+  const Options& options = node.options;
+  const auto terminal = terminal_size(STDOUT_FILENO);
+  const auto text = fetch_view(node, terminal.has_value());
+  if (!text) return complain(words_of(options.command), text.error().text, text.error().exit_code);
+  const bool should_clip = terminal && options.format == OutputFormat::kText;
+  print_line(should_clip ? http::clipped(*text, terminal->columns, text->size()) : *text);
+  return kDone;
+}
 
 // ── What changes something ──
 
@@ -269,8 +189,7 @@ int run_client(Options options) {
   const bool is_change = options.command == kStopCommand || options.command == kLeaveCommand;
   if (is_change && !token) token = token_of_node(options);
   const NodeClient node{options, std::move(token)};
-  if (is_change) return act(node);
-  return options.watch ? NodeView(node).watch() : NodeView(node).show_once();
+  return is_change ? act(node) : print_view(node);
 }
 
 }  // namespace hogwild::daemon

@@ -363,7 +363,7 @@ inline Read<std::string> read_reason(const OptionSpec&, std::string_view text) {
   return text_if(http::is_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
 
-/// `--json` means `--format json`.
+/// Parses the `--json` switch of `data info`.
 inline Read<OutputFormat> read_json(const OptionSpec& option, std::string_view text) {
   const auto is_json = read_value<bool>(option, text);
   if (!is_json) return std::unexpected(is_json.error());

@@ -127,13 +127,13 @@ struct Sources {
     words.erase(words.begin());
   }
 
-  /// The options that later sources cannot set. Each of the pairs is one choice.
+  /// The options that later sources cannot set. --scores and --probabilities are one choice.
   [[nodiscard]] std::set<std::string_view> decided_options() const {
     std::set<std::string_view> decided;
     for (const auto& [name, given] : options) decided.insert(name);
-    using Pair = std::pair<std::string_view, std::string_view>;
-    for (const auto& [one, other] : {Pair("json", "format"), Pair("scores", "probabilities")}) {
-      if (options.contains(one) || options.contains(other)) decided.insert({one, other});
+    if (options.contains("scores") || options.contains("probabilities")) {
+      decided.insert("scores");
+      decided.insert("probabilities");
     }
     return decided;
   }

@@ -14,8 +14,7 @@ namespace {
 
 constexpr Commands kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
 constexpr Commands kLearning = kNodes | kTrainCommand;
-constexpr Commands kWatchers = kStatusCommand | kMembersCommand;
-constexpr Commands kClients = kWatchers | kStopCommand | kLeaveCommand;
+constexpr Commands kClients = kStatusCommand | kMembersCommand | kStopCommand | kLeaveCommand;
 constexpr Commands kData = kDataInfoCommand | kDataConvertCommand | kDataSynthCommand;
 constexpr Commands kFitting = kLearning | kDataInfoCommand | kDataConvertCommand;  // of recipes
 constexpr Commands kThreaded = kLearning | kPredictCommand | kData;
@@ -298,18 +297,12 @@ constexpr OptionSpec kTable[] = {
     {"metrics-per-peer", {}, kNodes, {}, "off",
      "Add metrics for each peer to /metrics. Their number grows with the number of members.",
      into<&Options::metrics_per_peer>()},
-    {"json", {}, kDataInfoCommand | kStatusCommand | kMembersCommand, {}, "text",
+    {"json", {}, kDataInfoCommand, {}, "text",
      "Print one JSON object.",
      read_by<read_json, &Options::format>()},
     {"format", "FORMAT", kClients, "text", {},
      "text for people, or json for programs.",
      into<&Options::format>()},
-    {"watch", {}, kStatusCommand | kMembersCommand, {}, "ask once",
-     "Repeat until the node ends or you press Ctrl-C.",
-     into<&Options::watch>()},
-    {"interval", "TIME", kWatchers, "1s", {},
-     "The time between two requests of --watch.",
-     into<&Options::interval>(), Range{0.1, 24 * 3600}},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "The reason that all reports of the run show. It has up to 200 bytes.",
      read_by<read_reason, &Options::reason>()},

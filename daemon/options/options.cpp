@@ -26,8 +26,7 @@ bool is_help(std::string_view argument) { return argument == "--help" || argumen
 /// Removes the words of a command from the front of `arguments`. Null if they are no command.
 const CommandSpec* take_command(std::span<const std::string>& arguments) {
   const std::size_t count = arguments.size() > 1 && arguments[0] == "data" ? 2 : 1;
-  std::string words = count == 2 ? "data " + arguments[1] : arguments[0];
-  if (words == "top") words = "watch";
+  const std::string words = count == 2 ? "data " + arguments[1] : arguments[0];
   const auto found = std::ranges::find(command_table(), words, &CommandSpec::words);
   if (found == command_table().end()) return nullptr;
   arguments = arguments.subspan(count);

@@ -183,9 +183,7 @@ struct Options : NodeOptions {
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints; none: see find_node()
   bool is_tls = false;
-  bool watch = false;
-  Duration interval{};  ///< between two requests of --watch
-  std::string reason;   ///< to stop the run; empty: the node's default
+  std::string reason;  ///< to stop the run; empty: the node's default
   // local, demo
   unsigned node_count = 4;
   // keygen: the steps of a change of keys; empty: not this step

@@ -22,8 +22,8 @@ $ node -bias
 -bias: expected --bias
 $ train x --gossip a:1
 --gossip: not an option of hogwild train
-$ stop --watch
---watch: not an option of hogwild stop
+$ status --json
+--json: not an option of hogwild status
 $ HOGWILD_EPOCH=1 node
 HOGWILD_EPOCH in the environment: no option has this name
 $ node --bias --name
@@ -94,7 +94,7 @@ $ node --on-finish some
 --on-finish 'some': expected exit or serve
 $ status --format xml
 --format 'xml': expected text or json
-$ HOGWILD_JSON=maybe status
+$ HOGWILD_JSON=maybe data info x
 HOGWILD_JSON 'maybe': expected true or false
 $ HOGWILD_BIAS=maybe node
 HOGWILD_BIAS 'maybe': expected true or false

@@ -56,7 +56,6 @@ t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
 node      starting, up 0.0 s, http://, hogwild 
 cluster   0 alive
 run       none yet
-2026-11-23T05:13:20.000Z state=starting alive=0 epoch=- updates=- updates_per_second=- train_loss=- test_loss=- test_accuracy=-
 
 === sync: /v1/status?format=json
 {"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"nodes":2,"objective":0.25,"majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false}}
@@ -246,7 +245,6 @@ measures  majority 90.00 %, balanced 80.00 %, F1 0.7000 of yes, ROC AUC 0.6000,
           log loss 0.5000
 advice    wait
 stopped   epochs, without d,e
-2026-11-23T05:13:20.000Z state=training alive=4 epoch=1.500 updates=300000 updates_per_second=1000000 train_loss=0.31000 test_loss=0.22000 test_accuracy=0.94000 test_rmse=12.5
 
 === odd: /v1/status?format=json
 {"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
@@ -376,5 +374,4 @@ progress  epoch 1000000000000000, - updates (- here), 123 k/s, 11 d 13 h left
 loss      train -, test -, best -, accuracy -
 network   0 B sent, 0 B received, 0 lost, 0 repaired, 0 rejected
 state     -, - updates to publish, - datagrams behind
-2026-11-23T05:13:20.000Z state=failed alive=0 epoch=1000000000000000 updates=- updates_per_second=123457 train_loss=- test_loss=- test_accuracy=-
 )~"

@@ -124,9 +124,8 @@ std::string all_of(const std::string& name, FakeBackend& node) {
   begin("csv");
   text += body_of(node, "/v1/training/history?format=csv");
   const auto status = from_json<NodeStatus>(parse_json(body_of(node, "/v1/status")));
-  const WallTime now{std::chrono::milliseconds(1'795'410'800'000)};
   begin("on a terminal");
-  text += status_summary(status) + status_line(status, now) + '\n';
+  text += status_summary(status);
   return text;
 }
 
@@ -177,27 +176,11 @@ BOOST_AUTO_TEST_CASE(what_an_answer_lacks_is_unknown) {
                                  R"({"node":{"state":"new","new":1},"training":{"epoch":"1"}})"}) {
     const auto status = from_json<NodeStatus>(parse_json(text));
     BOOST_TEST(status_summary(status).contains("node      -, -, up -"));
-    BOOST_TEST(status_line(status, {}).contains("state=- alive=0 epoch=-"));
     BOOST_TEST(from_json<MemberList>(parse_json(text)).members.empty());
   }
   BOOST_TEST(!from_json<std::optional<std::uint64_t>>(parse_json("-1")));
   const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
   BOOST_TEST(status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
-}
-
-BOOST_AUTO_TEST_CASE(each_change_of_a_member_is_shown_once) {
-  MemberList last;
-  const auto lines = [&](const std::vector<MemberStatus>& members) {
-    const MemberList before = std::exchange(last, {members, {}});
-    return changes_text(before, last, {});
-  };
-  MemberStatus member{"1f", "a", MemberState::kAlive, "h:1", {}, 0, {}, {}};
-  const std::string time = "1970-01-01T00:00:00.000Z ";
-  BOOST_TEST(lines({member}) == time + "name=a state=alive gossip=h:1 id=1f\n");
-  BOOST_TEST(lines({member}) == "");
-  member.state = MemberState::kDead;
-  BOOST_TEST(lines({member}) == time + "name=a state=dead was=alive gossip=h:1 id=1f\n");
-  BOOST_TEST(lines({}) == time + "state=forgotten was=dead id=1f\n");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

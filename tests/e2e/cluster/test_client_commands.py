@@ -3,7 +3,7 @@
 import json
 import re
 
-from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SIGINT, SIGKILL, TRAIN, SwarmTest, hogwild, run
+from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SIGINT, TRAIN, SwarmTest, hogwild, run
 from support.terminal import Terminal, without_controls
 
 
@@ -11,9 +11,6 @@ class OneNode(SwarmTest):
     def setUp(self):
         super().setUp()
         self.node = self.start_finished()
-
-    def watch(self, *arguments):
-        return self.spawn(*arguments, self.node.http, "--interval", "100ms")
 
     def test_a_pipe_gets_a_fact_a_line_and_json_is_what_the_node_says(self):
         facts = dict(line.split(maxsplit=1) for line in run("status", self.node.http).stdout.splitlines())
@@ -29,47 +26,6 @@ class OneNode(SwarmTest):
                 text = terminal.read()
                 self.assertIn("node-1", text)
                 self.assertLessEqual(max(map(len, text.splitlines())), 80, text)
-
-    def test_watching_from_a_pipe_appends_lines_until_the_node_ends(self):
-        process = self.watch("status", "--watch")
-        lines = [process.stdout.readline() for _ in range(2)]
-        for line in lines:
-            self.assertRegex(line, r"^\S+Z state=finished alive=1 epoch=2\.\d+ updates=\d+ ")
-        members = self.watch("members", "--watch")
-        self.assertRegex(members.stdout.readline(), "name=node-1 state=alive")
-        hogwild("leave", self.node.http)
-        self.assertEqual(self.node.end(), 0)
-        for client in [process, members]:
-            _, errors = client.communicate(timeout=30)
-            self.assertEqual(client.returncode, 0, errors)
-            self.assertIn("has ended", errors)
-
-    def test_json_is_watched_as_an_object_a_line_and_ctrl_c_ends_it(self):
-        process = self.watch("status", "--watch", "--format", "json")
-        for _ in range(2):
-            self.assertEqual(json.loads(process.stdout.readline())["node"]["name"], "node-1")
-        process.send_signal(SIGINT)
-        process.communicate(timeout=30)
-        self.assertEqual(process.returncode, 130)
-
-    def test_watching_on_a_terminal_redraws_in_place(self):
-        for command in [["status", "--watch"], ["members", "--watch"]]:
-            with Terminal([HOGWILD, *command, self.node.http, "--interval", "100ms"], rows=30) as terminal:
-                terminal.await_text(r"(?s)\x1b\[Hn.*\x1b\[Hn.*\x1b\[J")
-                terminal.process.send_signal(SIGINT)
-                self.assertEqual(terminal.end(), 130)
-                frames = terminal.read().split("\x1b[H")
-                for frame in frames:
-                    lines = without_controls(frame).splitlines()
-                    self.assertLessEqual(len(lines), 30, frame)
-                    self.assertLessEqual(max(map(len, lines), default=0), 80, frame)
-
-    def test_a_killed_node_ends_what_watches_it(self):
-        with Terminal([HOGWILD, "status", "--watch", self.node.http, "--interval", "100ms"]) as terminal:
-            terminal.await_text(r"\x1b\[J")
-            self.node.signal(SIGKILL)
-            self.assertEqual(terminal.end(), 0)
-            self.assertIn("has ended", terminal.read())
 
 
 class OnATerminal(SwarmTest):

@@ -242,10 +242,9 @@ class Watch(SwarmTest):
 
     def test_a_run_that_is_over_and_served_is_told_from_its_beginning(self):
         node = self.start_finished()
-        for command in ["watch", "top"]:  # its old name
-            ended = hogwild(command, f"127.0.0.1:{free_port()}", node.http)
-            self.assertRegex(ended.stdout, ROW)
-            self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs")
+        ended = hogwild("watch", f"127.0.0.1:{free_port()}", node.http)
+        self.assertRegex(ended.stdout, ROW)
+        self.assertRegex(ended.stdout, r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs")
 
     def test_an_idle_member_shows_the_speed_and_the_result(self):
         node = self.start("node", *DATA, *ENDLESS)

@@ -150,7 +150,8 @@ class Https(SwarmTest):
         node = self.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
         url = f"https://{node.http}"
         self.assertEqual(
-            json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"], "node-1"
+            json.loads(hogwild("status", url, "--format", "json", "--ca-file", certificate).stdout)["node"]["name"],
+            "node-1",
         )
         self.assertIn("--ca-file", run("status", url).stderr)  # no known authority vouches for it
         self.assertNotIn("node-1", shell(f"curl -s -m 5 http://{node.http}/v1/status || :"))

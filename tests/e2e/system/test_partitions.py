@@ -48,7 +48,7 @@ class SeveralHosts(SwarmTest):
         self.await_counts(ALL, alive=HOSTS, limit=30)
 
     def counts(self, host):
-        status = self.netlab(f"exec {host} hogwild status --json || :")
+        status = self.netlab(f"exec {host} hogwild status --format json || :")
         return json.loads(status)["cluster"]["members"] if status else {}
 
     def await_counts(self, hosts, limit, **wanted):
