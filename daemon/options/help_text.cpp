@@ -52,8 +52,8 @@ constexpr int kFewOptions = 15;
 std::string usage_line(const CommandSpec& command) {
   std::string line = fmt::format("hogwild {}", command.words);
   for (const auto& word : command.positionals) {
-    line += word.is_required_by(command.command) ? fmt::format(" {}", word.value)
-                                                 : fmt::format(" [{}]", word.value);
+    line += word.is_required_by(command.command) ? fmt::format(" {}", word.value.placeholder)
+                                                 : fmt::format(" [{}]", word.value.placeholder);
   }
   if (!command.data_option.empty()) line += " [DATA]";
   return line;
@@ -94,7 +94,7 @@ std::string command_help(const CommandSpec& command) {
   std::string_view examples = command.examples;
   while (!examples.empty()) text += fmt::format("    {}\n", http::take_until(examples, '\n'));
   if (!command.examples.empty()) text += '\n';
-  for (const auto& word : command.positionals) text += entry(word.value, word.meaning);
+  for (const auto& word : command.positionals) text += entry(word.value.placeholder, word.meaning);
   if (!command.data_option.empty()) {
     text += entry("DATA", fmt::format("The same as --{} DATA.", command.data_option));
   }
@@ -110,7 +110,7 @@ std::string command_help(const CommandSpec& command) {
       text += fmt::format("{}{}\n", text.ends_with("\n\n") ? "" : "\n", std::exchange(heading, {}));
     }
     const auto head = option.is_switch() ? fmt::format("--{}", option.name)
-                                         : fmt::format("--{} {}", option.name, option.value);
+                                         : fmt::format("--{} {}", option.name, option.value.placeholder);
     text += entry(head, help_of(option, command.command));
   }
   return text;

@@ -191,7 +191,7 @@ boost::json::value shown_as_json(const OptionSpec& option, const T& value) {
     for (const auto& each : value) list.push_back(shown_as_json(option, each));
     return list;
   } else {
-    if (option.value != "RATE") return value;
+    if (option.value.kind != ValueKind::kBandwidth) return value;
     return string(http::bandwidth_text(static_cast<std::uint64_t>(value)));
   }
 }

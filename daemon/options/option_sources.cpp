@@ -112,7 +112,7 @@ struct Sources {
     for (auto& [name, given] : options) {
       if (given.texts.size() < 2 || given.option->target.repeatable) continue;
       violations.add("{}: given {} times, expected once{}", given.source, given.texts.size(),
-                     given.option->value == "DATA"
+                     given.option->value.kind == ValueKind::kData
                          ? "; to read several files: cat FILE... | hogwild ... --train -"
                          : "");
       given.texts.resize(1);
@@ -201,12 +201,12 @@ struct Sources {
         violations.add_if(!has_unknown_flag, "'{}': not expected here", shown(word));
         continue;
       }
-      given.push_back({&expected[0], std::string(expected[0].value), {word}});
+      given.push_back({&expected[0], std::string(expected[0].value.placeholder), {word}});
       if (!expected[0].target.repeatable) expected = expected.subspan(1);
     }
     for (const OptionSpec& word : expected) {
       violations.add_if(word.is_required_by(command.command) && !has_unknown_flag,
-                        "{} is missing: {}", word.value, word.meaning);
+                        "{} is missing: {}", word.value.placeholder, word.meaning);
     }
     return given;
   }

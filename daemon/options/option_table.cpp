@@ -22,17 +22,24 @@ constexpr Commands kThreaded = kLearning | kPredictCommand | kData;
 constexpr double kSecondsOfYear = 365.0 * 24 * 3600;
 constexpr double kAnyUnsigned = 1.8446744073709552e19;
 
+constexpr ValueSpec kDataValue{"DATA", ValueKind::kData};
+constexpr ValueSpec kFileValue{"FILE", ValueKind::kFile};
+constexpr ValueSpec kOutputFileValue{"FILE", ValueKind::kOutputFile};
+constexpr ValueSpec kOutValue{"OUT", ValueKind::kOutputFile};
+constexpr ValueSpec kTimeValue{"TIME", ValueKind::kDuration};
+constexpr ValueSpec kIntervalValue{"INTERVAL", ValueKind::kDuration};
+
 // clang-format off
 /// Name, value, commands, default as it is typed or else in words; meaning; where it goes, its
 /// range, and the commands that need it. Options of recipes are hidden: strangers may read /v1/config.
 constexpr OptionSpec kTable[] = {
     // What is learned, from what.
-    {"train", "DATA", kLearning, {}, "none",
+    {"train", kDataValue, kLearning, {}, "none",
      "The rows to learn from: a file (CSV with --label, svmlight text, a cache, or rows "
      "as CSR; plain or packed), several ('part-*.gz' or a directory), - for standard input, "
      "synth:rcv1[?n=ROWS&seed=S&part=P] or lyrl2004:DIR[?topic=T&part=P] (RCV1-v2).",
      into<&Options::learn, &LearnOptions::train>(), {}, kTrainCommand},
-    {"test", "DATA", kLearning, {}, "none",
+    {"test", kDataValue, kLearning, {}, "none",
      "The rows to measure loss and accuracy on; never learned from. 10% holds out that share of "
      "the training rows, the same rows on all nodes.",
      read_by<read_test, &Options::learn, &LearnOptions::test>()},
@@ -49,11 +56,11 @@ constexpr OptionSpec kTable[] = {
      "What columns of CSV are: numeric, date, categorical, text, ignored, or weight (how much each "
      "row counts).",
      hidden<read_column, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
-    {"fit", "FILE", kDataConvertCommand, {}, "not written",
+    {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Write the recipe to this file. It keeps how columns and words became features. Use it with "
      "--recipe on test data and new data.",
      into<&Options::fit>()},
-    {"recipe", "FILE", kFitting, {}, "none",
+    {"recipe", kFileValue, kFitting, {}, "none",
      "Use this recipe for raw data, instead of a new one. If the training rows are converted "
      "data, name their recipe: the model keeps it, and can predict raw data.",
      into<&Options::learn, &LearnOptions::recipe>()},
@@ -95,7 +102,7 @@ constexpr OptionSpec kTable[] = {
      "Count the loss of rows with label L W times (1=5, or no=1,yes=5). Increase it if the model "
      "misses too many rows of a class. balanced gives all classes the same total weight.",
      OptionTarget{add_class_weight, {}, true}},
-    {"init", "MODEL", kLearning, {}, "zeros",
+    {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue to train this model with new rows. It counts as much as the rows that it was "
      "trained on; a model of LIBLINEAR counts as two epochs. Without --loss, a model of classes "
      "keeps its loss. In a cluster, all nodes with --train need the same --init.",
@@ -146,7 +153,7 @@ constexpr OptionSpec kTable[] = {
     {"updates", "N", kLearning, {}, "no limit",
      "Stop after N processed rows, counted over all nodes.",
      into<&Options::stop, &StopOptions::updates>(), Range{1, kAnyUnsigned}},
-    {"max-time", "TIME", kLearning, {}, "no limit",
+    {"max-time", kTimeValue, kLearning, {}, "no limit",
      "Stop this long after the first update.",
      into<&Options::stop, &StopOptions::max_time>(), Range{0.001, kSecondsOfYear}},
     {"min-loss", "X", kNodes, {}, "off",
@@ -177,13 +184,13 @@ constexpr OptionSpec kTable[] = {
      "A node of the cluster to join; any live one will do. The node retries forever, and "
      "resolves names again each time.",
      read_by<read_peer, &Options::join>()},
-    {"join-timeout", "TIME", kNodeCommand, {}, "no limit",
+    {"join-timeout", kTimeValue, kNodeCommand, {}, "no limit",
      "Stop trying to join after this time, and exit with code 4.",
      into<&Options::join_timeout>(), Range{0.1, kSecondsOfYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "The name of the cluster. Nodes of other clusters are never joined.",
      read_by<read_name, &Options::cluster>()},
-    {"key-file", "FILE", kNodes, {}, "none",
+    {"key-file", kFileValue, kNodes, {}, "none",
      "Encrypt all traffic between nodes with the keys in this file, as `hogwild keygen` prints "
      "them. The first key encrypts, all keys decrypt. Other users must not be able to read the "
      "file.",
@@ -207,12 +214,12 @@ constexpr OptionSpec kTable[] = {
     {"expect", "N", kNodes, "1", {},
      "Start training when N members are there.",
      into<&Options::expect>(), Range{1, 1000}},
-    {"loss-interval", "INTERVAL", kNodes, "1s", {},
+    {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate after this time (1s) or number of updates of all nodes (1000i), and also at "
      "0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100 epochs and so on. Shorter intervals need "
      "more CPU.",
      into<&Options::loss_interval>(), Range{0.001, 24 * 3600}},
-    {"broadcast-interval", "INTERVAL", kNodes, "5ms", {},
+    {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
      "Send updates after this time (5ms) or number of own updates (200i). Longer intervals "
      "need less network, but more epochs. Large or overloaded clusters lengthen a time by "
      "themselves. sync: the length of a round, 20ms by default. In "
@@ -221,7 +228,7 @@ constexpr OptionSpec kTable[] = {
     {"rate", "U", kNodes, {}, "no limit",
      "Process at most U rows per second on this node.",
      into<&Options::rate>(), Range{0, 1e12, true}},
-    {"bandwidth", "RATE", kNodes, "1Gbit", {},
+    {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, "1Gbit", {},
      "Send at most this many bits per second (200Mbit, 1Gbit). The node adapts to slower links "
      "by itself. Lower it to leave room for other traffic.",
      read_by<read_bandwidth, &Options::bandwidth_bits_per_second>(),
@@ -237,37 +244,37 @@ constexpr OptionSpec kTable[] = {
      "The directory for checkpoints and known members. With it, a node can rejoin after a "
      "restart, and a run can continue after all nodes were stopped.",
      into<&Options::state>()},
-    {"checkpoint-interval", "TIME", kNodes, "10s", {},
+    {"checkpoint-interval", kTimeValue, kNodes, "10s", {},
      "Save the run to --state this often, and when the node leaves. Shorter intervals lose "
      "less work in a power cut, and write more.",
      into<&Options::checkpoint_interval>(), Range{0.1, 24 * 3600}},
-    {"upload", "URL|none", kNodes | kReportCommand, "none", {},
+    {"upload", {"URL|none", ValueKind::kUrl}, kNodes | kReportCommand, "none", {},
      "Send statistics and logs of the run to this URL at the end, with PUT URL/NAME. Proxies "
      "are taken from http_proxy, https_proxy and no_proxy.",
      read_by<read_upload, &Options::upload>()},
     {"upload-model", {}, kNodes | kReportCommand, {}, "off",
      "Also send the model and all other files of --out.",
      into<&Options::upload_model>()},
-    {"ca-file", "FILE", kNodes | kReportCommand | kClients | kWatchCommand,
+    {"ca-file", kFileValue, kNodes | kReportCommand | kClients | kWatchCommand,
      {}, "those of SSL_CERT_FILE, or the system's",
      "Trust the certificates in this file (PEM) for https addresses.",
      into<&Options::ca_file>()},
-    {"model", "FILE", kLearning | kPredictCommand, {}, "not written",
+    {"model", kFileValue, kLearning | kPredictCommand, {}, "not written",
      "The file of the model. A name that ends in .bin stands for the binary form, which is "
      "smaller. Other names stand for LIBLINEAR's text.",
      into<&Options::model>(), {}, kPredictCommand},
-    {"weights-csv", "FILE", kLearning, {}, "not written",
+    {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
      "Write the weights to this table. For CSV and text, it also has the names of columns and "
      "words.",
      into<&Options::weights>()},
-    {"report", "FILE", kTrainCommand | kPredictCommand, {}, "not written",
+    {"report", kOutputFileValue, kTrainCommand | kPredictCommand, {}, "not written",
      "Write counts and results to this JSON file, with accuracy and other measures if they are "
      "known.",
      into<&Options::report>()},
-    {"data", "DATA", kPredictCommand, {}, {},
+    {"data", kDataValue, kPredictCommand, {}, {},
      "The rows to predict. If they have labels, the accuracy is printed, too.",
      into<&Options::data>(), {}, kPredictCommand},
-    {"output", "FILE", kPredictCommand, {}, "standard output",
+    {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
      "A line for each row. If the rows are CSV and the name ends in .csv: the same table, with the "
      "predictions as further columns.",
      into<&Options::output>()},
@@ -280,18 +287,18 @@ constexpr OptionSpec kTable[] = {
      "--loss logistic have probabilities without it.",
      into<&Options::learn, &LearnOptions::probabilities>()},
     // HTTP.
-    {"http-token-file", "FILE", kNodes | kClients,
+    {"http-token-file", kFileValue, kNodes | kClients,
      {}, "created by the node; your commands on the same machine find it",
      "The file with the token for changes over HTTP, such as stop and leave.",
      into<&Options::http_token_file>()},
     {"http-host", "NAME", kNodes, {}, "none",
      "Another name that clients may use for this node, such as the name of a proxy.",
      read_by<read_host_name, &Options::http_hosts>()},
-    {"http-cert", "FILE", kNodes, {}, "none",
+    {"http-cert", kFileValue, kNodes, {}, "none",
      "Use HTTPS with this certificate, followed by its chain (PEM). Needs --http-key. SIGHUP "
      "reads both files again.",
      into<&Options::http_cert>()},
-    {"http-key", "FILE", kNodes, {}, "none",
+    {"http-key", kFileValue, kNodes, {}, "none",
      "The private key (PEM) of --http-cert.",
      into<&Options::http_key>()},
     {"metrics-per-peer", {}, kNodes, {}, "off",
@@ -315,7 +322,7 @@ constexpr OptionSpec kTable[] = {
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand, "text", {},
      "text: for people. json: one object per line for each event, and for errors.",
      into<&Options::log, &LogOptions::format>()},
-    {"log-file", "FILE", kNodeCommand, {}, "standard error",
+    {"log-file", kOutputFileValue, kNodeCommand, {}, "standard error",
      "Append the log to this file. SIGHUP opens it again, for log rotation.",
      into<&Options::log, &LogOptions::file>()},
     // Other.
@@ -326,17 +333,17 @@ constexpr OptionSpec kTable[] = {
      "For tests: drop, duplicate and reorder incoming datagrams "
      "(drop=.1,dup=.05,reorder=.1,seed=7).",
      hidden<read_fault, &Options::fault>()},
-    {"add-to", "FILE", kKeygenCommand, {}, "none",
+    {"add-to", kFileValue, kKeygenCommand, {}, "none",
      "Step 1 of a change of keys: add a new key, which only decrypts. Copy the file to all "
      "nodes before the next step.",
      into<&Options::add_to>()},
-    {"promote-in", "FILE", kKeygenCommand, {}, "none",
+    {"promote-in", kFileValue, kKeygenCommand, {}, "none",
      "Step 2: encrypt with the last key.",
      into<&Options::promote_in>()},
-    {"retire-in", "FILE", kKeygenCommand, {}, "none",
+    {"retire-in", kFileValue, kKeygenCommand, {}, "none",
      "Step 3: remove all keys except the first.",
      into<&Options::retire_in>()},
-    {"config", "FILE", ~Commands{0}, {}, "none",
+    {"config", kFileValue, ~Commands{0}, {}, "none",
      "Read options from this TOML file. Keys are the option names without dashes in front. "
      "HOGWILD_CONFIG counts only for training and predicting.",
      into<&Options::config>()},
@@ -344,23 +351,23 @@ constexpr OptionSpec kTable[] = {
 // clang-format on
 
 /// A word without a flag.
-constexpr OptionSpec word(std::string_view value, std::string_view meaning, OptionTarget target,
+constexpr OptionSpec word(ValueSpec value, std::string_view meaning, OptionTarget target,
                           Commands required_by = 0, std::optional<Range> range = {}) {
   return {{}, value, 0, {}, {}, meaning, target, range, required_by};
 }
 
 constexpr OptionSpec kDataWord =
-    word("DATA", "A file, a directory, 'part-*.gz', -, synth:… or lyrl2004:….",
+    word(kDataValue, "A file, a directory, 'part-*.gz', -, synth:… or lyrl2004:….",
          into<&Options::data>(), kData);
 constexpr OptionSpec kInfoWords[] = {kDataWord};
 constexpr OptionSpec kConvertWords[] = {
-    word("IN", kDataWord.meaning, kDataWord.target, kData),
-    word("OUT", "The file to write: .hwd (a cache, which loads fastest), .svm or .svm.gz.",
+    word({"IN", ValueKind::kData}, kDataWord.meaning, kDataWord.target, kData),
+    word(kOutValue, "The file to write: .hwd (a cache, which loads fastest), .svm or .svm.gz.",
          read_by<read_converted, &Options::output>(), kData)};
 constexpr OptionSpec kSynthWords[] = {
-    word("DATA", "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
+    word(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
          read_by<read_synthetic, &Options::data>(), kData),
-    word("OUT", "The file to write [standard output].", into<&Options::output>())};
+    word(kOutValue, "The file to write [standard output].", into<&Options::output>())};
 constexpr OptionSpec kReportWords[] = {word("DIR",
                                             "The --out directory of a node whose run has ended.",
                                             into<&Options::out>(), kReportCommand)};
@@ -434,8 +441,9 @@ constexpr CommandSpec kCommands[] = {
 };
 
 std::string bound_text(const OptionSpec& option, double bound) {
-  if (option.value == "RATE") return http::bandwidth_text(static_cast<std::uint64_t>(bound));
-  if (option.value != "TIME" && option.value != "INTERVAL") return http::rounded_text(bound);
+  const ValueKind kind = option.value.kind;
+  if (kind == ValueKind::kBandwidth) return http::bandwidth_text(static_cast<std::uint64_t>(bound));
+  if (kind != ValueKind::kDuration) return http::rounded_text(bound);
   return http::duration_text(
       std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
 }

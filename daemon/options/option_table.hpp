@@ -19,6 +19,26 @@ struct Range {
   bool above_least = false;
 };
 
+/// The kinds of option values that need special treatment beyond parsing.
+enum class ValueKind : std::uint8_t {
+  kOther,
+  kDuration,    ///< The range is in seconds, and is printed with time units.
+  kBandwidth,   ///< The value and range are in bits per second, and are printed as `200Mbit`.
+  kUrl,         ///< Error messages redact the credentials and the query.
+  kData,        ///< A data source. No output file may overwrite its files.
+  kFile,        ///< A file that no output file may overwrite.
+  kOutputFile,  ///< A file that the command writes.
+};
+
+/// Describes the value that an option takes. The default describes a switch, which takes none.
+struct ValueSpec {
+  constexpr ValueSpec(const char* text = "", ValueKind value_kind = ValueKind::kOther)
+      : placeholder(text), kind(value_kind) {}
+
+  std::string_view placeholder;  ///< The value's name in help and errors, such as `HOST:PORT`.
+  ValueKind kind;
+};
+
 struct OptionSpec;
 /// Stores `text` as the value of the option. The error names what was expected.
 using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std::string_view text,
@@ -36,7 +56,7 @@ struct OptionTarget {
 /// One option: all that --help prints, that values are checked against, and where they go.
 struct OptionSpec {
   std::string_view name;       ///< without dashes; the key of the config file; empty: a word
-  std::string_view value;      ///< `HOST:PORT`; empty: a switch
+  ValueSpec value;
   Commands commands = 0;       ///< those that take it
   std::string_view standard;   ///< the default, as it would be typed
   std::string_view otherwise;  ///< without a default text: what happens without the option
@@ -45,7 +65,7 @@ struct OptionSpec {
   std::optional<Range> range = {};
   Commands required_by = 0;  ///< those that need it
 
-  [[nodiscard]] bool is_switch() const { return value.empty(); }
+  [[nodiscard]] bool is_switch() const { return value.placeholder.empty(); }
   [[nodiscard]] bool belongs_to(Command command) const { return (commands & command) != 0; }
   [[nodiscard]] bool is_required_by(Command command) const { return (required_by & command) != 0; }
 };

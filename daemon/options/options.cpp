@@ -53,7 +53,7 @@ std::string why_no_command(std::string_view word) {
 /// A value for messages. A URL is shown without user, password and query, which may be secret.
 std::string shown_value(const OptionSpec& option, std::string_view text) {
   std::string value(text);
-  if (!option.value.starts_with("URL")) return shown(value);
+  if (option.value.kind != ValueKind::kUrl) return shown(value);
   const auto begin = static_cast<std::size_t>(http::UrlParts(text).authority.data() - text.data());
   if (const auto at = value.rfind('@'); at != std::string::npos) {
     const std::size_t first = at < begin ? 0 : begin;
@@ -115,10 +115,12 @@ void check_files(const std::vector<Given>& given, Command command, Violations& v
   };
   std::vector<NamedFile> earlier;
   for (const auto& [option, source, texts] : given) {
-    if (texts.empty() || !is_in(option->value, {"FILE", "DATA", "MODEL", "IN", "OUT"})) continue;
+    const ValueKind kind = option->value.kind;
+    const bool is_path =
+        kind == ValueKind::kData || kind == ValueKind::kFile || kind == ValueKind::kOutputFile;
+    if (texts.empty() || !is_path) continue;
     const bool is_written =
-        is_in(option->name, {"output", "report", "weights-csv", "fit", "log-file"}) ||
-        option->value == "OUT" || (option->name == "model" && command != kPredictCommand);
+        kind == ValueKind::kOutputFile || (option->name == "model" && command != kPredictCommand);
     const NamedFile file{source, option->name, texts[0], is_written};
     const std::string ending = sgd::lower_cased(file.path.extension().string());
     violations.add_if(is_written && is_in(ending, {".xlsx", ".xls", ".ods", ".parquet"}),
@@ -326,7 +328,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   for (const OptionSpec& option : option_table()) {
     const bool is_given = std::ranges::count(given, &option, &Given::option) > 0;
     violations.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
-                      option.name, option.value,
+                      option.name, option.value.placeholder,
                       option.meaning.substr(0, option.meaning.find_first_of(":;.")));
   }
   check_files(given, command.command, violations);

@@ -40,7 +40,7 @@ std::string man_page() {
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".B hogwild {}\n", command.words);
     for (const OptionSpec& word : command.positionals) {
-      const std::string value = escaped(word.value);
+      const std::string value = escaped(word.value.placeholder);
       page +=
           word.is_required_by(command.command) ? ".I " + value + "\n" : ".RI [ " + value + " ]\n";
     }
@@ -57,11 +57,11 @@ std::string man_page() {
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".SH HOGWILD {}\n{}\n", command.words, escaped(command.summary));
     for (const OptionSpec& word : command.positionals) {
-      page += fmt::format(".TP\n.I {}\n{}\n", escaped(word.value), escaped(word.meaning));
+      page += fmt::format(".TP\n.I {}\n{}\n", escaped(word.value.placeholder), escaped(word.meaning));
     }
     for (const OptionSpec* option : options_of(command)) {
       page += fmt::format(".TP\n.BI \\-\\-{} \" {}\"\n{}\n", escaped(option->name),
-                          escaped(option->value), escaped(help_of(*option, command.command)));
+                          escaped(option->value.placeholder), escaped(help_of(*option, command.command)));
     }
   }
   page +=
@@ -163,9 +163,9 @@ std::string zsh_completion() {
       std::string value;
       if (!option->target.choices.empty()) {
         value =
-            fmt::format(":{}:({})", for_zsh(option->value), fmt::join(option->target.choices, " "));
+            fmt::format(":{}:({})", for_zsh(option->value.placeholder), fmt::join(option->target.choices, " "));
       } else if (!option->is_switch()) {
-        value = fmt::format(":{}:_files", for_zsh(option->value));
+        value = fmt::format(":{}:_files", for_zsh(option->value.placeholder));
       }
       cases += fmt::format(
           "      '{}--{}[{}]{}'\n", option->target.repeatable ? "*" : "", option->name,
