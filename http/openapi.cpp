@@ -84,6 +84,9 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"f1", "With two classes, that of the positive one, else null."},
     {"upload", "Null without --upload, and until the model is written."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
+    {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
+    {"join_error", "The address and the cause of the failed join, if wait_reason is join."},
+    {"served_model", "The file name of the model in --init, if wait_reason is run."},
     {"gossip", "HOST:PORT for other nodes."},
     {"keys", "Ids of its keys. It encrypts with the first one."},
     {"lambda", "With several values, the best one so far."},
@@ -149,6 +152,7 @@ json::object schema_of() {
   } else if constexpr (Optional<T>) {
     json::object schema = schema_of<typename T::value_type>();
     schema["type"] = {schema["type"], "null"};
+    if (auto* values = schema.if_contains("enum")) values->as_array().emplace_back(nullptr);
     return schema;
   } else if constexpr (Described<T>) {
     json::object properties;

@@ -180,7 +180,7 @@ class LocalSwarm {
     for (int number = 2;; ++number) {
       const auto claimed = daemon::claim_directory(options_.out);
       if (claimed) break;
-      if (!claimed.error().ends_with(kDirectoryInUse)) return std::unexpected(claimed.error());
+      if (!claimed.error().is_in_use) return std::unexpected(claimed.error().message);
       options_.out = fmt::format("{}-{}", wanted.string(), number);
     }
     if (options_.out != wanted) {

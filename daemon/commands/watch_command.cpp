@@ -198,9 +198,12 @@ class RunWatch {
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
       if (size) say(stdout, "\r\x1b[K");
       if (!std::exchange(has_answered_, true)) catch_up(node);
-      if (size && type == "status" && !has_result_)
-        live_ = live_text(from_json<http::NodeStatus>(event));
-      if (type == "evaluation" && live_.contains(" waits for ")) live_ = "training";
+      if (size && type == "status" && !has_result_) {
+        const auto status = from_json<http::NodeStatus>(event);
+        live_ = live_text(status);
+        is_waiting_ = status.node.wait_reason.has_value();
+      }
+      if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
       show_event(node, type, event);
       if (size && !has_ended_) {
         say(stdout, "{}", first_line(http::clipped(live_, size->columns - 1, 1)));
@@ -326,6 +329,7 @@ class RunWatch {
   std::uint64_t shown_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row
   std::string live_;               ///< the line below the table
+  bool is_waiting_ = false;        ///< True if the last status had a wait reason.
   std::optional<std::string> waits_;
   std::string shown_waits_;
 };

@@ -110,7 +110,7 @@ void Node::claim_places() {
   if (options.out.empty()) options.out = "hogwild-out/" + options.name;
   if (!options.state.empty()) {
     const auto claimed = claim_directory(options.state);
-    if (!claimed) throw std::runtime_error("--state " + claimed.error());
+    if (!claimed) throw std::runtime_error("--state " + claimed.error().message);
   }
   backend_->set_access();
 }

@@ -231,12 +231,16 @@ http::NodeStatus NodeBackend::status() const {
   const NodeCore& core = *base_.core;
   const sgd::Run& run = core.run();
   const membership::Member& self = base_.members().self();
+  const std::optional<WaitStatus> wait = node_.waiting_.status();
   http::NodeStatus status;
   status.node = {membership::to_string(self.profile.id),
                  self.profile.name,
                  std::string(version()),
                  state(),
-                 node_.waiting_.text(),
+                 wait ? std::optional(wait->text) : std::nullopt,
+                 wait ? std::optional(wait->reason) : std::nullopt,
+                 wait ? wait->join_error : std::nullopt,
+                 wait ? wait->served_model : std::nullopt,
                  duration<double>(Node::Clock::now() - base_.started_at).count(),
                  membership::to_string(self.profile.gossip),
                  base_.options.http.text()};

@@ -88,7 +88,7 @@ std::expected<void, std::string> RunResults::open() {
   std::error_code error;  // --state is claimed already
   if (!std::filesystem::equivalent(directory, node_.options.state, error)) {
     if (const auto claimed = claim_directory(directory); !claimed) {
-      return std::unexpected(claimed.error());
+      return std::unexpected(claimed.error().message);
     }
   }
   if (const auto moved = set_earlier_files_aside(directory); !moved) {

@@ -55,28 +55,36 @@ std::string Waiting::why_alone() const {
                      kDefaultGossipPort);
 }
 
-std::optional<std::string> Waiting::text() const {
+std::optional<WaitStatus> Waiting::status() const {
+  using Reason = http::WaitReason;
   const sgd::Run& run = node_.run();
   const NodeOptions& options = node_.options;
-  if (node_.lacks_coordinator()) return "the members of the run";
+  if (node_.lacks_coordinator()) return WaitStatus{Reason::kPeers, "the members of the run"};
   const auto has_train = [](const auto& peer) { return peer.second.status.has_train; };
   const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
-  if (data_.is_fetching() && !others_have_data) return std::string(kNodeWithData);
+  if (data_.is_fetching() && !others_have_data) {
+    return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
+  }
   if (run.info() != nullptr) return std::nullopt;
   if (data_.is_loading()) {
     const std::string percent = percent_loaded(data_.progress());
-    return percent.empty() ? "its data" : "its data, of which " + percent + " % are read";
+    return WaitStatus{Reason::kLoading,
+                      percent.empty() ? "its data" : "its data, of which " + percent + " % are read"};
   }
   if (is_joining()) {
-    return fmt::format("a node that it can join; {}: {}", options.join.front().text(), why_alone());
+    const std::string error = options.join.front().text() + ": " + why_alone();
+    return WaitStatus{
+        .reason = Reason::kJoin, .text = "a node that it can join; " + error, .join_error = error};
   }
   if (const std::uint32_t count = run.members_awaited(); count > 0) {
-    return plural(count, "more node") + " of the saved run, see --expect";
+    return WaitStatus{Reason::kMoreNodes,
+                      plural(count, "more node") + " of the saved run, see --expect"};
   }
   const std::size_t live = node_.members().counts().live();
   if (live < options.expect) {
-    return fmt::format("{} ({} of {}, see --expect)", plural(options.expect - live, "more node"),
-                       live, options.expect);
+    return WaitStatus{Reason::kMoreNodes,
+                      fmt::format("{} ({} of {}, see --expect)",
+                                  plural(options.expect - live, "more node"), live, options.expect)};
   }
   std::string loading;
   bool has_run = false;
@@ -85,13 +93,16 @@ std::optional<std::string> Waiting::text() const {
     if (!peer.status.is_loaded || surveys) loading = node_.core->name_of(id);
     has_run = has_run || peer.status.run != 0;
   }
-  if (has_run) return "the state of the run";
-  if (!loading.empty()) return loading + ", which loads its data";
+  if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};
+  if (!loading.empty()) return WaitStatus{Reason::kPeers, loading + ", which loads its data"};
   if (others_have_data || (data_.loaded() && !options.learn.train.empty()))
-    return "the others to begin";
-  if (data_.initial() != nullptr)
-    return "a run; predictions come from " + options.learn.init.string();
-  return std::string(kNodeWithData);
+    return WaitStatus{Reason::kPeers, "the others to begin"};
+  if (data_.initial() != nullptr) {
+    return WaitStatus{.reason = Reason::kRun,
+                      .text = "a run; predictions come from " + options.learn.init.string(),
+                      .served_model = options.learn.init.filename().string()};
+  }
+  return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
 }
 
 void Waiting::look() {
@@ -101,7 +112,8 @@ void Waiting::look() {
     node_.run().need_no_peer(now);
     return node_.after(kPause, [this] { look(); });
   }
-  const std::string waiting_for = text().value_or("");
+  const auto wait = status();
+  const std::string waiting_for = wait ? wait->text : "";
   // How much is read changes all the time, and has lines of its own.
   const bool is_news = waiting_for != logged_ && !data_.is_loading();
   const bool may_still_answer = is_joining() && node_.core->refused_by().empty() &&

@@ -6,8 +6,20 @@
 #include "daemon/node/node_base.hpp"
 #include "daemon/node/run_data.hpp"
 #include "daemon/node/seeds.hpp"
+#include "http/status.hpp"
 
 namespace hogwild::daemon {
+
+/// Describes why a node cannot train yet, both for programs and for users.
+struct WaitStatus {
+  http::WaitReason reason;
+  /// A phrase that completes "waits for", such as "2 more nodes (1 of 3, see --expect)".
+  std::string text;
+  /// The address and the cause of the failed join. Set only with WaitReason::kJoin.
+  std::optional<std::string> join_error{};
+  /// The file name of the model in --init. Set only with WaitReason::kRun.
+  std::optional<std::string> served_model{};
+};
 
 /// What a node that is in no run yet waits for, for people. Threads: network thread only.
 class Waiting {
@@ -17,8 +29,8 @@ class Waiting {
 
   /// Logs it from now on: when it changes, and every 30 s. Gives up joining after --join-timeout.
   void begin();
-  /// "2 more nodes (1 of 3, see --expect)"; nothing if it waits for nothing.
-  [[nodiscard]] std::optional<std::string> text() const;
+  /// Returns the condition that the node is waiting for, or std::nullopt if it is not waiting.
+  [[nodiscard]] std::optional<WaitStatus> status() const;
   /// It is alone, and there should be others.
   [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_; }
 

@@ -152,7 +152,7 @@ std::vector<ChartEvent> member_events(const NodeReport& report) {
                              : event == "member_left"     ? "left"
                                                           : "";
     if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMostRows) continue;
-    events.push_back({change.t_seconds, change.name + " " + verb, verb == "died"});
+    events.push_back({change.t_seconds, change.name + " " + verb, event == "member_failed"});
   }
   return events;
 }

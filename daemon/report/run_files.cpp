@@ -144,16 +144,20 @@ std::vector<std::string> write_result_files(const NodeOptions& options,
   return errors;
 }
 
-std::expected<int, std::string> claim_directory(const std::filesystem::path& directory) {
+std::expected<int, DirectoryError> claim_directory(const std::filesystem::path& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   const int probe = open_nameless(directory, 0600);
-  if (probe < 0) return file_failure(directory, "cannot create a file there");
+  if (probe < 0) {
+    return std::unexpected(
+        DirectoryError{file_failure(directory, "cannot create a file there").error()});
+  }
   ::close(probe);
   const int lock = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (lock >= 0 && ::flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     ::close(lock);
-    return std::unexpected(directory.string() + kDirectoryInUse);
+    return std::unexpected(DirectoryError{
+        .message = directory.string() + ": another process uses this directory", .is_in_use = true});
   }
   return lock;
 }

@@ -58,12 +58,15 @@ using MakeReport = std::function<std::string(const http::UploadOutcome&)>;
     const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureNotes& notes,
     const std::vector<sgd::HistoryPoint>& history);
 
-/// The end of an error of claim_directory().
-inline constexpr const char* kDirectoryInUse = ": another process uses this directory";
+/// The reason why a directory could not be created or locked.
+struct DirectoryError {
+  std::string message;     ///< A message for the user that begins with the path.
+  bool is_in_use = false;  ///< True if another process holds the lock.
+};
 /// Creates `directory` if it is missing, and locks it until the returned descriptor is closed: of
 /// two processes that write the same files, one would lose its result. Fails if the directory takes
 /// no files or another process holds it. Negative if the file system has no locks.
-[[nodiscard]] std::expected<int, std::string> claim_directory(
+[[nodiscard]] std::expected<int, DirectoryError> claim_directory(
     const std::filesystem::path& directory);
 
 }  // namespace hogwild::daemon

@@ -100,12 +100,10 @@ function draw(id, lines, format) {
 
 // ---- The node's answers
 
-/// The model that a node predicts with while it has no run.
-const servedBy = (node) => /predictions come from (?:.*\/)?(.*)/.exec(node.waiting_for)?.[1];
-
 function headline({node, training}) {
-  if (servedBy(node)) return `Serving ${servedBy(node)}`;
-  if (node.waiting_for) return `Waiting for ${node.waiting_for.split("; ")[0]}`;
+  if (node.served_model) return `Serving ${node.served_model}`;
+  if (node.wait_reason === "join") return "Waiting for a node that it can join";  // problems() shows the cause
+  if (node.waiting_for) return `Waiting for ${node.waiting_for}`;
   if (node.state === "finished") {
     return `Finished${isKnown(training.test_rmse) ? `: RMSE ${figure(training.test_rmse)}`
                       : isKnown(training.test_accuracy) ? `: ${percent(training.test_accuracy)} accuracy` : ""}`;
@@ -125,8 +123,7 @@ function problems({node, run, training, result}, {members, refused_by: refusals}
     list.push(`${names} stopped responding${dead.length > 1 ? ", the last one" : ""} at ${clock(dead[0].since)}. `
       + (members.filter((each) => each.state === "alive").length > 1 ? "The other nodes continue." : "This node continues alone."));
   }
-  const reason = node.waiting_for?.split("; ")[1];
-  if (reason && !servedBy(node) && refusals.length === 0) list.push(`${reason}.`);
+  if (node.join_error && refusals.length === 0) list.push(`${node.join_error}.`);
   for (const each of refusals) list.push(`${each.gossip} refused this node at ${clock(each.last)}: ${each.detail}.`);
   if (run.rows_missing) list.push(`${count(run.rows_missing)} training rows are missing, because their nodes are gone.`);
   if (training.waiting_ratio > 0.2) list.push("The workers wait for the network. More nodes will not help.");
@@ -155,8 +152,8 @@ function showStatus(status, points, isSealed) {
   document.title = `${$("headline").textContent} · ${node.name}`;
   show("cluster", `cluster ${cluster.name}, seen from ${node.name}`);
 
-  const needsNodes = /more node/.test(node.waiting_for);
-  $("run").hidden = run.id === null && !needsNodes && !servedBy(node);
+  const needsNodes = node.wait_reason === "more_nodes";
+  $("run").hidden = run.id === null && !needsNodes && !node.served_model;
   $("progress").hidden = isOver || !isKnown(training.eta_seconds);
   $("progress").value = elapsed / (elapsed + training.eta_seconds) || 0;
   show("about", run.id === null ? "" : [
@@ -164,7 +161,7 @@ function showStatus(status, points, isSealed) {
     `${count(run.rows)} rows`, `${count(run.features)} feature${run.features === 1 ? "" : "s"}`].filter(Boolean).join(" · "));
   $("join").hidden = !needsNodes;
   show("command", `hogwild node --cluster ${cluster.name} --join ${node.gossip}${isSealed ? " --key-file FILE" : ""}`);
-  $("serve").hidden = !servedBy(node);
+  $("serve").hidden = !node.served_model;
   show("predict", `curl --data-binary @FILE ${new URL("v1/predict", location)}`);
   $("files").hidden = !isOver;
 

@@ -116,8 +116,8 @@ bool is_cache_file(const std::string& path) { return file_source(path, {}).kind 
 
 std::string explained(const DataError& error, const DataSource& source) {
   if (source.kind != Kind::kText) return error.message();
-  if (error.reason.starts_with("no label")) return error.message() + kWeightHint;
-  if (error.line != 1 || error.column != 1 || !error.reason.starts_with("found ")) {
+  if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
+  if (error.line != 1 || error.column != 1 || error.cause != DataError::Cause::kSvmlightSyntax) {
     return error.message();
   }
   return error.message() + "; for a table add --from csv, for lines of text --from text";

@@ -53,8 +53,11 @@ Checked check_one_each(const Dataset& dataset, const std::string& expected) {
                    fmt::format("several labels ({},{}); expected {}",
                                label_text(dataset.label[own]), label_text(second), expected));
   }
-  if (without != dataset.label.end())
-    return bad_row(dataset, row, "no label; expected " + expected);
+  if (without != dataset.label.end()) {
+    auto failure = bad_row(dataset, row, "no label; expected " + expected);
+    failure.error().cause = DataError::Cause::kMissingLabel;
+    return failure;
+  }
   return {};
 }
 

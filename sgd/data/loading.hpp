@@ -12,10 +12,14 @@ namespace hogwild::sgd {
 
 /// Why data or a model cannot be used, and where. Nothing was loaded.
 struct DataError {
+  /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax };
+
   std::string file{};
   std::uint64_t line = 0;    ///< from 1; 0 if the reason is about the file as a whole
   std::uint64_t column = 0;  ///< byte in the line, from 1
   std::string reason{};      ///< what was found and what was expected
+  Cause cause = Cause::kOther;
 
   /// "FILE:LINE:COLUMN: reason", or "FILE: reason" about a file as a whole.
   [[nodiscard]] std::string message() const {

@@ -237,7 +237,9 @@ class SvmlightParser {
   }
 
   const char* expect(const char* at, const std::string& wanted) {
-    return fail(at, "found " + quote(at) + "; expected " + wanted);
+    fail(at, "found " + quote(at) + "; expected " + wanted);
+    error_.cause = DataError::Cause::kSvmlightSyntax;
+    return nullptr;
   }
 
   /// The word at `at`, as a message shows it.

@@ -71,9 +71,18 @@ BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, Alone) {
   start();
   const Waiting waiting(base, seeds, data);
   data.load({});
-  BOOST_TEST(waiting.text().value().starts_with("its data"));
+  BOOST_CHECK(waiting.status().value().reason == http::WaitReason::kLoading);
   run_until([&] { return !data.is_loading(); });
-  BOOST_TEST(waiting.text().value() == "2 more nodes (1 of 3, see --expect)");
+  BOOST_CHECK(waiting.status().value().reason == http::WaitReason::kMoreNodes);
+  BOOST_TEST(waiting.status().value().text == "2 more nodes (1 of 3, see --expect)");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_cause, Alone) {
+  base.options.join = {{"127.0.0.1", 1}};
+  start();
+  const WaitStatus wait = Waiting(base, seeds, data).status().value();
+  BOOST_CHECK(wait.reason == http::WaitReason::kJoin);
+  BOOST_TEST(wait.join_error.value().starts_with("127.0.0.1:1: "));
 }
 
 BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_of_it_is_published, Alone) {

@@ -21,7 +21,7 @@ constexpr std::string_view kAnswers =
 
 /// A node of a synchronous run that has ended, with each value known.
 void fill(FakeBackend& node) {
-  node.status_value.node = {"1f", "a", "0.1.0", NodeState::kTraining, "rain", 12.5, "h:1", "h:2"};
+  node.status_value.node = {"1f", "a", "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down", "m.bin", 12.5, "h:1", "h:2"};
   node.status_value.cluster = {"hogwild",
                                "sync",
                                {4, 1, 2, 3},
@@ -80,7 +80,7 @@ void fill(FakeBackend& node) {
 /// Text that is no UTF-8 or would command a terminal, and numbers at the edges of their types.
 void fill_oddly(FakeBackend& node) {
   const std::string odd = "\x1b[2J\"\\\n\t\xff\xc2\x9b\xc3\xa9";
-  node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, 1e300, odd, odd};
+  node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, {}, {}, {}, 1e300, odd, odd};
   node.status_value.cluster.name = odd;
   node.status_value.run.id = odd;
   node.status_value.run.lambda = 1e-9;

@@ -163,16 +163,17 @@ class Waiting(SwarmTest):
     def test_a_node_that_waits_says_what_for_and_how_to_end_it(self):
         other = self.start("other", "--mode", "idle", "--cluster", "other")
         nobody = f"127.0.0.1:{free_port()}"
-        for number, (arguments, words) in enumerate(
+        for number, (arguments, reason, words) in enumerate(
             [
-                (["--expect", 3], "2 more nodes (1 of 3, see --expect)"),
-                (["--join", nobody], f"{nobody}"),
-                (["--join", other.gossip], "--cluster"),
+                (["--expect", 3], "more_nodes", "2 more nodes (1 of 3, see --expect)"),
+                (["--join", nobody], "join", f"{nobody}"),
+                (["--join", other.gossip], "join", "--cluster"),
             ]
         ):
             with self.subTest(arguments=arguments):
                 node = self.start(f"node-{number}", "--train", TRAIN, "--lambda", "1e-3", *arguments)
                 node.await_status(lambda status, words=words: words in (status["node"]["waiting_for"] or ""), words)
+                self.assertEqual(node.json("/v1/status")["node"]["wait_reason"], reason)
                 node.await_log(r"event=(waiting|join_fails) ")
                 self.assertIn(words, run("status", node.http).stdout)
                 config = node.json("/v1/config")
