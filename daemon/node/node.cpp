@@ -59,9 +59,10 @@ int find_terminal() {
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
            std::shared_ptr<const InitialModel> initial)
     : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
-      backend_(std::make_unique<NodeBackend>(*this)),
       data_(base_, initial),
       results_(base_, checkpoints_, [this] { backend_->publish_result(); }),
+      backend_(std::make_unique<NodeBackend>(base_, ports_, seeds_, data_, waiting_, training_,
+                                             checkpoints_, results_)),
       terminal_(find_terminal()),
       asleep_(time_asleep()) {
   open_ports();

@@ -42,7 +42,6 @@ class Node {
   int run();
 
  private:
-  friend class NodeBackend;
   using Clock = NodeBase::Clock;
 
   // node.cpp: start, turns, end
@@ -71,13 +70,13 @@ class Node {
   NodeBase base_;
   // Parts
   NodePorts ports_{base_};
-  std::unique_ptr<NodeBackend> backend_;
   Seeds seeds_{base_, ports_};
   RunData data_;
   Waiting waiting_{base_, seeds_, data_};
   NodeTraining training_{base_, ports_};
   Checkpoints checkpoints_{base_};
   RunResults results_;
+  std::unique_ptr<NodeBackend> backend_;
   // Signals
   int terminal_;  ///< found before signals_ replaces the handler of SIGHUP
   boost::asio::signal_set signals_{base_.context, SIGTERM, SIGINT, SIGHUP};

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/asio/post.hpp>
 #include <functional>
 #include <iterator>
@@ -11,16 +10,13 @@
 #include "daemon/host/clocks.hpp"
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/http_token.hpp"
-#include "daemon/node/node.hpp"
+#include "daemon/node/predictions.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "daemon/training/run_model.hpp"
 #include "http/json.hpp"
-#include "sgd/data/recipe.hpp"
-#include "sgd/data/svmlight.hpp"
 #include "sgd/model/binary_model.hpp"
-#include "sgd/model/predictor.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -33,47 +29,11 @@ constexpr std::chrono::seconds kFreshModel{1};
 // Each holds a copy of the state, a model, or rows; beyond, clients are asked to come again.
 constexpr long kMostExports = 8;
 constexpr long kMostPredictions = 32;
-/// Of one request. Rows may be two bytes long, and each has a score per class.
-constexpr std::size_t kMostScores = std::size_t{1} << 19U;
 const Problem kTooMany{Problem::kUnavailable, "too many requests are waiting; try again"};
 const Problem kNoModel{Problem::kUnavailable, "there is no model yet: the run has not begun"};
 
 std::unexpected<Problem> refused(Problem::Code status, std::string reason) {
   return std::unexpected(Problem{status, std::move(reason)});
-}
-
-/// `recipe` is for raw rows; null: they are svmlight text.
-http::Predictions predictions_of(const std::string& rows, const sgd::Recipe* recipe,
-                                 const sgd::Predictor& predictor) {
-  if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return refused(Problem::kInvalid,
-                   "the body is a form, as curl -F sends it; use curl --data-binary @FILE");
-  }
-  if (const auto complaint = sgd::text_complaint(rows); !complaint.empty()) {
-    return refused(Problem::kInvalid, "body: " + complaint);
-  }
-  const sgd::Text body = sgd::Text::copy_of(rows);
-  const auto dataset = recipe != nullptr ? sgd::transform(*recipe, body, "body", /*threads=*/1)
-                                         : sgd::parse_svmlight(body, "body");
-  if (!dataset) {
-    std::string reason = dataset.error().message();
-    if (!rows.contains('\n')) {
-      reason += "; the body is one line, as curl -d makes of a file: use curl --data-binary";
-    }
-    return refused(Problem::kInvalid, std::move(reason));
-  }
-  const std::size_t scores_per_row = predictor.model().column_count();
-  if (dataset->row_count() * scores_per_row > kMostScores) {
-    return refused(Problem::kInvalid,
-                   fmt::format("expected {} rows at most, since each has {} scores; got {}",
-                               kMostScores / scores_per_row, scores_per_row, dataset->row_count()));
-  }
-  std::string lines;
-  const auto tally = predictor.predict(*dataset, /*threads=*/1, sgd::appending_to(lines));
-  if (!tally) {
-    return refused(Problem::kInvalid, tally.error().message);
-  }
-  return lines;
 }
 
 /// Those of the model as it is now.
@@ -87,9 +47,18 @@ constexpr std::size_t kFewestIdDigits = 8;
 
 }  // namespace
 
-NodeBackend::NodeBackend(Node& node)
-    : node_(node),
-      base_(node.base_),
+NodeBackend::NodeBackend(NodeBase& base, const NodePorts& ports, Seeds& seeds,
+                         const RunData& loader, const Waiting& waiting,
+                         const NodeTraining& trainer, const Checkpoints& checkpoints,
+                         const RunResults& results)
+    : base_(base),
+      ports_(ports),
+      seeds_(seeds),
+      data_(loader),
+      waiting_(waiting),
+      training_(trainer),
+      checkpoints_(checkpoints),
+      results_(results),
       server_(base_.context, kClocks,
               {base_.options.http_cert, base_.options.http_key, membership::to_string(base_.id)},
               *this) {}
@@ -146,15 +115,15 @@ http::Config NodeBackend::config() const {
 
 http::ReportStatus NodeBackend::report() const {
   http::ReportStatus report;
-  report.complete = node_.results_.has_all_files();
-  for (const sgd::MainEffect& effect : node_.results_.effects()) {
+  report.complete = results_.has_all_files();
+  for (const sgd::MainEffect& effect : results_.effects()) {
     report.effects.push_back({effect.name, effect.label, effect.effect});
   }
-  report.upload = node_.results_.upload_status();
-  if (!node_.results_.directory()) return report;
-  report.directory = node_.results_.directory()->string();
+  report.upload = results_.upload_status();
+  if (!results_.directory()) return report;
+  report.directory = results_.directory()->string();
   report.files = present_files(*report.directory);
-  const auto& errors = node_.results_.upload_errors();
+  const auto& errors = results_.upload_errors();
   for (http::ReportFile& file : report.files) {
     file.link = link_of(base_.run().links(), file.name);
     if (errors.contains(file.name)) file.error = errors.at(file.name);
@@ -170,8 +139,8 @@ std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
       return linear_model(sgd::weights_of(image, *rule), info, sigmoids);
     };
   }
-  if (node_.data_.initial() == nullptr) return nullptr;
-  return [initial = node_.data_.initial()] { return initial->model; };
+  if (data_.initial() == nullptr) return nullptr;
+  return [initial = data_.initial()] { return initial->model; };
 }
 
 void NodeBackend::export_model(http::ModelFormat format,
@@ -205,7 +174,7 @@ void NodeBackend::export_model(http::ModelFormat format,
 std::string NodeBackend::model_tag() const {
   const sgd::Run& run = base_.run();
   if (run.info() == nullptr || !base_.rule) {
-    return node_.data_.initial() == nullptr ? "" : node_.data_.initial()->start;
+    return data_.initial() == nullptr ? "" : data_.initial()->start;
   }
   const bool is_kept = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->kept_row;
   // Sigmoids are fitted to a state when it turns out to be the last one.
@@ -213,66 +182,12 @@ std::string NodeBackend::model_tag() const {
          (sigmoids_of(run).empty() ? "" : "-p");
 }
 
-struct NodeBackend::ReadyModel {
-  std::string tag;
-  Instant made_at;
-  std::function<sgd::LinearModel()> make;
-  // Background thread only.
-  std::optional<sgd::LinearModel> model{};
-  std::optional<sgd::Recipe> recipe{};  ///< once raw rows have come
-  /// Of scores and of probabilities; then the same for raw rows, which get names of classes.
-  std::array<std::optional<sgd::Predictor>, 4> predictors{};
-
-  http::Predictions predict(const http::PredictionQuery& query) {
-    const auto refuse = [](std::string reason) {
-      return refused(Problem::kInvalid, std::move(reason));
-    };
-    if (!model) {
-      model = make();
-      make = nullptr;
-    }
-    const bool is_raw = query.from != http::RowForm::kSvmlight;
-    if (is_raw) {
-      if (model->recipe.empty()) {
-        return refuse("the model was not trained on raw data; expected svmlight lines");
-      }
-      if (!recipe) {
-        auto parsed = sgd::parse_recipe(model->recipe, "recipe");
-        if (!parsed) return refuse(parsed.error().message());
-        recipe = std::move(*parsed);
-      }
-      const bool is_csv = recipe->form == sgd::RawForm::kCsv;
-      if (is_csv != (query.from == http::RowForm::kCsv)) {
-        return refuse(std::string("the model was trained on other data; expected ?from=") +
-                      (is_csv ? "csv" : "text"));
-      }
-    }
-    auto& predictor = predictors[(is_raw ? 2 : 0) + (query.with_probabilities ? 1 : 0)];
-    if (!predictor) {
-      if (query.with_probabilities) {
-        if (auto complaint = sgd::probability_complaint(*model); !complaint.empty()) {
-          return refuse(std::move(complaint));
-        }
-      }
-      predictor.emplace(*model,
-                        query.with_probabilities ? sgd::PredictionForm::kProbabilities
-                                                 : sgd::PredictionForm::kScores,
-                        is_raw ? recipe->classes : std::vector<std::string>());
-    }
-    auto predictions = predictions_of(query.rows, is_raw ? &*recipe : nullptr, *predictor);
-    if (!predictions && !is_raw && !model->recipe.empty()) {
-      predictions.error().detail += "; for CSV add ?from=csv, for plain text ?from=text";
-    }
-    return predictions;
-  }
-};
-
 void NodeBackend::predict(http::PredictionQuery query,
                           std::move_only_function<void(http::Predictions)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(kNoModel));
   if (predictions_.use_count() > kMostPredictions) return completion(std::unexpected(kTooMany));
-  const Instant now = Node::Clock::now();
+  const Instant now = NodeBase::Clock::now();
   const bool is_final = base_.run().phase() >= sgd::Phase::kConfirmed;
   if (!ready_model_ ||
       (ready_model_->tag != tag && (is_final || now - ready_model_->made_at >= kFreshModel))) {
@@ -343,7 +258,7 @@ http::Done NodeBackend::request_leave() {
 }
 
 http::Done NodeBackend::request_join(const HostPort& peer) {
-  if (node_.seeds_.add(peer)) return {};
+  if (seeds_.add(peer)) return {};
   return refused(Problem::kConflict, "too many addresses to join are waiting already");
 }
 
@@ -369,7 +284,7 @@ http::Done NodeBackend::remove_member(std::string_view id) {
   if (std::ranges::count_if(members, is_meant) > 1) {
     return refused(Problem::kConflict, "several ids begin like this; give more digits");
   }
-  if (!base_.core->remove(member->short_id(), Node::Clock::now(), base_.outbox)) {
+  if (!base_.core->remove(member->short_id(), NodeBase::Clock::now(), base_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;
     return refused(Problem::kConflict,
                    fmt::format("{} {}", member->profile.name,

@@ -8,6 +8,14 @@
 #include <string>
 #include <variant>
 
+#include "daemon/node/checkpoints.hpp"
+#include "daemon/node/node_base.hpp"
+#include "daemon/node/node_ports.hpp"
+#include "daemon/node/node_training.hpp"
+#include "daemon/node/run_data.hpp"
+#include "daemon/node/run_results.hpp"
+#include "daemon/node/seeds.hpp"
+#include "daemon/node/waiting.hpp"
 #include "http/backend.hpp"
 #include "http/server.hpp"
 #include "membership/swim.hpp"
@@ -28,14 +36,16 @@ template <typename Reason>
   return labelled;
 }
 
-class Node;
-struct NodeBase;
+struct ReadyModel;
 
 /// What the status endpoint shows of a node and may do to it: translates the cores' values into
 /// those of http/. Threads: network thread only. The node outlives it.
 class NodeBackend final : public http::Backend {
  public:
-  explicit NodeBackend(Node& node);
+  /// All arguments must outlive the backend.
+  NodeBackend(NodeBase& base, const NodePorts& ports, Seeds& seeds, const RunData& loader,
+              const Waiting& waiting, const NodeTraining& trainer, const Checkpoints& checkpoints,
+              const RunResults& results);
 
   /// Binds to --http. Throws as NodePorts::open().
   void listen();
@@ -82,9 +92,6 @@ class NodeBackend final : public http::Backend {
   http::Done remove_member(std::string_view id) override;
 
  private:
-  /// The model of the newest state, made on the background thread when it is first asked for.
-  struct ReadyModel;
-
   /// Makes the model of the run or, before there is one, gives that of --init; null without both.
   /// Called on the background thread.
   [[nodiscard]] std::function<sgd::LinearModel()> model_maker() const;
@@ -104,8 +111,14 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::HistoryRow row_of(const sgd::HistoryPoint& point) const;
   [[nodiscard]] http::MemberStatus row_of(const membership::Member& member) const;
 
-  Node& node_;
   NodeBase& base_;
+  const NodePorts& ports_;
+  Seeds& seeds_;
+  const RunData& data_;
+  const Waiting& waiting_;
+  const NodeTraining& training_;
+  const Checkpoints& checkpoints_;
+  const RunResults& results_;
   struct Transition {
     std::string name;
     std::string evidence;

@@ -1,7 +1,6 @@
 // The metrics of a node, as Prometheus reads them.
 
 #include "daemon/host/version.hpp"
-#include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
 
 namespace hogwild::daemon {
@@ -85,7 +84,7 @@ void NodeBackend::add_training(http::Exposition& out) const {
     out.sample(replica->counters().remote_examples_total, {{"source", "remote"}});
   }
   out.counter("hogwild_nonzeros_total", "Feature values processed by this node.")
-      .sample(node_.training_.nonzeros());
+      .sample(training_.nonzeros());
   out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
       .sample(info.epoch);
   out.gauge("hogwild_rows_missing", "Rows of private parts whose nodes are gone.")
@@ -110,9 +109,9 @@ void NodeBackend::add_training(http::Exposition& out) const {
                 evaluation_duration_);
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
-      .sample(node_.training_.pending_updates());
+      .sample(training_.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
-      .sample(base_.core->lookahead(Node::Clock::now()));
+      .sample(base_.core->lookahead(NodeBase::Clock::now()));
   out.gauge("hogwild_replica_divergence",
             "Datagrams that a live member has and this node has not applied.")
       .sample(run.joined()->divergence());
@@ -145,11 +144,11 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   }
   out.counter("hogwild_udp_receive_drops_total",
               "Datagrams that the kernel dropped, because this process was slow.")
-      .sample(node_.ports_.gossip().counters().receive_drops_total +
-              node_.ports_.data().counters().receive_drops_total);
+      .sample(ports_.gossip().counters().receive_drops_total +
+              ports_.data().counters().receive_drops_total);
   out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
-      .sample(node_.ports_.gossip().counters().send_failures_total +
-              node_.ports_.data().counters().send_failures_total);
+      .sample(ports_.gossip().counters().send_failures_total +
+              ports_.data().counters().send_failures_total);
   out.gauge("hogwild_send_rate_limit_bytes",
             "Bytes per second that this node sends at most, as measured.")
       .sample(base_.core->send_rate().bytes_per_second());
@@ -160,7 +159,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
       .sample(snapshots.sent_total, {{"direction", "out"}, {"result", "success"}});
   out.counter("hogwild_snapshot_bytes_total", "Bytes of snapshots transferred.")
       .sample(snapshots.bytes_total);
-  if (const auto saved = node_.checkpoints_.info()) {
+  if (const auto saved = checkpoints_.info()) {
     out.counter("hogwild_checkpoints_total", "Checkpoints written to --state, by result.")
         .samples("result", {{"success", saved->written_total}, {"failure", saved->failed_total}});
     out.gauge("hogwild_checkpoint_age_seconds", "Time since the last checkpoint.")
@@ -209,7 +208,7 @@ void NodeBackend::metrics(http::Exposition& out) const {
   if (base_.options.metrics_per_peer) add_peers(out);
   server_.metrics().add_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
-      .samples("result", node_.results_.uploads_total());
+      .samples("result", results_.uploads_total());
 }
 
 }  // namespace hogwild::daemon

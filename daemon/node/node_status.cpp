@@ -9,7 +9,6 @@
 
 #include "daemon/host/clocks.hpp"
 #include "daemon/host/version.hpp"
-#include "daemon/node/node.hpp"
 #include "daemon/node/node_backend.hpp"
 #include "daemon/report/run_report.hpp"
 
@@ -84,25 +83,25 @@ http::HistoryRow NodeBackend::row_of(const sgd::HistoryPoint& point) const {
           known(epoch),
           known(point.test_rmse),
           known(point.test_r2),
-          nonzeros_of(static_cast<double>(point.updates) / point.t_seconds, node_.data_)};
+          nonzeros_of(static_cast<double>(point.updates) / point.t_seconds, data_)};
 }
 
 http::NodeState NodeBackend::state() const {
   using State = http::NodeState;
   const sgd::Run& run = base_.run();
   if (base_.has_failed) return State::kFailed;
-  if (node_.results_.is_reported()) return State::kFinished;
+  if (results_.is_reported()) return State::kFinished;
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
   if (base_.lacks_coordinator()) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
   if (run.is_training()) return State::kTraining;
-  if (node_.data_.is_loading() || node_.data_.is_fetching()) return State::kLoading;
+  if (data_.is_loading() || data_.is_fetching()) return State::kLoading;
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
 
 // Counted once: the rows stay the same, and the network thread has other things to do.
 std::optional<double> NodeBackend::majority_accuracy() const {
-  const auto data = node_.data_.of_run();
+  const auto data = data_.of_run();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
   if (sgd::is_numeric(base_.run().info()->settings.loss)) return std::nullopt;
   if (majority_accuracy_.first != data->test_fingerprint) {
@@ -114,7 +113,7 @@ std::optional<double> NodeBackend::majority_accuracy() const {
 http::TrainingInfo NodeBackend::training() const {
   const sgd::Run& run = base_.run();
   http::TrainingInfo training;
-  training.node_updates_total = node_.training_.updates();
+  training.node_updates_total = training_.updates();
   if (run.info() == nullptr) return training;
   if (run.rounds() != nullptr) training.round = run.rounds()->border().round;
   const auto rows = static_cast<double>(run.info()->trained_rows());
@@ -123,10 +122,10 @@ http::TrainingInfo NodeBackend::training() const {
   training.updates_total = examples;
   training.epoch = static_cast<double>(examples) / rows;
   training.updates_per_second = is_moving ? run.cluster_rate() : 0.0;
-  training.nonzeros_per_second = nonzeros_of(*training.updates_per_second, node_.data_);
+  training.nonzeros_per_second = nonzeros_of(*training.updates_per_second, data_);
   training.majority_accuracy = majority_accuracy();
   if (run.is_training() && run.rounds() == nullptr) {
-    training.waiting_ratio = node_.training_.waiting_ratio();
+    training.waiting_ratio = training_.waiting_ratio();
   }
   for (const sgd::HistoryPoint& point : run.history()) {
     if (known(point.train_loss)) training.train_loss = point.train_loss;
@@ -149,7 +148,7 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = sampling_of(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
-  if (is_moving) training.eta_seconds = known(seconds_left(run, Node::Clock::now()));
+  if (is_moving) training.eta_seconds = known(seconds_left(run, NodeBase::Clock::now()));
   return training;
 }
 
@@ -221,8 +220,8 @@ http::RunOverview NodeBackend::run_info() const {
     shown.resumed_from = shown.id;
     shown.resumed_updates = resumed->updates;
   }
-  const Instant now = Node::Clock::now();
-  shown.started_at = wall_time(now - std::chrono::duration_cast<Node::Clock::duration>(
+  const Instant now = NodeBase::Clock::now();
+  shown.started_at = wall_time(now - std::chrono::duration_cast<NodeBase::Clock::duration>(
                                          duration<double>(run.joined()->elapsed_s(now))));
   return shown;
 }
@@ -231,7 +230,7 @@ http::NodeStatus NodeBackend::status() const {
   const NodeCore& core = *base_.core;
   const sgd::Run& run = core.run();
   const membership::Member& self = base_.members().self();
-  const std::optional<WaitStatus> wait = node_.waiting_.status();
+  const std::optional<WaitStatus> wait = waiting_.status();
   http::NodeStatus status;
   status.node = {membership::to_string(self.profile.id),
                  self.profile.name,
@@ -241,7 +240,7 @@ http::NodeStatus NodeBackend::status() const {
                  wait ? std::optional(wait->reason) : std::nullopt,
                  wait ? wait->join_error : std::nullopt,
                  wait ? wait->served_model : std::nullopt,
-                 duration<double>(Node::Clock::now() - base_.started_at).count(),
+                 duration<double>(NodeBase::Clock::now() - base_.started_at).count(),
                  membership::to_string(self.profile.gossip),
                  base_.options.http.text()};
   status.cluster = cluster();
@@ -254,12 +253,12 @@ http::NodeStatus NodeBackend::status() const {
   status.network.datagrams_rejected_total =
       std::reduce(rejected.begin(), rejected.end()) +
       std::reduce(traffic.refused_total.begin(), traffic.refused_total.end());
-  status.checkpoint = node_.checkpoints_.info();
+  status.checkpoint = checkpoints_.info();
   if (run.info() == nullptr) return status;
 
   status.run = run_info();
   status.replica = {.state_digest = hex(run.replica()->digest()),
-                    .pending_updates = node_.training_.pending_updates(),
+                    .pending_updates = training_.pending_updates(),
                     .divergence = run.joined()->divergence(),
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
@@ -367,7 +366,7 @@ http::Deltas NodeBackend::deltas() const {
       peer.duplicate_total = counters.duplicate_total;
     }
     if (traffic.datagrams_received_total > 0) {
-      peer.staleness_seconds = duration<double>(Node::Clock::now() - traffic.last_received).count();
+      peer.staleness_seconds = duration<double>(NodeBase::Clock::now() - traffic.last_received).count();
     }
     deltas.peers.push_back(std::move(peer));
   }
@@ -380,7 +379,7 @@ double NodeBackend::staleness() const {
     const membership::Member* member = base_.members().find(id);
     if (member == nullptr || !member->is_live() || traffic.datagrams_received_total == 0) continue;
     longest =
-        std::max(longest, duration<double>(Node::Clock::now() - traffic.last_received).count());
+        std::max(longest, duration<double>(NodeBase::Clock::now() - traffic.last_received).count());
   }
   return longest;
 }
@@ -410,9 +409,9 @@ http::ModelSummary NodeBackend::model_summary() const {
 
 http::Health NodeBackend::health() const {
   const sgd::Run& run = base_.run();
-  const bool is_loaded = node_.data_.loaded() || base_.options.learn.train.empty() ||
+  const bool is_loaded = data_.loaded() || base_.options.learn.train.empty() ||
                          base_.options.mode == NodeMode::kIdle;
-  const bool gets_data = node_.data_.is_loading() || node_.data_.is_fetching();
+  const bool gets_data = data_.is_loading() || data_.is_fetching();
   const bool has_data = is_loaded && (!gets_data || run.phase() == sgd::Phase::kDone);
   const bool lacks_run = !run.info() && std::ranges::any_of(run.peers(), [](const auto& peer) {
     return peer.second.status.run != 0;
