@@ -21,35 +21,35 @@
 namespace hogwild::daemon {
 namespace {
 
-double reading_seconds(const sgd::TrainingRows& rows, const sgd::Kernels& kernels) {
+double time_read_only_pass(const sgd::TrainingRows& rows, const sgd::Kernels& kernels) {
   const std::vector<float> u(rows.feature_count(), 1.0F);
-  const auto feature = rows.sparse().feature();
+  const auto feature = rows.sparse().all_features();
   const auto start = std::chrono::steady_clock::now();
-  kernels.sparse_dot(feature.data(), rows.sparse().value().data(), feature.size() - 8, u.data());
+  kernels.sparse_dot(feature.data(), rows.sparse().all_values().data(), feature.size() - 8, u.data());
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
 }
 
-int measure(const char* source, unsigned most_threads, unsigned epochs, unsigned runs,
+int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned runs,
             const sgd::Kernels& kernels) {
-  sgd::RunInfo info;
+  sgd::RunSpec info;
   LearnOptions learn;
   learn.train = source;
-  learn.threads = most_threads;
+  learn.threads = max_threads;
   const auto data = load_training_data(learn, nullptr);
   if (!data) return fmt::print(stderr, "epoch_bench: {}\n", data.error().message.text), 3;
-  info.constants = run_constants(*data);
+  info.constants = compute_run_constants(*data);
   const sgd::TrainingRows& rows = data->train->rows;
   fmt::print("{}: {} rows, {} nonzeros, {} features; {}\n", source, rows.row_count(),
-             rows.nonzero_count(), rows.feature_count(), to_string(kernels.path));
+             rows.nonzero_count(), rows.feature_count(), to_string(kernels.instruction_set));
   std::map<std::string, std::vector<double>> seconds_per_nonzero;
   for (unsigned run = 0; run < runs; ++run) {
-    seconds_per_nonzero["limit of reading"].push_back(reading_seconds(rows, kernels) /
+    seconds_per_nonzero["limit of reading"].push_back(time_read_only_pass(rows, kernels) /
                                                       static_cast<double>(rows.nonzero_count()));
-    for (unsigned threads = 1; threads <= most_threads; ++threads) {
+    for (unsigned threads = 1; threads <= max_threads; ++threads) {
       LocalTrainer trainer(rows, {}, info.rule(), {.epochs = static_cast<double>(epochs)},
                            /*seed=*/1, kernels, threads, Pinning::kAuto);
-      for (LocalProgress before, now; !now.is_over; before = now) {
-        now = trainer.train_on();
+      for (LocalProgress before, now; !now.is_done; before = now) {
+        now = trainer.train_to_next_evaluation();
         const auto name =
             fmt::format("{:2} threads, {}", threads, before.updates == 0 ? "first epoch" : "later");
         seconds_per_nonzero[name].push_back((now.train_s - before.train_s) /
@@ -70,14 +70,14 @@ int measure(const char* source, unsigned most_threads, unsigned epochs, unsigned
 
 int main(int argc, char** argv) {
   namespace sgd = hogwild::sgd;
-  const auto number = [&](int at, int otherwise) {
-    return static_cast<unsigned>(argc > at ? std::max(1, std::atoi(argv[at])) : otherwise);
+  const auto number = [&](int index, int default_value) {
+    return static_cast<unsigned>(argc > index ? std::max(1, std::atoi(argv[index])) : default_value);
   };
-  const auto path = argc > 5 ? sgd::parse_instruction_path(argv[5]) : sgd::best_instruction_path();
-  if (!path || !sgd::is_available(*path)) {
+  const auto instruction_set = argc > 5 ? sgd::parse_instruction_set(argv[5]) : sgd::best_instruction_set();
+  if (!instruction_set || !sgd::is_available(*instruction_set)) {
     fmt::print(stderr, "epoch_bench: instruction path '{}'; expected one of this CPU\n", argv[5]);
     return 2;
   }
   return hogwild::daemon::measure(argc > 1 ? argv[1] : "synth:rcv1", number(2, 2), number(3, 3),
-                                  number(4, 5), sgd::kernels_of(*path));
+                                  number(4, 5), sgd::get_kernels(*instruction_set));
 }

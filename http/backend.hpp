@@ -15,7 +15,7 @@
 namespace hogwild::http {
 
 /// Which requests a node accepts.
-struct Access {
+struct AccessPolicy {
   /// The bearer token that changes need. Without one, all changes are refused.
   std::optional<std::string> token;
   /// Names that a Host header may have besides `localhost` and any address.
@@ -23,7 +23,7 @@ struct Access {
 };
 
 /// Why a node refuses a request. Its state is unchanged.
-struct Problem {
+struct ApiError {
   enum Code : unsigned { kInvalid = 400, kNotFound = 404, kConflict = 409, kUnavailable = 503 };
   Code status = kUnavailable;
   std::string detail;  ///< One sentence for people.
@@ -31,17 +31,17 @@ struct Problem {
 
 enum class ModelFormat { kLiblinear, kCsv, kBinary };
 /// The form of the rows to predict. CSV and text need a model that was trained on that form.
-enum class RowForm { kSvmlight, kCsv, kText };
+enum class RowFormat { kSvmlight, kCsv, kText };
 struct PredictionQuery {
   std::string rows;
-  RowForm from = RowForm::kSvmlight;
+  RowFormat from = RowFormat::kSvmlight;
   bool with_probabilities = false;
 };
 
-using Done = std::expected<void, Problem>;
-using ModelBytes = std::expected<SharedBytes, Problem>;
+template <typename T> using ApiResult = std::expected<T, ApiError>;
+using ExportResult = ApiResult<SharedBytes>;
 /// One line per row.
-using Predictions = std::expected<std::string, Problem>;
+using PredictResult = ApiResult<std::string>;
 
 /// What the router needs from a node: values to show, and a few actions.
 ///
@@ -56,7 +56,7 @@ class Backend {
   [[nodiscard]] virtual History history() const = 0;
   [[nodiscard]] virtual Deltas deltas() const = 0;
   [[nodiscard]] virtual ModelSummary model_summary() const = 0;
-  virtual void metrics(Exposition& out) const = 0;
+  virtual void metrics(MetricsWriter& out) const = 0;
   [[nodiscard]] virtual Health health() const = 0;
   /// Oldest first.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
@@ -67,19 +67,19 @@ class Backend {
   /// Identifies the current model, and changes with it. Empty without a model.
   [[nodiscard]] virtual std::string model_tag() const = 0;
   virtual void export_model(ModelFormat format,
-                            std::move_only_function<void(ModelBytes)> completion) = 0;
+                            std::move_only_function<void(ExportResult)> completion) = 0;
   virtual void predict(PredictionQuery query,
-                       std::move_only_function<void(Predictions)> completion) = 0;
+                       std::move_only_function<void(PredictResult)> completion) = 0;
 
   /// Ends the run of the whole cluster. `reason` becomes its stop_reason.
-  virtual Done request_stop(std::string_view reason) = 0;
+  virtual ApiResult<void> request_stop(std::string_view reason) = 0;
   /// This node leaves the cluster and ends.
-  virtual Done request_leave() = 0;
-  virtual Done request_join(const HostPort& peer) = 0;
+  virtual ApiResult<void> request_leave() = 0;
+  virtual ApiResult<void> request_join(const HostPort& peer) = 0;
   /// REQUIRES: 0 <= level <= 3.
-  virtual Done set_log_level(int level) = 0;
+  virtual ApiResult<void> set_log_level(int level) = 0;
   /// Declares that a suspect or dead member has left.
-  virtual Done remove_member(std::string_view id) = 0;
+  virtual ApiResult<void> remove_member(std::string_view id) = 0;
 };
 
 }  // namespace hogwild::http

@@ -21,7 +21,7 @@ inline constexpr std::string_view kHtmlType = "text/html; charset=utf-8";
 inline constexpr std::string_view kBinaryType = "application/octet-stream";
 
 /// The Content-Type of a file of a run.
-[[nodiscard]] constexpr std::string_view type_of_file(std::string_view name) {
+[[nodiscard]] constexpr std::string_view guess_content_type(std::string_view name) {
   if (name.ends_with(".json")) return kJsonType;
   if (name.ends_with(".csv")) return kCsvType;
   if (name.ends_with(".html")) return kHtmlType;
@@ -33,8 +33,8 @@ struct EmbeddedFile {
   std::string_view name;
   std::string_view type;    ///< The value of Content-Type.
   std::string_view digest;  ///< Of its bytes, in hex.
-  std::string_view plain;
-  std::string_view packed;  ///< With gzip.
+  std::string_view uncompressed;
+  std::string_view compressed;  ///< With gzip.
 };
 
 [[nodiscard]] std::span<const EmbeddedFile> embedded_files();

@@ -22,14 +22,14 @@ struct ClientRequest {
   std::optional<std::string> body{};  ///< JSON. With a body, the request is a POST.
   std::optional<std::string> token{};
   bool is_tls = false;
-  std::filesystem::path authorities{};  ///< With TLS: the trusted authorities, see client_tls().
-  bool checks_name = true;              ///< False: any trusted certificate will do.
+  std::filesystem::path ca_file{};  ///< With TLS: the trusted authorities, see client_tls().
+  bool verify_hostname = true;              ///< False: any trusted certificate will do.
 };
 
 struct ClientLimits {
-  std::chrono::milliseconds connect{5'000};  ///< For each address.
-  std::chrono::milliseconds exchange{30'000};
-  std::size_t answer_bytes_max = 64 * 1024 * 1024;
+  std::chrono::milliseconds connect_timeout{5'000};  ///< For each address.
+  std::chrono::milliseconds request_timeout{30'000};
+  std::size_t max_response_bytes = 64 * 1024 * 1024;
 };
 
 struct ClientResponse {
@@ -38,25 +38,25 @@ struct ClientResponse {
 };
 
 /// Why there is no answer.
-struct FetchFailure {
-  std::string text;      ///< A sentence with host and port.
-  bool is_gone = false;  ///< The port is closed, or the connection was reset: no node is there.
+struct FetchError {
+  std::string message;      ///< A sentence with host and port.
+  bool is_node_down = false;  ///< The port is closed, or the connection was reset: no node is there.
 };
 
 /// Takes a part of a body; false ends the exchange.
-using OnPart = std::function<bool(std::string_view)>;
+using ChunkHandler = std::function<bool(std::string_view)>;
 
 /// Sends one request and waits for its answer; blocks the caller. An answer with any status is an
 /// answer, not a failure. With `on_part` the body of an answer with status 200 goes there as it
 /// comes, and `limits.exchange` is the longest silence.
-[[nodiscard]] std::expected<ClientResponse, FetchFailure> fetch(const ClientRequest& request,
+[[nodiscard]] std::expected<ClientResponse, FetchError> fetch(const ClientRequest& request,
                                                                 const ClientLimits& limits = {},
-                                                                const OnPart& on_part = {});
+                                                                const ChunkHandler& on_chunk = {});
 
 /// Asks for JSON. Returns null unless the answer is JSON with status 200.
 [[nodiscard]] boost::json::value fetch_json(ClientRequest request, const ClientLimits& limits = {});
 
 /// The text of an error answer for people: the `detail` of its problem+json, or its status.
-[[nodiscard]] std::string problem_detail(const ClientResponse& response);
+[[nodiscard]] std::string describe_error_response(const ClientResponse& response);
 
 }  // namespace hogwild::http

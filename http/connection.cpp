@@ -28,25 +28,25 @@ TlsContext make_context(ssl::context::method method) {
 
 }  // namespace
 
-std::expected<TlsContext, std::string> client_tls(const std::filesystem::path& authorities) {
+std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::path& ca_file) {
   auto context = make_context(ssl::context::tls_client);
   context->set_verify_mode(ssl::verify_peer);
   // As in curl, any certificate of the file is trusted, not only a root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
                               X509_V_FLAG_PARTIAL_CHAIN);
   boost::system::error_code error;
-  if (authorities.empty()) {
+  if (ca_file.empty()) {
     context->set_default_verify_paths(error);
   } else {
-    context->load_verify_file(authorities.string(), error);
+    context->load_verify_file(ca_file.string(), error);
   }
   if (!error) return context;
   return std::unexpected("cannot load the certificates to trust" +
-                         (authorities.empty() ? "" : " from " + authorities.string()) + ": " +
+                         (ca_file.empty() ? "" : " from " + ca_file.string()) + ": " +
                          error.message());
 }
 
-std::expected<TlsContext, std::string> server_tls(const std::filesystem::path& certificate,
+std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
                                                   const std::filesystem::path& key) {
   auto context = make_context(ssl::context::tls_server);
   // Otherwise OpenSSL would ask the terminal for the password of a key that has one, and wait.
@@ -66,25 +66,25 @@ std::expected<TlsContext, std::string> server_tls(const std::filesystem::path& c
   return context;
 }
 
-Connection::Step Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
-                                     std::chrono::milliseconds each) {
+Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
+                                     std::chrono::milliseconds timeout_per_address) {
   tls_.reset();
   buffer.clear();
   Error error;
   for (const auto& address : addresses) {
     close();
-    limit(each);
+    set_timeout(timeout_per_address);
     std::tie(error) = co_await stream_.async_connect(address, kAwait);
     if (!error || error == asio::error::operation_aborted) break;
   }
   co_return error;
 }
 
-Connection::Step Connection::shake_hands(asio::ssl::context& context, std::string host) {
+Connection::Operation Connection::handshake(asio::ssl::context& context, std::string host) {
   SSL* const session = tls_.emplace(stream_, context).native_handle();
-  X509_VERIFY_PARAM* const expected = SSL_get0_param(session);
-  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) != 1) {  // a name
-    X509_VERIFY_PARAM_set1_host(expected, host.c_str(), 0);
+  X509_VERIFY_PARAM* const verify_params = SSL_get0_param(session);
+  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) != 1) {  // a name
+    X509_VERIFY_PARAM_set1_host(verify_params, host.c_str(), 0);
     SSL_set_tlsext_host_name(session, host.c_str());
   }
   const auto side =
@@ -93,38 +93,38 @@ Connection::Step Connection::shake_hands(asio::ssl::context& context, std::strin
   co_return error;
 }
 
-std::string_view Connection::certificate_problem() {
-  const long verdict = SSL_get_verify_result(tls_->native_handle());
-  return verdict == X509_V_OK ? "" : X509_verify_cert_error_string(verdict);
+std::string_view Connection::certificate_error() {
+  const long verify_result = SSL_get_verify_result(tls_->native_handle());
+  return verify_result == X509_V_OK ? "" : X509_verify_cert_error_string(verify_result);
 }
 
-Connection::Step Connection::write(std::string_view first, std::string_view second) {
-  const std::array<asio::const_buffer, 2> texts{asio::buffer(first), asio::buffer(second)};
+Connection::Operation Connection::write(std::string_view first, std::string_view second) {
+  const std::array<asio::const_buffer, 2> buffers{asio::buffer(first), asio::buffer(second)};
   auto writing =
-      tls_ ? asio::async_write(*tls_, texts, kAwait) : asio::async_write(stream_, texts, kAwait);
+      tls_ ? asio::async_write(*tls_, buffers, kAwait) : asio::async_write(stream_, buffers, kAwait);
   const auto [error, count] = co_await std::move(writing);
   co_return error;
 }
 
-Connection::Step Connection::read_some() {
-  const auto room = buffer.prepare(8 * 1024);
-  auto reading = tls_ ? tls_->async_read_some(room, kAwait) : stream_.async_read_some(room, kAwait);
+Connection::Operation Connection::read_some() {
+  const auto free_space = buffer.prepare(8 * 1024);
+  auto reading = tls_ ? tls_->async_read_some(free_space, kAwait) : stream_.async_read_some(free_space, kAwait);
   const auto [error, count] = co_await std::move(reading);
   buffer.commit(count);
   co_return error;
 }
 
 template <bool kIsRequest>
-Connection::Step Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
+Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
   auto reading = tls_ ? beast::http::async_read_some(*tls_, buffer, parser, kAwait)
                       : beast::http::async_read_some(stream_, buffer, parser, kAwait);
   const auto [error, count] = co_await std::move(reading);
   co_return error;
 }
-template Connection::Step Connection::read_some(beast::http::basic_parser<true>&);
-template Connection::Step Connection::read_some(beast::http::basic_parser<false>&);
+template Connection::Operation Connection::read_some(beast::http::basic_parser<true>&);
+template Connection::Operation Connection::read_some(beast::http::basic_parser<false>&);
 
-Connection::Step Connection::finish_sending() {
+Connection::Operation Connection::shutdown_write() {
   if (tls_) co_await tls_->async_shutdown(kAwait);
   tls_.reset();
   Error error;
@@ -132,7 +132,7 @@ Connection::Step Connection::finish_sending() {
   co_return error;
 }
 
-std::string reason_of(const Connection::Error& error) {
+std::string describe_error(const Connection::Error& error) {
   return error == beast::error::timeout ? "no answer in time" : error.message();
 }
 
@@ -160,10 +160,10 @@ std::optional<std::string_view> BodyReader::next() {
   const auto count = std::min<std::uint64_t>(64 * 1024, size_ - offset_);
   const auto offset = std::exchange(offset_, offset_ + count);
   if (bytes_) return std::string_view(*bytes_).substr(offset, count);
-  piece_.resize(count);
+  chunk_.resize(count);
   Connection::Error error;
-  if (file_.read(piece_.data(), count, error) != count) return std::nullopt;
-  return piece_;
+  if (file_.read(chunk_.data(), count, error) != count) return std::nullopt;
+  return chunk_;
 }
 
 }  // namespace hogwild::http

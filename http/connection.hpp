@@ -28,10 +28,10 @@ using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
 
 /// For a client that trusts the authorities in the PEM file `authorities`, or if that is empty,
 /// those of the system (or of SSL_CERT_FILE, SSL_CERT_DIR).
-[[nodiscard]] std::expected<TlsContext, std::string> client_tls(
-    const std::filesystem::path& authorities);
+[[nodiscard]] std::expected<TlsContext, std::string> make_client_tls(
+    const std::filesystem::path& ca_file);
 /// For a server with this certificate, its chain behind it, and its key, both PEM.
-[[nodiscard]] std::expected<TlsContext, std::string> server_tls(
+[[nodiscard]] std::expected<TlsContext, std::string> make_server_tls(
     const std::filesystem::path& certificate, const std::filesystem::path& key);
 
 /// A TCP connection, with or without TLS, for the server, the client and the uploader.
@@ -41,30 +41,30 @@ using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
 class Connection {
  public:
   using Error = boost::system::error_code;
-  using Step = boost::asio::awaitable<Error>;
+  using Operation = boost::asio::awaitable<Error>;
 
   explicit Connection(boost::asio::ip::tcp::socket socket) : stream_(std::move(socket)) {}
 
-  void limit(Duration phase) { stream_.expires_after(std::min(phase, time_left())); }
+  void set_timeout(Duration timeout) { stream_.expires_after(std::min(timeout, time_left())); }
   /// Tries each address for at most `each`, until one accepts. Ends an earlier connection.
-  Step connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
-               std::chrono::milliseconds each);
+  Operation connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
+               std::chrono::milliseconds timeout_per_address);
   /// Opens TLS, as the side that `context` is for. A client expects a certificate for `host`, or
   /// for any name if that is empty.
-  Step shake_hands(boost::asio::ssl::context& context, std::string host = {});
-  Step write(std::string_view first, std::string_view second = {});
+  Operation handshake(boost::asio::ssl::context& context, std::string host = {});
+  Operation write(std::string_view first, std::string_view second = {});
   /// Reads at least one byte into `buffer`.
-  Step read_some();
+  Operation read_some();
   /// Reads a whole header, or a part of a body.
   template <bool kIsRequest>
-  Step read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
+  Operation read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
   /// Ends TLS and the sending side. Later reads return bytes as they are on the wire.
-  Step finish_sending();
+  Operation shutdown_write();
   void close() { stream_.close(); }
 
   [[nodiscard]] boost::asio::ip::tcp::socket& socket() { return stream_.socket(); }
   /// Why the handshake refused the server's certificate. Empty if that was not the reason.
-  [[nodiscard]] std::string_view certificate_problem();
+  [[nodiscard]] std::string_view certificate_error();
 
   /// Bytes that are read but not parsed yet.
   boost::beast::flat_buffer buffer;
@@ -77,7 +77,7 @@ class Connection {
 };
 
 /// The message of `error` for people.
-[[nodiscard]] std::string reason_of(const Connection::Error& error);
+[[nodiscard]] std::string describe_error(const Connection::Error& error);
 
 /// Reads a Body in pieces of 64 KiB. A call may wait for the disk.
 class BodyReader {
@@ -95,7 +95,7 @@ class BodyReader {
  private:
   SharedBytes bytes_;  // Null for a file
   boost::beast::file_posix file_;
-  std::string piece_;  // Of the file
+  std::string chunk_;  // Of the file
   std::uint64_t size_ = 0;
   std::uint64_t offset_ = 0;
 };

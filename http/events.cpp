@@ -9,16 +9,16 @@
 
 namespace hogwild::http {
 
-std::string event_text(std::string_view type, std::string_view data) {
+std::string format_event(std::string_view type, std::string_view data) {
   return fmt::format("event: {}\ndata: {}\n\n", type, data);
 }
 
-bool EventReader::read(std::string_view piece, const Handler& handle) {
-  constexpr std::size_t kLongest = 16U << 20U;
-  rest_ += piece;
+bool EventReader::read(std::string_view chunk, const Handler& handle) {
+  constexpr std::size_t kMaxEventBytes = 16U << 20U;
+  pending_ += chunk;
   std::size_t begin = 0;
-  for (auto end = rest_.find("\n\n"); end != std::string::npos; end = rest_.find("\n\n", begin)) {
-    std::string_view lines = std::string_view(rest_).substr(begin, end - begin);
+  for (auto end = pending_.find("\n\n"); end != std::string::npos; end = pending_.find("\n\n", begin)) {
+    std::string_view lines = std::string_view(pending_).substr(begin, end - begin);
     std::string_view type;
     std::string_view data;
     while (!lines.empty()) {
@@ -29,25 +29,25 @@ bool EventReader::read(std::string_view piece, const Handler& handle) {
     if (!data.empty()) handle(type, data);
     begin = end + 2;
   }
-  rest_.erase(0, begin);
-  return rest_.size() <= kLongest;
+  pending_.erase(0, begin);
+  return pending_.size() <= kMaxEventBytes;
 }
 
 void EventLog::publish(std::string_view type, std::string_view data) {
-  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, ++newest_, event_text(type, data)));
-  if (events_.size() > kMostEvents) events_.pop_front();
+  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, ++newest_, format_event(type, data)));
+  if (events_.size() > kMaxEvents) events_.pop_front();
 }
 
-std::uint64_t EventLog::resume(std::string_view last_event_id) const {
+std::uint64_t EventLog::find_resume_position(std::string_view last_event_id) const {
   if (!last_event_id.starts_with(prefix_)) return newest_ + 1;
-  const auto number = parse_whole<std::uint64_t>(last_event_id.substr(prefix_.size()), 0, newest_);
+  const auto number = parse_integer<std::uint64_t>(last_event_id.substr(prefix_.size()), 0, newest_);
   return number.value_or(newest_) + 1;
 }
 
-std::string EventLog::take(std::uint64_t& number) const {
+std::string EventLog::read_next(std::uint64_t& position) const {
   const std::uint64_t oldest = newest_ + 1 - events_.size();
-  number = std::max(number, oldest);
-  return number > newest_ ? "" : events_[number++ - oldest];
+  position = std::max(position, oldest);
+  return position > newest_ ? "" : events_[position++ - oldest];
 }
 
 }  // namespace hogwild::http

@@ -11,7 +11,7 @@
 namespace hogwild::http {
 
 /// An event without an id.
-[[nodiscard]] std::string event_text(std::string_view type, std::string_view data);
+[[nodiscard]] std::string format_event(std::string_view type, std::string_view data);
 
 /// Reads events from text that comes in pieces of any size.
 class EventReader {
@@ -20,10 +20,10 @@ class EventReader {
 
   /// Calls `handle` for each event that `piece` completes. Returns false if an event is longer than
   /// any that a node sends.
-  [[nodiscard]] bool read(std::string_view piece, const Handler& handle);
+  [[nodiscard]] bool read(std::string_view chunk, const Handler& handle);
 
  private:
-  std::string rest_;  ///< The beginning of an incomplete event.
+  std::string pending_;  ///< The beginning of an incomplete event.
 };
 
 /// The latest events, numbered from 1 without gaps, for clients that are slow or reconnect.
@@ -31,17 +31,17 @@ class EventReader {
 /// An id is INSTANCE-NUMBER, because each process numbers its own events. Threads: one at a time.
 class EventLog {
  public:
-  static constexpr std::size_t kMostEvents = 1024;
+  static constexpr std::size_t kMaxEvents = 1024;
 
   explicit EventLog(const std::string& instance) : prefix_(instance + '-') {}
 
   void publish(std::string_view type, std::string_view data);
   /// The number after the one in `last_event_id`. If that is no id of this log, the number of the
   /// next event to be published.
-  [[nodiscard]] std::uint64_t resume(std::string_view last_event_id) const;
+  [[nodiscard]] std::uint64_t find_resume_position(std::string_view last_event_id) const;
   /// Returns the event `number`, or the oldest one if that is gone, and sets `number` to the next
   /// one. Empty if there is none yet.
-  [[nodiscard]] std::string take(std::uint64_t& number) const;
+  [[nodiscard]] std::string read_next(std::uint64_t& position) const;
 
  private:
   std::string prefix_;

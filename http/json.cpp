@@ -5,33 +5,33 @@ namespace hogwild::http {
 namespace json = boost::json;
 
 void append_quoted(std::string& out, std::string_view text) {
-  const bool is_plain = std::ranges::all_of(
+  const bool needs_no_escaping = std::ranges::all_of(
       text, [](char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; });
-  if (is_plain) {  // Nearly all are: no copies for them.
+  if (needs_no_escaping) {  // Nearly all are: no copies for them.
     out.append(1, '"').append(text).append(1, '"');
   } else {
-    out += json::serialize(json::string_view{valid_utf8(text)});
+    out += json::serialize(json::string_view{sanitize_utf8(text)});
   }
 }
 
-std::string json_text(const json::value& value) { return json_of(value); }
+std::string format_json_value(const json::value& value) { return format_json(value); }
 
 json::value parse_json(std::string_view text) {
   boost::system::error_code error;
   return json::parse(text, error);
 }
 
-const json::value& part(const json::value& from, std::string_view name) {
-  static const json::value kNothing = nullptr;
+const json::value& get_member(const json::value& from, std::string_view name) {
+  static const json::value kNull = nullptr;
   const auto* const found = from.is_object() ? from.get_object().if_contains(name) : nullptr;
-  return found == nullptr ? kNothing : *found;
+  return found == nullptr ? kNull : *found;
 }
 
-std::string word(const json::value& value) {
-  if (value.is_string()) return printable(value.get_string());
-  if (value.is_double()) return rounded_text(value.get_double());
+std::string to_display(const json::value& value) {
+  if (value.is_string()) return to_printable(value.get_string());
+  if (value.is_double()) return format_rounded(value.get_double());
   if (value.is_bool()) return value.get_bool() ? "yes" : "no";
-  return value.is_number() ? json_text(value) : "-";
+  return value.is_number() ? format_json_value(value) : "-";
 }
 
 }  // namespace hogwild::http

@@ -25,18 +25,18 @@ namespace hogwild::http {
 template <typename T>
 concept Described = boost::describe::has_describe_members<T>::value;
 template <typename T>
-concept Optional = requires(T value) {
+concept OptionalLike = requires(T value) {
   value.has_value();
 };
 template <typename T>
-concept Text = std::convertible_to<T, std::string_view>;
+concept StringLike = std::convertible_to<T, std::string_view>;
 /// A list of names with their values: an object in JSON.
 template <typename T>
-concept Named = std::same_as<T, boost::json::object> || requires(T value) {
+concept MapLike = std::same_as<T, boost::json::object> || requires(T value) {
   value.begin()->first;
 };
 template <typename T>
-concept List = std::ranges::range<T> && !Text<T> && !Named<T>;
+concept ListLike = std::ranges::range<T> && !StringLike<T> && !MapLike<T>;
 
 /// A member that JSON leaves out if it is empty. An empty std::optional is null instead.
 template <typename T>
@@ -89,28 +89,28 @@ void append_json(std::string& out, const T& value) {
   } else if constexpr (std::same_as<T, bool>) {
     out += value ? "true" : "false";
   } else if constexpr (std::is_enum_v<T>) {
-    append_json(out, name_of(value));
+    append_json(out, enum_name(value));
   } else if constexpr (std::same_as<T, WallTime>) {
-    append_json(out, iso_8601(value));
-  } else if constexpr (Text<T>) {
+    append_json(out, format_iso_8601(value));
+  } else if constexpr (StringLike<T>) {
     append_quoted(out, value);
   } else if constexpr (std::integral<T>) {
     out += std::to_string(value);
   } else if constexpr (std::floating_point<T>) {
-    out += number_text(value);
-  } else if constexpr (Optional<T>) {
+    out += format_shortest(value);
+  } else if constexpr (OptionalLike<T>) {
     value ? append_json(out, *value) : append_json(out, nullptr);
   } else if constexpr (std::same_as<T, boost::json::value>) {
     boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
   } else if constexpr (Described<T>) {
-    char before = '{';
+    char separator = '{';
     for_each_member(value, [&](const char* name, const auto& member) {
-      out.append(1, before).append(1, '"').append(name).append("\":");
+      out.append(1, separator).append(1, '"').append(name).append("\":");
       append_json(out, member);
-      before = ',';
+      separator = ',';
     });
     out += '}';
-  } else if constexpr (Named<T>) {
+  } else if constexpr (MapLike<T>) {
     append_all('{', value, '}', [&out](const auto& named) {
       const auto& [name, element] = named;
       append_quoted(out, name);
@@ -124,34 +124,34 @@ void append_json(std::string& out, const T& value) {
 
 /// `value` as JSON, in one line without its end. Numbers are as number_text() writes them.
 template <typename T>
-[[nodiscard]] std::string json_of(const T& value) {
+[[nodiscard]] std::string format_json(const T& value) {
   std::string out;
   append_json(out, value);
   return out;
 }
 
 /// json_of() for a tree of values.
-[[nodiscard]] std::string json_text(const boost::json::value& value);
+[[nodiscard]] std::string format_json_value(const boost::json::value& value);
 
 /// `value` as a tree, for code that walks over all members.
 template <typename T>
 [[nodiscard]] boost::json::value to_json(const T& value) {
   if constexpr (std::is_enum_v<T>) {
-    return to_json(name_of(value));
+    return to_json(enum_name(value));
   } else if constexpr (std::same_as<T, WallTime>) {
-    return to_json(iso_8601(value));
-  } else if constexpr (Optional<T>) {
+    return to_json(format_iso_8601(value));
+  } else if constexpr (OptionalLike<T>) {
     return value ? to_json(*value) : boost::json::value();
   } else if constexpr (Described<T>) {
     boost::json::object object;
     for_each_member(value,
                     [&](const char* name, const auto& each) { object[name] = to_json(each); });
     return object;
-  } else if constexpr (Named<T>) {
+  } else if constexpr (MapLike<T>) {
     boost::json::object object;
     for (const auto& [name, element] : value) object[name] = to_json(element);
     return object;
-  } else if constexpr (List<T>) {
+  } else if constexpr (ListLike<T>) {
     boost::json::array array;
     for (const auto& element : value) array.push_back(to_json(element));
     return array;
@@ -165,7 +165,7 @@ template <typename T>
 /// Returns null if `text` is not JSON.
 [[nodiscard]] boost::json::value parse_json(std::string_view text);
 /// The member `name` of an object. Null if there is none.
-[[nodiscard]] const boost::json::value& part(const boost::json::value& from, std::string_view name);
+[[nodiscard]] const boost::json::value& get_member(const boost::json::value& from, std::string_view name);
 
 /// Reads what json_of() wrote, to show it to people. All strings become printable().
 ///
@@ -179,38 +179,38 @@ template <typename T>
   } else if constexpr (std::same_as<T, bool>) {
     value = from.is_bool() && from.get_bool();
   } else if constexpr (std::is_enum_v<T>) {
-    const auto names = names_of(value);
+    const auto names = enum_names(value);
     value = static_cast<T>(std::ranges::find(names, from_json<std::string>(from)) - names.begin());
   } else if constexpr (std::same_as<T, WallTime>) {
     value = parse_iso_8601(from_json<std::string>(from)).value_or(value);
-  } else if constexpr (Text<T>) {
-    value = from.is_string() ? printable(from.get_string()) : "-";
+  } else if constexpr (StringLike<T>) {
+    value = from.is_string() ? to_printable(from.get_string()) : "-";
   } else if constexpr (std::is_arithmetic_v<T>) {
     boost::system::error_code error;
     value = from.to_number<T>(error);
     if (error) value = std::numeric_limits<T>::quiet_NaN();  // 0 for integers
-  } else if constexpr (Optional<T>) {
-    using Held = typename T::value_type;
+  } else if constexpr (OptionalLike<T>) {
+    using Value = typename T::value_type;
     boost::system::error_code error;
-    if constexpr (std::is_arithmetic_v<Held> && !std::same_as<Held, bool>) {
-      static_cast<void>(from.to_number<Held>(error));
+    if constexpr (std::is_arithmetic_v<Value> && !std::same_as<Value, bool>) {
+      static_cast<void>(from.to_number<Value>(error));
     }
-    if (!from.is_null() && !error) value = from_json<Held>(from);
+    if (!from.is_null() && !error) value = from_json<Value>(from);
   } else if constexpr (Described<T>) {
     for_each_member<T>([&](auto member) {
       auto& each = value.*member.pointer;
-      each = from_json<std::remove_cvref_t<decltype(each)>>(part(from, member.name));
+      each = from_json<std::remove_cvref_t<decltype(each)>>(get_member(from, member.name));
       if constexpr (std::same_as<decltype(each), Omissible<double>&>) {  // unknown, not omitted
         if (!each && from.is_object() && from.get_object().contains(member.name)) {
           each = std::numeric_limits<double>::quiet_NaN();
         }
       }
     });
-  } else if constexpr (Named<T>) {
+  } else if constexpr (MapLike<T>) {
     if (!from.is_object()) return value;
     for (const auto& [name, each] : from.get_object()) {
       value.insert(value.end(),
-                   {printable(name), from_json<typename T::value_type::second_type>(each)});
+                   {to_printable(name), from_json<typename T::value_type::second_type>(each)});
     }
   } else if (from.is_array()) {
     for (const auto& each : from.get_array())
@@ -222,12 +222,12 @@ template <typename T>
 // ── For people ──
 
 /// A printable() string, a rounded number, "yes" or "no". "-" for anything else.
-[[nodiscard]] std::string word(const boost::json::value& value);
-[[nodiscard]] std::string word(const auto& value) { return word(to_json(value)); }
+[[nodiscard]] std::string to_display(const boost::json::value& value);
+[[nodiscard]] std::string to_display(const auto& value) { return to_display(to_json(value)); }
 
 /// Puts the word() of each value into `form`.
-[[nodiscard]] std::string phrase(std::string_view form, const auto&... values) {
-  return fmt::format(fmt::runtime(form), word(values)...);
+[[nodiscard]] std::string format_display(std::string_view pattern, const auto&... values) {
+  return fmt::format(fmt::runtime(pattern), to_display(values)...);
 }
 
 }  // namespace hogwild::http

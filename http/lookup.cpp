@@ -20,13 +20,13 @@ namespace {
 namespace asio = boost::asio;
 using asio::ip::tcp;
 
-constexpr std::chrono::milliseconds kFirstLook{1};
-constexpr std::chrono::milliseconds kLastLook{100};
+constexpr std::chrono::milliseconds kMinPollInterval{1};
+constexpr std::chrono::milliseconds kMaxPollInterval{100};
 
 /// The resolver's thread leaves its answer here.
-struct Lookup {
-  std::atomic<bool> is_there = false;
-  FoundEndpoints found;
+struct PendingLookup {
+  std::atomic<bool> is_done = false;
+  ResolveResult result;
 };
 
 #ifdef HOGWILD_STATIC
@@ -45,20 +45,20 @@ void use_builtin_resolver() {
 }
 
 /// Resolves a host name with getaddrinfo. Blocks for as long as the system's resolver takes.
-FoundEndpoints ask_system(const HostPort& at) {
+ResolveResult call_getaddrinfo(const HostPort& server) {
   if (kIsStaticProgram) use_builtin_resolver();
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV;
   addrinfo* first = nullptr;
-  const std::string port = std::to_string(at.port);
-  if (const int error = ::getaddrinfo(at.host.c_str(), port.c_str(), &hints, &first); error != 0) {
+  const std::string port = std::to_string(server.port);
+  if (const int error = ::getaddrinfo(server.host.c_str(), port.c_str(), &hints, &first); error != 0) {
     // Some systems leave this name to the myhostname module. It always means loopback (RFC 6761).
-    if (at.host == "localhost") {
-      return std::vector{tcp::endpoint(asio::ip::address_v4::loopback(), at.port)};
+    if (server.host == "localhost") {
+      return std::vector{tcp::endpoint(asio::ip::address_v4::loopback(), server.port)};
     }
     std::string reason = ::gai_strerror(error);
-    if (kIsStaticProgram && at.host.ends_with(".local")) {
+    if (kIsStaticProgram && server.host.ends_with(".local")) {
       reason += "; a static program cannot use mDNS, so give the address or add it to /etc/hosts";
     }
     return std::unexpected(reason);
@@ -77,34 +77,34 @@ FoundEndpoints ask_system(const HostPort& at) {
 
 // The thread cannot wake this coroutine, which may be gone by then. So the coroutine looks for the
 // answer, less and less often.
-asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds limit) {
-  boost::system::error_code is_name;
-  const auto address = asio::ip::make_address(at.host, is_name);
-  if (!is_name) co_return std::vector{tcp::endpoint(address, at.port)};
-  const auto lookup = std::make_shared<Lookup>();
-  std::thread([lookup, at] {
-    lookup->found = ask_system(at);
-    lookup->is_there.store(true, std::memory_order_release);
+asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::milliseconds timeout) {
+  boost::system::error_code parse_error;
+  const auto address = asio::ip::make_address(server.host, parse_error);
+  if (!parse_error) co_return std::vector{tcp::endpoint(address, server.port)};
+  const auto lookup = std::make_shared<PendingLookup>();
+  std::thread([lookup, server] {
+    lookup->result = call_getaddrinfo(server);
+    lookup->is_done.store(true, std::memory_order_release);
   }).detach();
   asio::steady_timer timer(co_await asio::this_coro::executor);
-  auto pause = kFirstLook;
-  for (auto waited = pause; !lookup->is_there.load(std::memory_order_acquire); waited += pause) {
-    if (waited > limit)
-      co_return std::unexpected("cannot resolve " + at.host + ": no answer in time");
-    timer.expires_after(pause);
+  auto interval = kMinPollInterval;
+  for (auto waited = interval; !lookup->is_done.load(std::memory_order_acquire); waited += interval) {
+    if (waited > timeout)
+      co_return std::unexpected("cannot resolve " + server.host + ": no answer in time");
+    timer.expires_after(interval);
     co_await timer.async_wait(kAwait);
-    pause = std::min(pause * 2, kLastLook);
+    interval = std::min(interval * 2, kMaxPollInterval);
   }
-  if (lookup->found) co_return std::move(lookup->found);
-  co_return std::unexpected("cannot resolve " + at.host + ": " + lookup->found.error());
+  if (lookup->result) co_return std::move(lookup->result);
+  co_return std::unexpected("cannot resolve " + server.host + ": " + lookup->result.error());
 }
 
-FoundEndpoints look_up_now(const HostPort& at) {
+ResolveResult resolve_blocking(const HostPort& server) {
   asio::io_context context;
-  FoundEndpoints found;
+  ResolveResult found;
   asio::co_spawn(
-      context, look_up(at, std::chrono::seconds(2)),
-      [&](const std::exception_ptr&, FoundEndpoints result) { found = std::move(result); });
+      context, resolve(server, std::chrono::seconds(2)),
+      [&](const std::exception_ptr&, ResolveResult result) { found = std::move(result); });
   context.run();
   return found;
 }

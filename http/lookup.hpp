@@ -21,16 +21,16 @@ inline constexpr auto kAwait = boost::asio::as_tuple(boost::asio::use_awaitable)
 
 /// At least one address with its port, in the system's order of preference. The error names the
 /// host.
-using FoundEndpoints = std::expected<std::vector<boost::asio::ip::tcp::endpoint>, std::string>;
+using ResolveResult = std::expected<std::vector<boost::asio::ip::tcp::endpoint>, std::string>;
 
 /// Looks up a name for at most `limit`.
 ///
 /// The system's resolver cannot be interrupted, so it runs in a thread of its own. Neither the
 /// caller nor the end of the process waits for that thread.
-boost::asio::awaitable<FoundEndpoints> look_up(HostPort at, std::chrono::milliseconds limit);
+boost::asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::milliseconds timeout);
 
 /// The same, but blocks the caller, for at most 2 seconds. Both limits are tested in
 /// test_a_silent_name_server_holds_neither_start_nor_end.
-[[nodiscard]] FoundEndpoints look_up_now(const HostPort& at);
+[[nodiscard]] ResolveResult resolve_blocking(const HostPort& server);
 
 }  // namespace hogwild::http

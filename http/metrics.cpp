@@ -17,13 +17,13 @@ namespace hogwild::http {
 
 namespace {
 
-std::string value_text(double value) {
-  return number_text(value, std::isnan(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf");
+std::string format_sample_value(double value) {
+  return format_shortest(value, std::isnan(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf");
 }
 
-std::string escaped(std::string_view label) {
+std::string escape_label_value(std::string_view label) {
   std::string out;
-  for (const char c : valid_utf8(label)) {
+  for (const char c : sanitize_utf8(label)) {
     if (c == '\\' || c == '"' || c == '\n') out += '\\';
     out += c == '\n' ? 'n' : c;
   }
@@ -38,40 +38,40 @@ void Histogram::observe(double value) {
   sum += value;
 }
 
-Exposition& Exposition::sample(double value, Labels labels) {
-  return line("", value_text(value), labels);
+MetricsWriter& MetricsWriter::sample(double value, Labels labels) {
+  return append_line("", format_sample_value(value), labels);
 }
 
-Exposition& Exposition::histogram(std::string_view name, std::string_view help,
+MetricsWriter& MetricsWriter::histogram(std::string_view name, std::string_view help,
                                   const Histogram& histogram) {
-  begin(name, "histogram", help);
+  begin_metric(name, "histogram", help);
   const auto& [bounds, counts, sum] = histogram;
   std::uint64_t total = 0;
   for (std::size_t i = 0; i < counts.size(); ++i) {
     total += counts[i];
-    const std::string bound = value_text(i < bounds.size() ? bounds[i] : INFINITY);
-    line("_bucket", std::to_string(total), {{"le", bound}});
+    const std::string bound = format_sample_value(i < bounds.size() ? bounds[i] : INFINITY);
+    append_line("_bucket", std::to_string(total), {{"le", bound}});
   }
-  return line("_sum", value_text(sum), {}).line("_count", std::to_string(total), {});
+  return append_line("_sum", format_sample_value(sum), {}).append_line("_count", std::to_string(total), {});
 }
 
-Exposition& Exposition::begin(std::string_view name, std::string_view kind, std::string_view help) {
+MetricsWriter& MetricsWriter::begin_metric(std::string_view name, std::string_view kind, std::string_view help) {
   name_ = name;
-  pending_head_ = fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, kind);
+  pending_header_ = fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, kind);
   return *this;
 }
 
-Exposition& Exposition::line(std::string_view suffix, std::string_view value, Labels labels) {
-  text_.append(std::exchange(pending_head_, {})).append(name_).append(suffix);
+MetricsWriter& MetricsWriter::append_line(std::string_view suffix, std::string_view value, Labels labels) {
+  text_.append(std::exchange(pending_header_, {})).append(name_).append(suffix);
   char separator = '{';
   for (const auto& [label, content] : labels) {
-    text_ += fmt::format("{}{}=\"{}\"", std::exchange(separator, ','), label, escaped(content));
+    text_ += fmt::format("{}{}=\"{}\"", std::exchange(separator, ','), label, escape_label_value(content));
   }
   text_.append(separator == ',' ? "} " : " ").append(value) += '\n';
   return *this;
 }
 
-void add_process_metrics(Exposition& out) {
+void add_process_metrics(MetricsWriter& out) {
   // proc(5), from the third field on: the second may hold spaces, and ends at the last ')'.
   std::ifstream file("/proc/self/stat");
   std::string line;

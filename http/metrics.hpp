@@ -26,51 +26,51 @@ struct Histogram {
 ///
 /// A metric is begun with its kind and help; samples follow. A metric without samples leaves no
 /// trace. Label values are escaped, whatever they hold. Invariant: text() is whole lines.
-class Exposition {
+class MetricsWriter {
  public:
   using Label = std::pair<std::string_view, std::string_view>;
   using Labels = std::initializer_list<Label>;
 
   /// Begins the metric `name`. REQUIRES: `name` and `help` are constants of the program without
   /// line feeds.
-  Exposition& counter(std::string_view name, std::string_view help) {
-    return begin(name, "counter", help);
+  MetricsWriter& counter(std::string_view name, std::string_view help) {
+    return begin_metric(name, "counter", help);
   }
-  Exposition& gauge(std::string_view name, std::string_view help) {
-    return begin(name, "gauge", help);
+  MetricsWriter& gauge(std::string_view name, std::string_view help) {
+    return begin_metric(name, "gauge", help);
   }
 
   /// Adds a sample to the metric begun last.
-  Exposition& sample(double value, Labels labels = {});
-  Exposition& sample(std::integral auto value, Labels labels = {}) {
-    return line("", std::to_string(value), labels);
+  MetricsWriter& sample(double value, Labels labels = {});
+  MetricsWriter& sample(std::integral auto value, Labels labels = {}) {
+    return append_line("", std::to_string(value), labels);
   }
   /// The same for a value that may be unknown, which adds nothing.
   template <typename T>
-  Exposition& sample(const std::optional<T>& value, Labels labels = {}) {
+  MetricsWriter& sample(const std::optional<T>& value, Labels labels = {}) {
     return value ? sample(*value, labels) : *this;
   }
   /// Adds a sample for each value of `label`.
   template <typename Values = std::initializer_list<std::pair<std::string_view, std::uint64_t>>>
-  Exposition& samples(std::string_view label, const Values& values) {
+  MetricsWriter& samples(std::string_view label, const Values& values) {
     for (const auto& [value, count] : values) sample(count, {{label, value}});
     return *this;
   }
   /// A whole histogram with cumulated buckets.
-  Exposition& histogram(std::string_view name, std::string_view help, const Histogram& histogram);
+  MetricsWriter& histogram(std::string_view name, std::string_view help, const Histogram& histogram);
 
   [[nodiscard]] std::string text() && { return std::move(text_); }
 
  private:
-  Exposition& begin(std::string_view name, std::string_view kind, std::string_view help);
-  Exposition& line(std::string_view suffix, std::string_view value, Labels labels);
+  MetricsWriter& begin_metric(std::string_view name, std::string_view kind, std::string_view help);
+  MetricsWriter& append_line(std::string_view suffix, std::string_view value, Labels labels);
 
   std::string name_;
-  std::string pending_head_;  // HELP and TYPE of a metric that has no sample yet
+  std::string pending_header_;  // HELP and TYPE of a metric that has no sample yet
   std::string text_;
 };
 
 /// Adds the metrics of the process, with the names of Prometheus's own libraries.
-void add_process_metrics(Exposition& out);
+void add_process_metrics(MetricsWriter& out);
 
 }  // namespace hogwild::http

@@ -16,23 +16,23 @@ struct Unit {
   double factor;
 };
 
-constexpr Unit kTimes[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
+constexpr Unit kTimeUnits[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
                            {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
-constexpr Unit kRates[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
+constexpr Unit kBandwidthUnits[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
 
 /// A number that is not negative with one of `units`, in the smallest unit.
 std::optional<std::int64_t> parse_amount(std::string_view text, std::span<const Unit> units) {
-  constexpr double kMostExact = 0x1p53;  // 104 days in nanoseconds; options have lower limits
+  constexpr double kMaxExactInteger = 0x1p53;  // 104 days in nanoseconds; options have lower limits
   for (const auto& [name, factor] : units) {
     if (!text.ends_with(name)) continue;
-    const auto number = parse_number(text.substr(0, text.size() - name.size()));
-    if (number && *number >= 0) return std::llround(std::min(*number * factor, kMostExact));
+    const auto number = parse_finite_double(text.substr(0, text.size() - name.size()));
+    if (number && *number >= 0) return std::llround(std::min(*number * factor, kMaxExactInteger));
   }
   return std::nullopt;
 }
 
 /// `amount` in the largest unit of which it is a whole number.
-std::string amount_text(double amount, std::span<const Unit> units) {
+std::string format_amount(double amount, std::span<const Unit> units) {
   Unit best = units.front();
   for (const Unit& unit : units) {
     if (amount > 0 && std::fmod(amount, unit.factor) == 0) best = unit;
@@ -41,7 +41,7 @@ std::string amount_text(double amount, std::span<const Unit> units) {
 }
 
 /// The two largest parts of a time. `gap` separates numbers and units.
-std::string parts_text(std::int64_t seconds, std::string_view gap, std::string_view minute) {
+std::string format_two_units(std::int64_t seconds, std::string_view gap, std::string_view minute) {
   const auto parts = [gap](auto large, std::string_view unit, auto small, std::string_view next) {
     return fmt::format("{1}{0}{2}{0}{3:02}{0}{4}", gap, large, unit, small, next);
   };
@@ -51,7 +51,7 @@ std::string parts_text(std::int64_t seconds, std::string_view gap, std::string_v
   return parts(seconds / 86400, "d", seconds / 3600 % 24, "h");
 }
 
-std::string utc_text(WallTime time, const char* format) {
+std::string format_utc(WallTime time, const char* format) {
   const std::time_t seconds = floor<std::chrono::seconds>(time).time_since_epoch().count();
   std::tm parts{};
   char text[64];
@@ -60,15 +60,15 @@ std::string utc_text(WallTime time, const char* format) {
 
 }  // namespace
 
-std::optional<double> parse_number(std::string_view text) {
+std::optional<double> parse_finite_double(std::string_view text) {
   double number = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
   if (error == std::errc{} && end == text.end() && std::isfinite(number)) return number;
   return std::nullopt;
 }
 
-std::string number_text(double number, std::string_view unknown) {
-  if (!std::isfinite(number)) return std::string(unknown);
+std::string format_shortest(double number, std::string_view fallback) {
+  if (!std::isfinite(number)) return std::string(fallback);
   char text[32];
   // Plain notation if it is short. to_chars would write 200000 as 2e+05.
   const double magnitude = std::abs(number);
@@ -78,23 +78,23 @@ std::string number_text(double number, std::string_view unknown) {
   return {text, end.ptr};
 }
 
-std::string rounded_text(std::optional<double> number) {
+std::string format_rounded(std::optional<double> number) {
   if (!number || !std::isfinite(*number)) return "-";
   const double magnitude = std::abs(*number);
-  return magnitude >= 1e5 && magnitude < 1e15 ? decimals(number, 0)
+  return magnitude >= 1e5 && magnitude < 1e15 ? format_fixed(number, 0)
                                               : fmt::format("{:.6g}", *number + 0.0);  // never -0
 }
 
-std::string decimals(std::optional<double> number, int digits, std::string_view unit) {
+std::string format_fixed(std::optional<double> number, int digits, std::string_view unit) {
   if (!number || !std::isfinite(*number)) return "-";
   return fmt::format("{:.{}f}{}", *number, std::abs(*number) < 1e5 ? digits : 0, unit);
 }
 
-std::string percent_text(std::optional<double> share, std::string_view sign) {
-  return decimals(100 * share.value_or(NAN), 2, sign);
+std::string format_percent(std::optional<double> fraction, std::string_view suffix) {
+  return format_fixed(100 * fraction.value_or(NAN), 2, suffix);
 }
 
-std::string short_number(double number, std::string_view unit) {
+std::string format_si(double number, std::string_view unit) {
   if (!std::isfinite(number)) return "-";
   for (const auto& [size, prefix] : {std::pair(1e12, 'T'), {1e9, 'G'}, {1e6, 'M'}, {1e3, 'k'}}) {
     const double scaled = number / size;
@@ -105,7 +105,7 @@ std::string short_number(double number, std::string_view unit) {
   return fmt::format("{:.3g}{}{}", number, unit.empty() ? "" : " ", unit);
 }
 
-std::string tick_text(double number) {
+std::string format_axis_tick(double number) {
   const double size = std::abs(number);
   if (size >= 1e9) return fmt::format("{:.4g}G", number / 1e9);
   if (size >= 1e6) return fmt::format("{:.4g}M", number / 1e6);
@@ -114,41 +114,41 @@ std::string tick_text(double number) {
 }
 
 std::optional<Duration> parse_duration(std::string_view text) {
-  return std::optional<Duration>(parse_amount(text, kTimes));
+  return std::optional<Duration>(parse_amount(text, kTimeUnits));
 }
 
-std::string duration_text(Duration duration) {
-  return amount_text(static_cast<double>(duration.count()), kTimes);
+std::string format_duration(Duration duration) {
+  return format_amount(static_cast<double>(duration.count()), kTimeUnits);
 }
 
 std::optional<std::uint64_t> parse_bandwidth(std::string_view text) {
-  return parse_amount(text, kRates);
+  return parse_amount(text, kBandwidthUnits);
 }
 
-std::string bandwidth_text(std::uint64_t bits_per_second) {
-  return amount_text(static_cast<double>(bits_per_second), kRates);
+std::string format_bandwidth(std::uint64_t bits_per_second) {
+  return format_amount(static_cast<double>(bits_per_second), kBandwidthUnits);
 }
 
-std::string short_duration(double seconds) {
+std::string format_elapsed(double seconds) {
   if (!std::isfinite(seconds) || seconds >= 1e12) return "-";
-  return seconds < 9.95 ? decimals(seconds, 1, " s")
-                        : parts_text(std::llround(seconds), " ", "min");
+  return seconds < 9.95 ? format_fixed(seconds, 1, " s")
+                        : format_two_units(std::llround(seconds), " ", "min");
 }
 
-std::string age_text(std::chrono::milliseconds time) {
-  return parts_text(std::max<std::int64_t>(0, time.count() / 1000), "", "m");
+std::string format_age(std::chrono::milliseconds time) {
+  return format_two_units(std::max<std::int64_t>(0, time.count() / 1000), "", "m");
 }
 
-std::string milliseconds_text(double seconds) {
+std::string format_milliseconds(double seconds) {
   const double ms = seconds * 1000;
-  return decimals(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
+  return format_fixed(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
 }
 
-std::string http_date(WallTime time) { return utc_text(time, "%a, %d %b %Y %T GMT"); }
+std::string format_http_date(WallTime time) { return format_utc(time, "%a, %d %b %Y %T GMT"); }
 
-std::string iso_8601(WallTime time) {
+std::string format_iso_8601(WallTime time) {
   const auto fraction = time - floor<std::chrono::seconds>(time);
-  return fmt::format("{}.{:03}Z", utc_text(time, "%FT%T"), fraction.count());
+  return fmt::format("{}.{:03}Z", format_utc(time, "%FT%T"), fraction.count());
 }
 
 std::optional<WallTime> parse_iso_8601(const std::string& text) {
@@ -157,7 +157,7 @@ std::optional<WallTime> parse_iso_8601(const std::string& text) {
   if (rest == nullptr) return std::nullopt;
   return WallTime(std::chrono::seconds(::timegm(&parts))) +
          std::chrono::milliseconds(
-             parse_whole(std::string_view(rest).substr(0, 3), 0, 999).value_or(0));
+             parse_integer(std::string_view(rest).substr(0, 3), 0, 999).value_or(0));
 }
 
 }  // namespace hogwild::http

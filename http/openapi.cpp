@@ -12,7 +12,7 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::string_view kFrame = R"({
+constexpr std::string_view kDocumentTemplate = R"({
   "openapi": "3.1.0",
   "info": {
     "title": "hogwild", "summary": "The HTTP interface of every node", "version": "1",
@@ -45,7 +45,7 @@ constexpr std::string_view kFrame = R"({
   }
 })";
 
-constexpr std::string_view kParameters = R"({
+constexpr std::string_view kParameterSchemas = R"({
   "address": {"type": "string", "description": "HOST:PORT, with IPv6 addresses in brackets."},
   "format": {"enum": ["json", "text", "csv"],
     "description": "Has priority over the Accept header. Only the history has csv."},
@@ -65,7 +65,7 @@ constexpr std::string_view kParameters = R"({
 })";
 
 /// Descriptions of members whose names are not enough.
-constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
+constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"age_seconds", "Time since the last checkpoint."},
     {"balanced_accuracy", "The mean of the recalls of all classes."},
     {"blocks", "Blocks of rows in each epoch."},
@@ -124,8 +124,8 @@ constexpr std::pair<std::string_view, std::string_view> kAbout[] = {
     {"updates_total", "Rows processed by the cluster."},
 };
 
-std::string_view about(std::string_view name) {
-  for (const auto& [member, text] : kAbout) {
+std::string_view find_description(std::string_view name) {
+  for (const auto& [member, text] : kFieldDescriptions) {
     if (member == name) return text;
   }
   return {};
@@ -133,7 +133,7 @@ std::string_view about(std::string_view name) {
 
 /// The schema (JSON Schema 2020-12) of what json_of() gives for a T.
 template <typename T>
-json::object schema_of() {
+json::object make_schema() {
   if constexpr (std::same_as<T, bool>) {
     return {{"type", "boolean"}};
   } else if constexpr (std::unsigned_integral<T>) {
@@ -143,14 +143,14 @@ json::object schema_of() {
   } else if constexpr (std::floating_point<T>) {
     return {{"type", "number"}};
   } else if constexpr (std::is_enum_v<T>) {
-    const auto names = names_of(T{});
+    const auto names = enum_names(T{});
     return {{"type", "string"}, {"enum", json::array(names.begin(), names.end())}};
   } else if constexpr (std::same_as<T, WallTime>) {
     return {{"type", "string"}, {"format", "date-time"}};
-  } else if constexpr (Text<T>) {
+  } else if constexpr (StringLike<T>) {
     return {{"type", "string"}};
-  } else if constexpr (Optional<T>) {
-    json::object schema = schema_of<typename T::value_type>();
+  } else if constexpr (OptionalLike<T>) {
+    json::object schema = make_schema<typename T::value_type>();
     schema["type"] = {schema["type"], "null"};
     if (auto* values = schema.if_contains("enum")) values->as_array().emplace_back(nullptr);
     return schema;
@@ -159,36 +159,36 @@ json::object schema_of() {
     json::array required;
     for_each_member<T>([&](auto member) {
       using Member = std::remove_cvref_t<decltype(std::declval<T>().*member.pointer)>;
-      json::object schema = schema_of<Member>();
-      if (const auto text = about(member.name); !text.empty()) schema["description"] = text;
+      json::object schema = make_schema<Member>();
+      if (const auto text = find_description(member.name); !text.empty()) schema["description"] = text;
       properties[member.name] = std::move(schema);
       required.emplace_back(member.name);
     });
     return {{"type", "object"}, {"required", required}, {"properties", properties}};
-  } else if constexpr (Named<T>) {
+  } else if constexpr (MapLike<T>) {
     return {{"type", "object"},
-            {"additionalProperties", schema_of<typename T::value_type::second_type>()}};
+            {"additionalProperties", make_schema<typename T::value_type::second_type>()}};
   } else {
-    return {{"type", "array"}, {"items", schema_of<typename T::value_type>()}};
+    return {{"type", "array"}, {"items", make_schema<typename T::value_type>()}};
   }
 }
 
-json::value reference_to(std::string_view schema) {
+json::value make_schema_ref(std::string_view schema) {
   return {{"$ref", "#/components/schemas/" + std::string(schema)}};
 }
 
-json::object content_of(const Route& route) {
-  if (route.is_change()) return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
+json::object describe_content(const Route& route) {
+  if (route.is_mutating()) return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
   const json::value any = json::object();
-  if (route.answer.contains('/')) return {{route.answer, any}};
-  json::object content = {{kJsonType, {{"schema", reference_to(route.answer)}}},
+  if (route.response_type.contains('/')) return {{route.response_type, any}};
+  json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
                           {"text/plain", any}};
-  if (route.answer == "History") content["text/csv"] = any;
+  if (route.response_type == "History") content["text/csv"] = any;
   return content;
 }
 
-json::array parameters_of(const Route& route) {
-  static const json::value kSchemas = json::parse(kParameters);
+json::array describe_parameters(const Route& route) {
+  static const json::value kSchemas = json::parse(kParameterSchemas);
   json::array parameters;
   for (const auto name : route.parameters) {
     if (name.empty()) continue;
@@ -202,22 +202,22 @@ json::array parameters_of(const Route& route) {
   return parameters;
 }
 
-json::object operation_of(const Route& route) {
-  const json::value problem = {
+json::object describe_operation(const Route& route) {
+  const json::value error_response = {
       {"description", "An error."},
       {"content",
-       {{"application/problem+json", {{"schema", reference_to("Problem")}}},
+       {{"application/problem+json", {{"schema", make_schema_ref("Problem")}}},
         {"text/plain", json::object()}}}};  // the checks that fail
   json::object operation = {
-      {"summary", route.about},
-      {"parameters", parameters_of(route)},
+      {"summary", route.summary},
+      {"parameters", describe_parameters(route)},
       {"responses",
-       {{"2XX", {{"description", "OK"}, {"content", content_of(route)}}}, {"default", problem}}}};
-  if (route.is_change()) operation["security"] = {{{"token", json::array()}}};
+       {{"2XX", {{"description", "OK"}, {"content", describe_content(route)}}}, {"default", error_response}}}};
+  if (route.is_mutating()) operation["security"] = {{{"token", json::array()}}};
   if (route.method != "GET" && route.method != "DELETE") {
-    const auto type = route.is_change() ? kJsonType : "text/plain";
+    const auto type = route.is_mutating() ? kJsonType : "text/plain";
     operation["requestBody"] = {
-        {"description", route.is_change() ? "The parameters, instead of the query." : "Rows"},
+        {"description", route.is_mutating() ? "The parameters, instead of the query." : "Rows"},
         {"content", {{type, json::object()}}}};
   }
   return operation;
@@ -225,29 +225,29 @@ json::object operation_of(const Route& route) {
 
 }  // namespace
 
-std::string openapi_document(std::span<const Route> routes) {
-  json::value document = json::parse(kFrame);
+std::string make_openapi_document(std::span<const Route> routes) {
+  json::value document = json::parse(kDocumentTemplate);
   json::object& schemas = document.at("components").at("schemas").as_object();
-  schemas["Status"] = schema_of<NodeStatus>();
-  schemas["Members"] = schema_of<MemberList>();
-  schemas["History"] = schema_of<History>();
-  schemas["Deltas"] = schema_of<Deltas>();
-  schemas["Model"] = schema_of<ModelSummary>();
-  schemas["Logs"] = schema_of<Logs>();
-  schemas["Report"] = schema_of<ReportStatus>();
+  schemas["Status"] = make_schema<NodeStatus>();
+  schemas["Members"] = make_schema<MemberList>();
+  schemas["History"] = make_schema<History>();
+  schemas["Deltas"] = make_schema<Deltas>();
+  schemas["Model"] = make_schema<ModelSummary>();
+  schemas["Logs"] = make_schema<Logs>();
+  schemas["Report"] = make_schema<ReportStatus>();
   // The data of events, by their types: "status" has the schema Status.
-  schemas["member"] = schema_of<MemberStatus>();
-  schemas["coordinator"] = schema_of<Leaders>();
-  schemas["evaluation"] = schema_of<HistoryRow>();
-  schemas["finished"] = schema_of<Finished>();
+  schemas["member"] = make_schema<MemberStatus>();
+  schemas["coordinator"] = make_schema<LeaderEvent>();
+  schemas["evaluation"] = make_schema<HistoryRow>();
+  schemas["finished"] = make_schema<FinishedEvent>();
   json::object paths;
   for (const Route& route : routes) {
     std::string method(route.method);
     std::ranges::transform(method, method.begin(), ascii_lower);
-    paths[route.pattern].emplace_object()[method] = operation_of(route);
+    paths[route.pattern].emplace_object()[method] = describe_operation(route);
   }
   document.as_object()["paths"] = std::move(paths);
-  return json_text(document) + '\n';
+  return format_json_value(document) + '\n';
 }
 
 }  // namespace hogwild::http

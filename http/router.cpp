@@ -16,7 +16,7 @@
 namespace hogwild::http {
 
 /// A request that is allowed, and has only parameters of its route.
-struct Call {
+struct ApiCall {
   const Request& request;
   RequestTarget target;
   std::string_view argument;  ///< The text for the pattern's {placeholder}.
@@ -24,13 +24,13 @@ struct Call {
 
   /// The parameter `name` as a whole number, or `missing` without it. Nothing if it is invalid.
   template <typename Number>
-  [[nodiscard]] std::optional<Number> whole(std::string_view name, Number least, Number most,
-                                            Number missing) const {
+  [[nodiscard]] std::optional<Number> get_integer(std::string_view name, Number min, Number max,
+                                            Number default_value) const {
     const auto text = target.find(name);
-    return text ? parse_whole(*text, least, most) : missing;
+    return text ? parse_integer(*text, min, max) : default_value;
   }
   /// Whether the parameter `name`, which needs no value, is there. Nothing if it is invalid.
-  [[nodiscard]] std::optional<bool> flag(std::string_view name) const {
+  [[nodiscard]] std::optional<bool> get_flag(std::string_view name) const {
     const auto value = target.find(name);
     if (!value || value->empty() || *value == "true" || *value == "1") return value.has_value();
     return std::nullopt;
@@ -41,198 +41,198 @@ namespace {
 
 namespace json = boost::json;
 
-Response bad_value(std::string_view name, std::string_view right) {
-  return problem(400, fmt::format("the parameter '{}' must be {}", name, right));
+Response make_parameter_error(std::string_view name, std::string_view requirement) {
+  return make_error_response(400, fmt::format("the parameter '{}' must be {}", name, requirement));
 }
 
-Response to_response(const Problem& refusal) { return problem(refusal.status, refusal.detail); }
+Response to_response(const ApiError& error) { return make_error_response(error.status, error.detail); }
 
 // ── Reading ──
 
 /// `value` as JSON or text: as ?format= asks for, else as Accept does.
 template <typename Value>
-Answer show(const Call& call, const Value& value) {
+HandlerResult render(const ApiCall& call, const Value& value) {
   constexpr bool kHasCsv = std::same_as<Value, History>;
   const auto format = call.target.find("format");
   const std::string_view accept = call.request["Accept"];
-  const auto type = kHasCsv ? preferred_type(accept, {kJsonType, kTextType, kCsvType})
-                            : preferred_type(accept, {kJsonType, kTextType});
-  const auto wants = [&](std::string_view word, std::string_view form) {
-    return format ? *format == word : type == form;
+  const auto type = kHasCsv ? negotiate_content_type(accept, {kJsonType, kTextType, kCsvType})
+                            : negotiate_content_type(accept, {kJsonType, kTextType});
+  const auto wants = [&](std::string_view name, std::string_view media_type) {
+    return format ? *format == name : type == media_type;
   };
-  if (wants("json", kJsonType)) return Response(200, kJsonType, json_of(value) + '\n');
-  if (wants("text", kTextType)) return Response(200, kTextType, text_of(value));
+  if (wants("json", kJsonType)) return Response(200, kJsonType, format_json(value) + '\n');
+  if (wants("text", kTextType)) return Response(200, kTextType, format_text(value));
   if constexpr (kHasCsv) {
-    if (wants("csv", kCsvType)) return Response(200, kCsvType, history_csv(value));
+    if (wants("csv", kCsvType)) return Response(200, kCsvType, format_history_csv(value));
   }
-  return bad_value("format", kHasCsv ? "json, text or csv" : "json or text");
+  return make_parameter_error("format", kHasCsv ? "json, text or csv" : "json or text");
 }
 
 /// Shows the result of the Backend's function `kRead`.
 template <auto kRead>
-Answer get(const Call& call) {
-  return show(call, (call.backend.*kRead)());
+HandlerResult get(const ApiCall& call) {
+  return render(call, (call.backend.*kRead)());
 }
 
 /// Lists the member `kChecks` of Health, as the components of Kubernetes do.
 template <auto kChecks>
-Answer get_health(const Call& call) {
-  const auto is_verbose = call.flag("verbose");
-  if (!is_verbose) return bad_value("verbose", "given without a value");
+HandlerResult get_health(const ApiCall& call) {
+  const auto is_verbose = call.get_flag("verbose");
+  if (!is_verbose) return make_parameter_error("verbose", "given without a value");
   const Health health = call.backend.health();
   std::string text;
-  bool passes = true;
+  bool is_healthy = true;
   for (const auto& [name, failure] : health.*kChecks) {
-    passes &= failure.empty();
+    is_healthy &= failure.empty();
     text += failure.empty() ? fmt::format("[+]{} ok\n", name)
                             : fmt::format("[-]{} failed: {}\n", name, failure);
   }
-  text += call.target.path.substr(1) + (passes ? " check passed\n" : " check failed\n");
-  if (passes && !*is_verbose) text = "ok\n";
+  text += call.target.path.substr(1) + (is_healthy ? " check passed\n" : " check failed\n");
+  if (is_healthy && !*is_verbose) text = "ok\n";
   // The page of another node may see that there is an answer, but not read it.
-  return Response(passes ? 200 : 503, kTextType, text)
-      .with("Cross-Origin-Resource-Policy", "cross-origin");
+  return Response(is_healthy ? 200 : 503, kTextType, text)
+      .with_header("Cross-Origin-Resource-Policy", "cross-origin");
 }
 
-Answer get_metrics(const Call& call) {
-  Exposition out;
+HandlerResult get_metrics(const ApiCall& call) {
+  MetricsWriter out;
   call.backend.metrics(out);
   return Response(200, "text/plain; version=0.0.4; charset=utf-8", std::move(out).text());
 }
 
-Answer get_members(const Call& call) {
+HandlerResult get_members(const ApiCall& call) {
   MemberList list = call.backend.members();
-  if (const auto word = call.target.find("state")) {
-    if (std::ranges::count(kMemberStates, *word) == 0) {
-      return bad_value("state", "alive, suspect, dead or left");
+  if (const auto state = call.target.find("state")) {
+    if (std::ranges::count(kMemberStates, *state) == 0) {
+      return make_parameter_error("state", "alive, suspect, dead or left");
     }
-    std::erase_if(list.members, [&](const auto& member) { return name_of(member.state) != *word; });
+    std::erase_if(list.members, [&](const auto& member) { return enum_name(member.state) != *state; });
   }
-  return show(call, list);
+  return render(call, list);
 }
 
-Answer get_history(const Call& call) {
-  const auto since = call.whole<std::uint64_t>("since", 0, UINT64_MAX, 0);
-  if (!since) return bad_value("since", "the updates of a row");
+HandlerResult get_history(const ApiCall& call) {
+  const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
+  if (!since) return make_parameter_error("since", "the updates of a row");
   History history = call.backend.history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
   }
-  return show(call, history);
+  return render(call, history);
 }
 
 template <ModelFormat kFormat>
-Answer get_model(const Call& call) {
+HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
   const std::string file = kFiles[std::to_underlying(kFormat)];
   const std::string state = call.backend.model_tag();
   const std::string tag = fmt::format("\"{}-{}\"", state, file);
-  Response head = tagged({200, type_of_file(file), {}}, tag,
+  Response head = apply_etag({200, guess_content_type(file), {}}, tag,
                          state.empty() ? "" : call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
-  return [&backend = call.backend, head](Reply reply) {
+  return [&backend = call.backend, head](ResponseCallback respond) {
     backend.export_model(
-        kFormat, [response = head, reply = std::move(reply)](const ModelBytes& bytes) mutable {
+        kFormat, [response = head, respond = std::move(respond)](const ExportResult& bytes) mutable {
           if (bytes) response.body = *bytes;
-          reply(bytes ? std::move(response) : to_response(bytes.error()));
+          respond(bytes ? std::move(response) : to_response(bytes.error()));
         });
   };
 }
 
-Answer get_logs(const Call& call) {
-  const LogQuery usual;
-  const auto level = call.whole("level", 0, 3, usual.level);
-  if (!level) return bad_value("level", "0, 1, 2 or 3");
-  const auto limit = call.whole<std::size_t>("limit", 1, 10'000, usual.limit);
-  if (!limit) return bad_value("limit", "a number from 1 to 10000");
-  const auto since = call.whole<std::uint64_t>("since", 0, UINT64_MAX, usual.since);
-  if (!since) return bad_value("since", "the sequence number of a line");
-  return show(call, call.backend.logs({*level, *limit, *since}));
+HandlerResult get_logs(const ApiCall& call) {
+  const LogQuery defaults;
+  const auto level = call.get_integer("level", 0, 3, defaults.level);
+  if (!level) return make_parameter_error("level", "0, 1, 2 or 3");
+  const auto limit = call.get_integer<std::size_t>("limit", 1, 10'000, defaults.limit);
+  if (!limit) return make_parameter_error("limit", "a number from 1 to 10000");
+  const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, defaults.since);
+  if (!since) return make_parameter_error("since", "the sequence number of a line");
+  return render(call, call.backend.logs({*level, *limit, *since}));
 }
 
-Answer get_report_file(const Call& call) {
+HandlerResult get_report_file(const ApiCall& call) {
   // The name comes from the network. It becomes part of a path only if the report lists it.
   const ReportStatus report = call.backend.report();
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
-    return problem(404, "the run has no such file; /v1/report lists its files");
+    return make_error_response(404, "the run has no such file; /v1/report lists its files");
   }
-  const std::string_view type = type_of_file(call.argument);
+  const std::string_view type = guess_content_type(call.argument);
   Response response(200, type, std::filesystem::path(report.directory.value()) / call.argument);
   if (type != kHtmlType) return response;
-  return std::move(response).with(
+  return std::move(response).with_header(
       "Content-Security-Policy",
       "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'");
 }
 
-Answer get_events(const Call&) { return EventStream{}; }
+HandlerResult get_events(const ApiCall&) { return EventStream{}; }
 
-Answer post_predict(const Call& call) {
-  const auto probabilities = call.flag("probabilities");
-  if (!probabilities) return bad_value("probabilities", "given without a value");
+HandlerResult post_predict(const ApiCall& call) {
+  const auto probabilities = call.get_flag("probabilities");
+  if (!probabilities) return make_parameter_error("probabilities", "given without a value");
   PredictionQuery query{.rows = call.request.body(), .with_probabilities = *probabilities};
   if (const auto from = call.target.find("from")) {
-    if (*from != "csv" && *from != "text") return bad_value("from", "csv or text");
-    query.from = *from == "csv" ? RowForm::kCsv : RowForm::kText;
+    if (*from != "csv" && *from != "text") return make_parameter_error("from", "csv or text");
+    query.from = *from == "csv" ? RowFormat::kCsv : RowFormat::kText;
   }
-  return [&backend = call.backend, query = std::move(query)](Reply reply) mutable {
-    backend.predict(std::move(query), [reply = std::move(reply)](Predictions lines) mutable {
-      reply(lines ? Response(200, kTextType, std::move(*lines)) : to_response(lines.error()));
+  return [&backend = call.backend, query = std::move(query)](ResponseCallback respond) mutable {
+    backend.predict(std::move(query), [respond = std::move(respond)](PredictResult lines) mutable {
+      respond(lines ? Response(200, kTextType, std::move(*lines)) : to_response(lines.error()));
     });
   };
 }
 
-Response asset_response(const Request& request, std::string_view name) {
+Response serve_asset(const Request& request, std::string_view name) {
   const auto asset = std::ranges::find(embedded_files(), name, &EmbeddedFile::name);
-  if (asset == embedded_files().end()) return problem(404, "the page has no such part");
-  const bool is_packed = accepts_gzip(request["Accept-Encoding"]);
-  Response response(200, asset->type, std::string(is_packed ? asset->packed : asset->plain));
+  if (asset == embedded_files().end()) return make_error_response(404, "the page has no such part");
+  const bool use_gzip = accepts_gzip(request["Accept-Encoding"]);
+  Response response(200, asset->type, std::string(use_gzip ? asset->compressed : asset->uncompressed));
   response.set("Vary", "Accept, Accept-Encoding");
-  if (is_packed) response.set("Content-Encoding", "gzip");
-  const auto tag = fmt::format("\"{}{}\"", asset->digest, is_packed ? "-gzip" : "");
-  return tagged(std::move(response), tag, request["If-None-Match"]);
+  if (use_gzip) response.set("Content-Encoding", "gzip");
+  const auto tag = fmt::format("\"{}{}\"", asset->digest, use_gzip ? "-gzip" : "");
+  return apply_etag(std::move(response), tag, request["If-None-Match"]);
 }
 
-Answer get_asset(const Call& call) { return asset_response(call.request, call.argument); }
+HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, call.argument); }
 
 // ── Changes ──
 
-Answer done(const Done& outcome, unsigned status, const json::value& body) {
+HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status, const json::value& body) {
   if (!outcome) return to_response(outcome.error());
-  return Response(status, kJsonType, json_text(body) + '\n');
+  return Response(status, kJsonType, format_json_value(body) + '\n');
 }
 
-Answer post_stop(const Call& call) {
+HandlerResult post_stop(const ApiCall& call) {
   const auto reason = call.target.find("reason").value_or("requested");
-  if (!is_stop_reason(reason)) return bad_value("reason", "a line of 1 to 200 bytes in UTF-8");
-  return done(call.backend.request_stop(reason), 202, {{"stopping", true}});
+  if (!is_valid_stop_reason(reason)) return make_parameter_error("reason", "a line of 1 to 200 bytes in UTF-8");
+  return make_action_response(call.backend.request_stop(reason), 202, {{"stopping", true}});
 }
 
-Answer post_leave(const Call& call) {
-  return done(call.backend.request_leave(), 202, {{"leaving", true}});
+HandlerResult post_leave(const ApiCall& call) {
+  return make_action_response(call.backend.request_leave(), 202, {{"leaving", true}});
 }
 
-Answer post_join(const Call& call) {
+HandlerResult post_join(const ApiCall& call) {
   const auto address = call.target.find("address").value_or("");
   const auto peer = parse_destination(address);
-  if (!peer) return bad_value("address", "HOST:PORT, an IPv6 address in brackets");
-  return done(call.backend.request_join(*peer), 202, {{"joining", address}});
+  if (!peer) return make_parameter_error("address", "HOST:PORT, an IPv6 address in brackets");
+  return make_action_response(call.backend.request_join(*peer), 202, {{"joining", address}});
 }
 
-Answer put_log_level(const Call& call) {
-  const auto level = parse_whole(call.target.find("level").value_or(""), 0, 3);
-  if (!level) return bad_value("level", "0, 1, 2 or 3");
-  return done(call.backend.set_log_level(*level), 200, {{"level", *level}});
+HandlerResult put_log_level(const ApiCall& call) {
+  const auto level = parse_integer(call.target.find("level").value_or(""), 0, 3);
+  if (!level) return make_parameter_error("level", "0, 1, 2 or 3");
+  return make_action_response(call.backend.set_log_level(*level), 200, {{"level", *level}});
 }
 
-Answer delete_member(const Call& call) {
-  return done(call.backend.remove_member(call.argument), 200, {{"removed", call.argument}});
+HandlerResult delete_member(const ApiCall& call) {
+  return make_action_response(call.backend.remove_member(call.argument), 200, {{"removed", call.argument}});
 }
 
 // ── The routes ──
 
-Answer get_index(const Call& call);
-Answer get_openapi(const Call& call);
+HandlerResult get_index(const ApiCall& call);
+HandlerResult get_openapi(const ApiCall& call);
 
 // clang-format off
 constexpr Route kRoutes[] = {
@@ -278,29 +278,29 @@ constexpr Route kRoutes[] = {
 };
 // clang-format on
 
-Answer get_index(const Call& call) {
+HandlerResult get_index(const ApiCall& call) {
   // The page loads nothing from other sites. It connects to other nodes to see if they answer.
   constexpr std::string_view kPolicy =
       "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self' http: https:; "
       "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-  if (preferred_type(call.request["Accept"], {kTextType, kHtmlType}) == kHtmlType) {
-    return asset_response(call.request, "index.html").with("Content-Security-Policy", kPolicy);
+  if (negotiate_content_type(call.request["Accept"], {kTextType, kHtmlType}) == kHtmlType) {
+    return serve_asset(call.request, "index.html").with_header("Content-Security-Policy", kPolicy);
   }
-  std::string text = text_of(call.backend.status()) + '\n';
+  std::string text = format_text(call.backend.status()) + '\n';
   for (const Route& each : kRoutes) {
-    text += fmt::format("{:8}{:22}  {}\n", each.method, each.pattern, each.about);
+    text += fmt::format("{:8}{:22}  {}\n", each.method, each.pattern, each.summary);
   }
-  return Response(200, kTextType, text).with("Vary", "Accept, Accept-Encoding");
+  return Response(200, kTextType, text).with_header("Vary", "Accept, Accept-Encoding");
 }
 
-Answer get_openapi(const Call& call) {
-  static const std::string kDocument = openapi_document(kRoutes);
+HandlerResult get_openapi(const ApiCall& call) {
+  static const std::string kDocument = make_openapi_document(kRoutes);
   static const std::string kTag = fmt::format("\"{}\"", std::hash<std::string>()(kDocument));
-  return tagged({200, kJsonType, kDocument}, kTag, call.request["If-None-Match"]);
+  return apply_etag({200, kJsonType, kDocument}, kTag, call.request["If-None-Match"]);
 }
 
 /// The text in `path` for the placeholder of `pattern`, "" without one. Nothing if they differ.
-std::optional<std::string_view> fit(std::string_view pattern, std::string_view path) {
+std::optional<std::string_view> match_pattern(std::string_view pattern, std::string_view path) {
   const auto fixed = pattern.substr(0, pattern.find('{'));
   if (!path.starts_with(fixed)) return std::nullopt;
   const auto argument = path.substr(fixed.size());
@@ -313,105 +313,105 @@ std::optional<std::string_view> fit(std::string_view pattern, std::string_view p
 /// Refuses other names than this node's. A foreign site could point its name at this node, and its
 /// pages could then read the answers (DNS rebinding).
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
-                                   const Access& access) {
-  for (const std::string single : {"Host", "Origin", "Authorization"}) {
-    if (request.count(single) > 1) return problem(400, "the field " + single + " appears twice");
+                                   const AccessPolicy& access) {
+  for (const std::string header : {"Host", "Origin", "Authorization"}) {
+    if (request.count(header) > 1) return make_error_response(400, "the field " + header + " appears twice");
   }
   if (request.count("Host") == 0 && request.version() > 10) {
-    return problem(400, "the field Host is missing");
+    return make_error_response(400, "the field Host is missing");
   }
   if (!host) return std::nullopt;
   if (auto named = parse_host_port(*host, 0)) {
     if (named->host.ends_with('.')) named->host.pop_back();  // the root of DNS
-    const auto is_named = [&](std::string_view own) { return ascii_iequal(own, named->host); };
-    if (named->is_address() || is_named("localhost")) return std::nullopt;
-    if (std::ranges::any_of(access.hosts, is_named)) return std::nullopt;
+    const auto matches_host = [&](std::string_view name) { return ascii_iequal(name, named->host); };
+    if (named->is_address() || matches_host("localhost")) return std::nullopt;
+    if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
   }
-  return problem(421, "this node is not called " + printable(*host) + "; --http-host adds a name");
+  return make_error_response(421, "this node is not called " + to_printable(*host) + "; --http-host adds a name");
 }
 
 /// A change needs the token, even from this machine: a proxy here forwards requests of strangers.
-std::optional<Response> check_change(const Request& request, std::string_view host,
-                                     const Access& access) {
+std::optional<Response> check_authorization(const Request& request, std::string_view host,
+                                     const AccessPolicy& access) {
   const UrlParts origin(request["Origin"]);
   const bool is_same_origin =
       !origin.scheme.empty() && ascii_iequal(origin.authority, host) && origin.rest.empty();
   if (request.count("Origin") > 0 && !is_same_origin) {
-    return problem(403, "the Origin is another site's");
+    return make_error_response(403, "the Origin is another site's");
   }
   if (!access.token) {
-    return problem(
+    return make_error_response(
         403,
         "this node has no token, so it accepts no changes; start it with --http-token-file FILE");
   }
   std::string_view given = request["Authorization"];
   const bool is_bearer = ascii_iequal(take_until(given, ' '), "bearer");
-  given = trimmed(given);
+  given = trim_ascii(given);
   // In constant time, so that the time of an answer reveals no part of the token.
   if (is_bearer && given.size() == access.token->size() &&
       CRYPTO_memcmp(given.data(), access.token->data(), given.size()) == 0) {
     return std::nullopt;
   }
-  return problem(401, is_bearer ? "the bearer token is wrong"
+  return make_error_response(401, is_bearer ? "the bearer token is wrong"
                                 : "this request needs the header Authorization: Bearer TOKEN")
-      .with("WWW-Authenticate", "Bearer realm=\"hogwild\"");
+      .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
 }
 
 /// Also adds the parameters in the JSON body of a change to those of the query.
-std::optional<Response> check_parameters(const Route& found, Call& call) {
+std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const std::string& text = call.request.body();
   const std::string_view coding = call.request["Content-Encoding"];
   if (!text.empty() && !coding.empty() && !ascii_iequal(coding, "identity")) {
-    return problem(415, "send the body without a Content-Encoding")
-        .with("Accept-Encoding", "identity");
+    return make_error_response(415, "send the body without a Content-Encoding")
+        .with_header("Accept-Encoding", "identity");
   }
   const auto is_known = [&](std::string_view name) {
     return !name.empty() && std::ranges::count(found.parameters, name) > 0;
   };
   auto& query = call.target.query;
   for (const auto& [name, value] : query) {
-    if (!is_known(name)) return problem(400, "unknown query parameter '" + printable(name) + "'");
+    if (!is_known(name)) return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
     if (std::ranges::count(query, name, [](const auto& each) { return each.first; }) > 1) {
-      return bad_value(name, "given once");
+      return make_parameter_error(name, "given once");
     }
   }
-  if (!found.is_change() || trimmed(text).empty()) return std::nullopt;
+  if (!found.is_mutating() || trim_ascii(text).empty()) return std::nullopt;
   const json::value body = parse_json(text);
-  if (!body.is_object()) return problem(400, "the body must be empty or a JSON object");
+  if (!body.is_object()) return make_error_response(400, "the body must be empty or a JSON object");
   for (const auto& [name, value] : body.get_object()) {
-    if (!is_known(name)) return problem(400, "unknown member in the body: " + printable(name));
-    if (!value.is_string() && !value.is_number()) return bad_value(name, "a string or a number");
-    if (call.target.find(name)) return bad_value(name, "given once");
+    if (!is_known(name)) return make_error_response(400, "unknown member in the body: " + to_printable(name));
+    if (!value.is_string() && !value.is_number()) return make_parameter_error(name, "a string or a number");
+    if (call.target.find(name)) return make_parameter_error(name, "given once");
     query.emplace_back(name,
-                       value.is_string() ? std::string(value.get_string()) : json_text(value));
+                       value.is_string() ? std::string(value.get_string()) : format_json_value(value));
   }
   return std::nullopt;
 }
 
 }  // namespace
 
-Routed route(const Request& request, const Access& access, Backend& backend) {
+RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend) {
   const auto target = parse_target(request.target());
-  if (!target) return {"other", problem(400, "the target must be a correctly encoded path")};
+  if (!target) return {"other", make_error_response(400, "the target must be a correctly encoded path")};
   std::optional<std::string_view> host = target->authority;  // RFC 9112, 3.2.2
   if (!host && request.count("Host") > 0) host = request["Host"];
-  if (auto wrong = check_host(request, host, access)) return {"other", std::move(*wrong)};
+  if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
 
   // Each path has one method.
   const auto found = std::ranges::find_if(
-      kRoutes, [&](const Route& each) { return fit(each.pattern, target->path).has_value(); });
+      kRoutes, [&](const Route& each) { return match_pattern(each.pattern, target->path).has_value(); });
   if (found == std::end(kRoutes)) {
-    return {"other", problem(404, "there is no such path; / lists them")};
+    return {"other", make_error_response(404, "there is no such path; / lists them")};
   }
   const std::string_view method = request.method_string();
   if (found->method != (method == "HEAD" ? "GET" : method)) {
     const std::string allowed(found->method == "GET" ? "GET, HEAD" : found->method);
-    return {found->pattern, problem(405, "this path allows " + allowed).with("Allow", allowed)};
+    return {found->pattern, make_error_response(405, "this path allows " + allowed).with_header("Allow", allowed)};
   }
-  Call call{request, *target, *fit(found->pattern, target->path), backend};
-  auto wrong = found->is_change() ? check_change(request, host.value_or(""), access) : std::nullopt;
-  if (!wrong) wrong = check_parameters(*found, call);
-  return {found->pattern, wrong ? std::move(*wrong) : found->handle(call)};
+  ApiCall call{request, *target, *match_pattern(found->pattern, target->path), backend};
+  auto error = found->is_mutating() ? check_authorization(request, host.value_or(""), access) : std::nullopt;
+  if (!error) error = check_parameters(*found, call);
+  return {found->pattern, error ? std::move(*error) : found->handle(call)};
 }
 
 }  // namespace hogwild::http

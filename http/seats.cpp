@@ -4,54 +4,54 @@
 
 namespace hogwild::http {
 
-void Seats::add(Seat& seat) {
-  all_.insert(&seat);
-  touch(seat);
+void ConnectionLimiter::add(ClientSlot& slot) {
+  slots_.insert(&slot);
+  touch(slot);
 }
 
-void Seats::remove(Seat& seat) {
-  all_.erase(&seat);
-  held_bytes_ -= seat.held_bytes;
+void ConnectionLimiter::remove(ClientSlot& slot) {
+  slots_.erase(&slot);
+  buffered_bytes_ -= slot.buffered_bytes;
 }
 
-bool Seats::make_room_for_connection() {
-  Seat* const silent = most_silent(0);
-  if (silent != nullptr) silent->close();
-  return silent != nullptr;
+bool ConnectionLimiter::evict_least_active() {
+  ClientSlot* const victim = find_least_active(0);
+  if (victim != nullptr) victim->close();
+  return victim != nullptr;
 }
 
-bool Seats::hold(Seat& seat, std::size_t bytes, std::size_t most) {
-  held_bytes_ += bytes - std::exchange(seat.held_bytes, bytes);
-  while (held_bytes_ > most) {
-    Seat* const silent = most_silent(1);
-    if (silent == nullptr || silent == &seat) return false;
-    silent->close();
-    held_bytes_ -= std::exchange(silent->held_bytes, 0);
+bool ConnectionLimiter::reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes) {
+  buffered_bytes_ += bytes - std::exchange(slot.buffered_bytes, bytes);
+  while (buffered_bytes_ > max_bytes) {
+    ClientSlot* const victim = find_least_active(1);
+    if (victim == nullptr || victim == &slot) return false;
+    victim->close();
+    buffered_bytes_ -= std::exchange(victim->buffered_bytes, 0);
   }
   return true;
 }
 
-bool Seats::start_stream(Seat& seat, std::size_t most) {
-  if (most == 0) return false;
+bool ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) {
+  if (max_streams == 0) return false;
   std::size_t streams = 0;
-  Seat* oldest = nullptr;
-  for (Seat* const each : all_) {
+  ClientSlot* oldest = nullptr;
+  for (ClientSlot* const each : slots_) {
     if (!each->stream_start || !each->is_open()) continue;
     ++streams;
     if (oldest == nullptr || each->stream_start < oldest->stream_start) oldest = each;
   }
-  if (oldest != nullptr && streams >= most) oldest->close();
-  seat.stream_start = ++activities_;
+  if (oldest != nullptr && streams >= max_streams) oldest->close();
+  slot.stream_start = ++logical_time_;
   return true;
 }
 
-Seat* Seats::most_silent(std::size_t bytes) const {
-  Seat* silent = nullptr;
-  for (Seat* const each : all_) {
-    if (each->is_answering || !each->is_open() || each->held_bytes < bytes) continue;
-    if (silent == nullptr || each->last_activity < silent->last_activity) silent = each;
+ClientSlot* ConnectionLimiter::find_least_active(std::size_t min_bytes) const {
+  ClientSlot* victim = nullptr;
+  for (ClientSlot* const each : slots_) {
+    if (each->is_awaiting_handler || !each->is_open() || each->buffered_bytes < min_bytes) continue;
+    if (victim == nullptr || each->last_activity < victim->last_activity) victim = each;
   }
-  return silent;
+  return victim;
 }
 
 }  // namespace hogwild::http

@@ -28,20 +28,20 @@ struct ServerOptions {
   std::filesystem::path key{};          ///< of the certificate, PEM
   std::string instance = "0";           ///< separates the event ids of different processes
 
-  std::size_t connections_max = 256;
-  std::size_t held_bytes_max = 32 << 20;  ///< of all bodies and answers together
-  std::size_t streams_max = 64;           ///< clients of /v1/events
+  std::size_t max_connections = 256;
+  std::size_t max_buffered_bytes = 32 << 20;  ///< of all bodies and answers together
+  std::size_t max_streams = 64;           ///< clients of /v1/events
 
-  Time idle_limit{60'000};      ///< between two requests of a connection
-  Time read_limit{10'000};      ///< for a handshake, for a header, and for a body
-  Time answer_limit{30'000};    ///< for a deferred answer
-  Time write_limit{20'000};     ///< for each 64 KiB of an answer
-  Time linger_limit{2'000};     ///< for what a refused client still sends
+  Time idle_timeout{60'000};      ///< between two requests of a connection
+  Time read_timeout{10'000};      ///< for a handshake, for a header, and for a body
+  Time response_timeout{30'000};    ///< for a deferred answer
+  Time write_timeout{20'000};     ///< for each 64 KiB of an answer
+  Time linger_timeout{2'000};     ///< for what a refused client still sends
   Time status_interval{1'000};  ///< between the statuses of /v1/events
 };
 
-struct ListenFailure {
-  std::string text;             ///< Names the address and the cause.
+struct ListenError {
+  std::string message;             ///< Names the address and the cause.
   bool is_port_in_use = false;  ///< Another port may work.
 };
 
@@ -51,9 +51,9 @@ struct ServerMetrics {
   Histogram request_duration_seconds{{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5}};
   std::uint64_t connections = 0;
   std::uint64_t connections_refused_total = 0;
-  std::uint64_t connections_closed_for_room_total = 0;
+  std::uint64_t connections_evicted_total = 0;
 
-  void add_to(Exposition& out) const;
+  void write_to(MetricsWriter& out) const;
 };
 
 /// The HTTP/1.1 server of a node (RFC 9112), with keep-alive and a time limit on each phase.
@@ -70,20 +70,20 @@ class Server {
 
   /// Loads the certificate and starts to accept connections. Returns the address that it is bound
   /// to: the system chooses a port for 0. After a failure you may try another address.
-  [[nodiscard]] std::expected<HostPort, ListenFailure> listen(const HostPort& at);
+  [[nodiscard]] std::expected<HostPort, ListenError> listen(const HostPort& at);
   /// Takes over a connected socket, as if it had been accepted.
   void serve(int descriptor);
 
   [[nodiscard]] const ServerMetrics& metrics() const;
   /// Sends an event to the clients of /v1/events. `data` is one line.
   void publish(std::string_view type, std::string_view data);
-  void set_access(Access access);
+  void set_access(AccessPolicy access);
   /// Reads the certificate and its key again, for new connections. On failure the old ones stay.
   [[nodiscard]] std::expected<void, std::string> load_certificate();
 
   /// Stops accepting, closes idle connections, and answers the requests that have begun. Closes the
   /// remaining connections after `limit`. Calls `drained` when the last connection is gone.
-  void drain(std::chrono::milliseconds limit, std::move_only_function<void()> drained);
+  void drain(std::chrono::milliseconds timeout, std::move_only_function<void()> on_drained);
 
  private:
   struct Shared;

@@ -6,17 +6,17 @@
 namespace hogwild::http {
 namespace {
 
-std::string mended(std::string_view text, bool hides_controls) {
+std::string sanitize(std::string_view text, bool replace_controls) {
   namespace utf = boost::locale::utf;
   std::string out;
   out.reserve(text.size());
   for (auto next = text.begin(); next != text.end();) {
     const auto first = next;
-    const utf::code_point letter = utf::utf_traits<char>::decode(next, text.end());
-    if (letter == utf::illegal || letter == utf::incomplete) {
+    const utf::code_point code_point = utf::utf_traits<char>::decode(next, text.end());
+    if (code_point == utf::illegal || code_point == utf::incomplete) {
       out += "\xef\xbf\xbd";
       next = first + 1;
-    } else if (hides_controls && (letter < 0x20 || (letter >= 0x7f && letter < 0xa0))) {
+    } else if (replace_controls && (code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0))) {
       out += '?';
     } else {
       out.append(first, next);
@@ -25,10 +25,10 @@ std::string mended(std::string_view text, bool hides_controls) {
   return out;
 }
 
-bool begins_character(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
+bool is_character_start(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
 
-std::size_t width_of(std::string_view text) {
-  return static_cast<std::size_t>(std::ranges::count_if(text, begins_character));
+std::size_t count_characters(std::string_view text) {
+  return static_cast<std::size_t>(std::ranges::count_if(text, is_character_start));
 }
 
 /// False for versions and addresses, which only look like numbers. True for "-".
@@ -40,16 +40,16 @@ bool is_number(std::string_view text) {
 
 }  // namespace
 
-std::string valid_utf8(std::string_view text) { return mended(text, /*hides_controls=*/false); }
+std::string sanitize_utf8(std::string_view text) { return sanitize(text, /*hides_controls=*/false); }
 
-std::string printable(std::string_view text) { return mended(text, /*hides_controls=*/true); }
+std::string to_printable(std::string_view text) { return sanitize(text, /*hides_controls=*/true); }
 
-std::string clipped(std::string_view text, std::size_t width, std::size_t height) {
+std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height) {
   std::string out;
   for (std::size_t rows = 0; rows < height && !text.empty(); ++rows) {
     std::size_t columns = 0;
     for (const char c : take_until(text, '\n')) {
-      if (begins_character(c) && ++columns > width) break;
+      if (is_character_start(c) && ++columns > width) break;
       out += c;
     }
     out += '\n';
@@ -57,27 +57,27 @@ std::string clipped(std::string_view text, std::size_t width, std::size_t height
   return out;
 }
 
-std::string table_text(const Cells& header, std::vector<Cells> rows) {
-  struct Layout {
+std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
+  struct ColumnLayout {
     std::size_t width = 0;
     bool is_numeric = true;
   };
-  std::vector<Layout> columns;
+  std::vector<ColumnLayout> columns;
   if (!header.empty()) rows.insert(rows.begin(), header);
-  for (Cells& row : rows) {
+  for (TableRow& row : rows) {
     const bool is_header = !header.empty() && &row == rows.data();
     columns.resize(std::max(columns.size(), row.size()));
     for (std::size_t i = 0; i < row.size(); ++i) {
-      row[i] = row[i].empty() ? "-" : printable(row[i]);
-      columns[i].width = std::max(columns[i].width, width_of(row[i]));
+      row[i] = row[i].empty() ? "-" : to_printable(row[i]);
+      columns[i].width = std::max(columns[i].width, count_characters(row[i]));
       columns[i].is_numeric &= is_header || is_number(row[i]);
     }
   }
   std::string out;
-  for (const Cells& row : rows) {
+  for (const TableRow& row : rows) {
     std::string line;
     for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::string padding(columns[i].width - width_of(row[i]), ' ');
+      const std::string padding(columns[i].width - count_characters(row[i]), ' ');
       line += (columns[i].is_numeric ? padding + row[i] : row[i] + padding) + "  ";
     }
     out += line.erase(line.find_last_not_of(' ') + 1) + '\n';

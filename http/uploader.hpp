@@ -26,7 +26,7 @@ namespace hogwild::http {
 struct UploadOutcome {
   std::vector<std::pair<std::string, std::string>> links{};
   std::map<std::string, std::string> errors{};
-  std::string first_failure{};  ///< "NAME: ERROR", or empty
+  std::string first_error{};  ///< "NAME: ERROR", or empty
   unsigned attempts = 0;        ///< for all files together
 };
 
@@ -36,7 +36,7 @@ struct Upload {
   Body content{};
   /// For a file that shows the links of earlier ones: makes its content when its turn comes. Such a
   /// file is skipped if all earlier ones have failed.
-  std::function<std::string(const UploadOutcome&)> make{};
+  std::function<std::string(const UploadOutcome&)> make_content{};
 };
 
 struct UploadOptions {
@@ -47,20 +47,20 @@ struct UploadOptions {
   std::optional<Proxy> proxy{};
   std::uint64_t jitter_seed = 0;  ///< spreads the retries of many nodes
 
-  Time connect_limit{5'000};     ///< for looking up the name, and for each address
-  Time handshake_limit{10'000};  ///< for a proxy's tunnel, and for TLS
-  Time write_limit{20'000};      ///< for each 64 KiB
-  Time answer_limit{30'000};     ///< from the last byte sent to the end of the answer
-  Time retry_min{200};           ///< the first pause, which doubles up to retry_max
-  Time retry_max{10'000};
-  Time stall_limit{60'000};  ///< without progress, over all attempts
+  Time connect_timeout{5'000};     ///< for looking up the name, and for each address
+  Time handshake_timeout{10'000};  ///< for a proxy's tunnel, and for TLS
+  Time write_timeout{20'000};      ///< for each 64 KiB
+  Time response_timeout{30'000};     ///< from the last byte sent to the end of the answer
+  Time min_backoff{200};           ///< the first pause, which doubles up to retry_max
+  Time max_backoff{10'000};
+  Time stall_timeout{60'000};  ///< without progress, over all attempts
   /// For reaching the server at all: over all attempts, until one has a connection to it. That
   /// includes the name lookup, a proxy's tunnel and the TLS handshake.
-  Time unreachable_limit{2'000};
+  Time unreachable_timeout{2'000};
 };
 
 /// The options for this URL, with the proxy of the environment. The error is a sentence.
-[[nodiscard]] std::expected<UploadOptions, std::string> upload_options(
+[[nodiscard]] std::expected<UploadOptions, std::string> make_upload_options(
     const std::string& url, const std::filesystem::path& ca_file, std::uint64_t jitter_seed);
 
 /// Sends files one after the other with `PUT URL/NAME`, the protocol of transfer.sh: the answer's
@@ -83,8 +83,8 @@ class Uploader {
   ~Uploader();
 
  private:
-  class Transfer;
-  std::shared_ptr<Transfer> transfer_;  // Shared with its coroutine, which ends one turn later.
+  class UploadTask;
+  std::shared_ptr<UploadTask> task_;  // Shared with its coroutine, which ends one turn later.
 };
 
 }  // namespace hogwild::http

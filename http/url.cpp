@@ -18,13 +18,13 @@ namespace {
 
 namespace ip = boost::asio::ip;
 
-constexpr std::size_t kLongestHost = 253;        // RFC 1035
-constexpr std::uint16_t kUsualProxyPort = 1080;  // as in curl
+constexpr std::size_t kMaxHostLength = 253;        // RFC 1035
+constexpr std::uint16_t kDefaultProxyPort = 1080;  // as in curl
 
-std::uint16_t usual_port(bool is_tls) { return is_tls ? 443 : 80; }
+std::uint16_t default_port_for(bool is_tls) { return is_tls ? 443 : 80; }
 
 /// Nothing if `host` is a name, or has a zone (fe80::1%eth0), which other machines cannot use.
-std::optional<ip::address> address_of(const std::string& host) {
+std::optional<ip::address> parse_ip_address(const std::string& host) {
   boost::system::error_code error;
   const auto address = ip::make_address(host, error);
   if (error || host.contains('%')) return std::nullopt;
@@ -32,7 +32,7 @@ std::optional<ip::address> address_of(const std::string& host) {
 }
 
 /// Nothing if a '%' is not followed by two hex digits, or if the result has a control character.
-std::optional<std::string> percent_decoded(std::string_view text) {
+std::optional<std::string> percent_decode(std::string_view text) {
   std::string out;
   for (; !text.empty(); text.remove_prefix(text.front() == '%' ? 3 : 1)) {
     auto byte = static_cast<unsigned char>(text.front());
@@ -54,27 +54,27 @@ std::string HostPort::text() const {
   return (host.contains(':') ? '[' + host + ']' : host) + ':' + std::to_string(port);
 }
 
-bool HostPort::is_address() const { return address_of(host).has_value(); }
+bool HostPort::is_address() const { return parse_ip_address(host).has_value(); }
 
 bool HostPort::is_loopback() const {
-  const auto address = address_of(host);
+  const auto address = parse_ip_address(host);
   return address ? address->is_loopback() : host == "localhost";
 }
 
 bool HostPort::is_any_address() const {
-  const auto address = address_of(host);
+  const auto address = parse_ip_address(host);
   return address && address->is_unspecified();
 }
 
 std::expected<HostPort, std::string> parse_host_port(std::string_view text,
                                                      std::optional<std::uint16_t> default_port) {
-  constexpr const char* kRightForm = "expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420";
+  constexpr const char* kExpectedFormat = "expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420";
   if (text.contains("://")) return std::unexpected("expected HOST:PORT, not a URL");
   std::string host;
   if (text.starts_with('[')) {
     if (!text.contains(']')) return std::unexpected("the bracket is not closed");
     host = take_until(text, ']').substr(1);
-    const auto address = address_of(host);
+    const auto address = parse_ip_address(host);
     if (!address || !address->is_v6()) {
       return std::unexpected("the brackets contain no IPv6 address");
     }
@@ -84,13 +84,13 @@ std::expected<HostPort, std::string> parse_host_port(std::string_view text,
     if (host.contains(':')) {
       return std::unexpected("an IPv6 address needs brackets, such as [::1]:7420");
     }
-    if (host.empty() || host.size() > kLongestHost || !std::ranges::all_of(host, is_name_letter)) {
-      return std::unexpected(kRightForm);
+    if (host.empty() || host.size() > kMaxHostLength || !std::ranges::all_of(host, is_name_char)) {
+      return std::unexpected(kExpectedFormat);
     }
   }
   if (text.empty() && default_port) return HostPort{host, *default_port};
-  if (!text.starts_with(':')) return std::unexpected(kRightForm);
-  const auto port = parse_whole<std::uint16_t>(text.substr(1), 0, UINT16_MAX);
+  if (!text.starts_with(':')) return std::unexpected(kExpectedFormat);
+  const auto port = parse_integer<std::uint16_t>(text.substr(1), 0, UINT16_MAX);
   if (!port) return std::unexpected("the port is not a number from 0 to 65535");
   return HostPort{host, *port};
 }
@@ -117,17 +117,17 @@ UrlParts::UrlParts(std::string_view text) {
 
 bool UrlParts::is_tls() const { return ascii_iequal(scheme, "https"); }
 
-bool UrlParts::is_web() const { return is_tls() || ascii_iequal(scheme, "http"); }
+bool UrlParts::is_http() const { return is_tls() || ascii_iequal(scheme, "http"); }
 
 std::string Url::authority() const {
   const std::string text = server.text();
-  return server.port == usual_port(is_tls) ? text.substr(0, text.rfind(':')) : text;
+  return server.port == default_port_for(is_tls) ? text.substr(0, text.rfind(':')) : text;
 }
 
 std::string Url::target(std::string_view name) const {
   std::string out = path + '/';
   for (const char c : name) {
-    const bool is_unreserved = is_name_letter(c) || c == '~';
+    const bool is_unreserved = is_name_char(c) || c == '~';
     out += is_unreserved ? std::string(1, c) : fmt::format("%{:02X}", static_cast<std::uint8_t>(c));
   }
   return out;
@@ -142,7 +142,7 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
     return std::unexpected("it must be printable ASCII without spaces");
   }
   const UrlParts parts(text);
-  if (!parts.is_web()) return std::unexpected("it must begin with http:// or https://");
+  if (!parts.is_http()) return std::unexpected("it must begin with http:// or https://");
   if (text.contains('?') || text.contains('#')) {
     return std::unexpected("it must not contain '?' or '#'");
   }
@@ -150,7 +150,7 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
   if (parts.authority.contains('@')) {
     return std::unexpected("it must not contain a user name or password");
   }
-  const auto server = parse_destination(parts.authority, usual_port(parts.is_tls()));
+  const auto server = parse_destination(parts.authority, default_port_for(parts.is_tls()));
   if (!server) return std::unexpected(server.error());
   return Url{parts.is_tls(), *server,
              std::string(parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1))};
@@ -165,22 +165,22 @@ std::optional<std::string_view> RequestTarget::find(std::string_view name) const
 
 std::optional<RequestTarget> parse_target(std::string_view text) {
   RequestTarget target;
-  if (const UrlParts parts(text); parts.is_web()) {
+  if (const UrlParts parts(text); parts.is_http()) {
     target.authority = parts.authority;
     text = parts.rest;
   } else if (!text.starts_with('/')) {
     return std::nullopt;
   }
-  const auto path = percent_decoded(take_until(text, '?'));
+  const auto path = percent_decode(take_until(text, '?'));
   if (!path) return std::nullopt;
   target.path = path->empty() ? "/" : *path;
   while (!text.empty()) {
     std::string_view parameter = take_until(text, '&');
     if (parameter.empty()) continue;
-    auto name = percent_decoded(take_until(parameter, '='));
-    std::string spaced(parameter);
-    std::ranges::replace(spaced, '+', ' ');
-    auto value = percent_decoded(spaced);
+    auto name = percent_decode(take_until(parameter, '='));
+    std::string encoded_value(parameter);
+    std::ranges::replace(encoded_value, '+', ' ');
+    auto value = percent_decode(encoded_value);
     if (!name || !value) return std::nullopt;
     target.query.emplace_back(std::move(*name), std::move(*value));
   }
@@ -191,7 +191,7 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
 
 namespace {
 
-std::string base64(std::string_view text) {
+std::string encode_base64(std::string_view text) {
   std::string out(4 * ((text.size() + 2) / 3), '\0');
   EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
                   reinterpret_cast<const unsigned char*>(text.data()),
@@ -200,19 +200,19 @@ std::string base64(std::string_view text) {
 }
 
 /// Whether `host` is an address in a block such as 10.0.0.0/8.
-bool is_in_block(const std::string& host, const std::string& block) {
-  const auto address = address_of(host);
+bool is_in_cidr_block(const std::string& host, const std::string& block) {
+  const auto address = parse_ip_address(host);
   if (!address) return false;
   boost::system::error_code error;
-  const auto has = [&]<typename Network>(const Network& network, const auto& alone) {
-    return !error && Network(alone, network.prefix_length()).canonical() == network.canonical();
+  const auto has = [&]<typename Network>(const Network& network, const auto& ip_address) {
+    return !error && Network(ip_address, network.prefix_length()).canonical() == network.canonical();
   };
   return address->is_v4() ? has(ip::make_network_v4(block, error), address->to_v4())
                           : has(ip::make_network_v6(block, error), address->to_v6());
 }
 
 /// Whether `list`, the value of no_proxy, has `host` in it.
-bool is_listed(const std::string& host, std::string_view list) {
+bool matches_no_proxy(const std::string& host, std::string_view list) {
   while (!list.empty()) {
     auto entry = list.substr(0, list.find_first_of(", \t"));
     list.remove_prefix(std::min(entry.size() + 1, list.size()));
@@ -220,9 +220,9 @@ bool is_listed(const std::string& host, std::string_view list) {
     if (entry.starts_with('.')) entry.remove_prefix(1);
     if (entry.starts_with('[') && entry.ends_with(']')) entry = entry.substr(1, entry.size() - 2);
     if (entry.empty()) continue;
-    if (ascii_iequal(host, entry) || is_in_block(host, std::string(entry))) return true;
+    if (ascii_iequal(host, entry) || is_in_cidr_block(host, std::string(entry))) return true;
     const std::string domain = '.' + std::string(entry);
-    if (host.size() > domain.size() && !address_of(std::string(entry)) &&
+    if (host.size() > domain.size() && !parse_ip_address(std::string(entry)) &&
         ascii_iequal(host.substr(host.size() - domain.size()), domain)) {
       return true;
     }
@@ -231,9 +231,9 @@ bool is_listed(const std::string& host, std::string_view list) {
 }
 
 /// Name and value of the first variable that is set and not empty. Both are empty if none is.
-std::pair<std::string_view, std::string_view> first_set(std::initializer_list<const char*> names) {
+std::pair<std::string_view, std::string_view> get_first_env(std::initializer_list<const char*> names) {
   for (const char* const name : names) {
-    if (!variable(name).empty()) return {name, variable(name)};
+    if (!get_env(name).empty()) return {name, get_env(name)};
   }
   return {};
 }
@@ -243,20 +243,20 @@ std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
     return std::unexpected("only proxies at http:// are supported");
   }
   const auto at = url.authority.rfind('@');
-  const auto server = parse_destination(url.authority.substr(at + 1), kUsualProxyPort);
+  const auto server = parse_destination(url.authority.substr(at + 1), kDefaultProxyPort);
   if (!server) return std::unexpected(server.error());
   if (at == std::string_view::npos) return Proxy{*server};
   const std::string user(url.authority.substr(0, at));
-  return Proxy{*server, "Basic " + base64(percent_decoded(user).value_or(user))};
+  return Proxy{*server, "Basic " + encode_base64(percent_decode(user).value_or(user))};
 }
 
 }  // namespace
 
 std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url) {
   const auto [name, value] =
-      url.is_tls ? first_set({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"})
-                 : first_set({"http_proxy", "all_proxy", "ALL_PROXY"});
-  if (name.empty() || is_listed(url.server.host, first_set({"no_proxy", "NO_PROXY"}).second)) {
+      url.is_tls ? get_first_env({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"})
+                 : get_first_env({"http_proxy", "all_proxy", "ALL_PROXY"});
+  if (name.empty() || matches_no_proxy(url.server.host, get_first_env({"no_proxy", "NO_PROXY"}).second)) {
     return std::nullopt;
   }
   auto proxy = parse_proxy(UrlParts(value));

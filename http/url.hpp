@@ -39,7 +39,7 @@ struct UrlParts {
   explicit UrlParts(std::string_view text);
   [[nodiscard]] bool is_tls() const;
   /// True for http and https.
-  [[nodiscard]] bool is_web() const;
+  [[nodiscard]] bool is_http() const;
 
   std::string_view scheme;  ///< Empty if the text has no "://".
   std::string_view authority;

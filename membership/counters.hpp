@@ -33,14 +33,14 @@ struct SwimCounters {
   // Probe rounds by how they ended.
   std::uint64_t probes_acked_total = 0;    // by a direct ack
   std::uint64_t probes_relayed_total = 0;  // by an ack through a helper
-  std::uint64_t probes_stream_total = 0;   // by a TCP reply
+  std::uint64_t probes_tcp_total = 0;   // by a TCP reply
   std::uint64_t probes_refused_total = 0;  // by a TCP reset
   std::uint64_t probes_failed_total = 0;   // by nothing in time
   std::uint64_t probes_late_total = 0;     // begun again because this node itself was late
 
   std::uint64_t accusations_total = 0;       // suspicions that this node began or confirmed
-  std::uint64_t accusations_held_total = 0;  // not made: this node looked like the faulty one
-  std::uint64_t accusations_doubted_total =
+  std::uint64_t accusations_suppressed_total = 0;  // not made: this node looked like the faulty one
+  std::uint64_t accusations_ignored_total =
       0;  // of others, not believed: suspect or dead themselves
   std::uint64_t joined_total = 0;
   std::uint64_t suspected_total = 0;
@@ -54,7 +54,7 @@ struct SwimCounters {
   std::uint64_t bytes_sent_total = 0;  // payloads of datagrams and streams, without envelopes
   std::uint64_t bytes_received_total = 0;
   std::uint64_t rumors_sent_total = 0;
-  std::uint64_t syncs_total = 0;  // push-pulls begun here, joining included
+  std::uint64_t push_pulls_total = 0;  // push-pulls begun here, joining included
 
   std::array<std::uint64_t, kDecodeErrorCount> decode_errors_total{};  // by DecodeError
   std::uint64_t members_over_limit_total = 0;                          // newcomers that did not fit

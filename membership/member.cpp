@@ -32,7 +32,7 @@ bool started_before(const Profile& a, const Profile& b) {
   return std::tie(a.start_time_unix_ms, a.id) < std::tie(b.start_time_unix_ms, b.id);
 }
 
-void RoundTrip::add(Duration sample) {
+void RttEstimator::add(Duration sample) {
   sample = std::max(sample, Duration::zero());
   if (!has_sample_) {
     has_sample_ = true;
@@ -45,13 +45,13 @@ void RoundTrip::add(Duration sample) {
   smoothed_ += error / 8;
 }
 
-std::optional<Duration> RoundTrip::smoothed() const {
+std::optional<Duration> RttEstimator::smoothed() const {
   return has_sample_ ? std::optional(smoothed_) : std::nullopt;
 }
 
-Duration RoundTrip::timeout(Duration at_least, Duration at_most) const {
-  if (!has_sample_) return at_most;
-  return std::clamp(smoothed_ + 4 * deviation_, at_least, at_most);
+Duration RttEstimator::timeout(Duration min_timeout, Duration max_timeout) const {
+  if (!has_sample_) return max_timeout;
+  return std::clamp(smoothed_ + 4 * deviation_, min_timeout, max_timeout);
 }
 
 std::string_view to_string(MemberState state) {

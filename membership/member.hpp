@@ -51,8 +51,6 @@ struct Profile {
   friend bool operator==(const Profile&, const Profile&) = default;
 };
 
-using SelfInfo = Profile;
-
 [[nodiscard]] bool is_valid_name(std::string_view name);
 /// Name, length of meta, short id and address are all usable.
 [[nodiscard]] bool is_valid(const Profile& profile);
@@ -62,13 +60,13 @@ using SelfInfo = Profile;
 /// Smoothed round-trip time and its mean deviation (Jacobson 1988; RFC 6298, 2). Callers leave out
 /// samples of probes that were sent again, since such an answer belongs to either (Karn, Partridge
 /// 1987).
-class RoundTrip {
+class RttEstimator {
  public:
   void add(Duration sample);
   /// Empty before the first sample.
   [[nodiscard]] std::optional<Duration> smoothed() const;
   /// smoothed + 4 deviations within [at_least, at_most]; at_most before the first sample.
-  [[nodiscard]] Duration timeout(Duration at_least, Duration at_most) const;
+  [[nodiscard]] Duration timeout(Duration min_timeout, Duration max_timeout) const;
 
  private:
   bool has_sample_ = false;
@@ -98,9 +96,9 @@ struct Member {
   std::uint32_t incarnation = 0;  // raised by the member alone
   Instant since;                  // when this state began, here
   Instant last_heard;             // newest authenticated traffic from it; Instant{} if none
-  Instant probe_turn;          // when a probe of it last began here; before the first, drawn by lot
-  Instant next_refusal_check;  // no ICMP report of a closed port is checked before this time
-  RoundTrip rtt;               // direct probes only
+  Instant last_probed;          // when a probe of it last began here; before the first, drawn by lot
+  Instant next_closed_port_check;  // no ICMP report of a closed port is checked before this time
+  RttEstimator rtt;               // direct probes only
   std::vector<Accusation> suspected_by;  // empty unless suspect; at most kMaxAccusations
   bool is_self = false;
   /// Dead only because of its silence. It may be alive and cut off.
@@ -119,7 +117,7 @@ inline constexpr std::uint32_t kMaxIncarnation = 0x7fff'ffff;
 /// One statement about one member, as it travels: SWIM's alive, suspect, confirm, and leave.
 /// Invariant once decoded: profile is there exactly for alive (and names `subject`), accusations
 /// are 1 to kMaxAccusations exactly for suspect, incarnation <= kMaxIncarnation.
-struct Claim {
+struct MemberUpdate {
   MemberState state = MemberState::kAlive;
   std::uint64_t subject = 0;  // short id
   std::uint32_t incarnation = 0;
@@ -127,22 +125,22 @@ struct Claim {
   std::vector<Accusation> accusations{};  // suspect
   std::uint64_t declared_by = 0;          // dead: the member that ended the suspicion
 
-  friend bool operator==(const Claim&, const Claim&) = default;
+  friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };
 
 /// The order of claims: a node only accepts a claim that is stronger than what it knows. `left`
 /// always wins, then the higher incarnation, then dead over suspect over alive (SWIM, 4.2). So all
 /// nodes reach the same view, whatever the order of arrival.
-[[nodiscard]] constexpr std::uint64_t strength(MemberState state, std::uint32_t incarnation) {
+[[nodiscard]] constexpr std::uint64_t precedence(MemberState state, std::uint32_t incarnation) {
   if (state == MemberState::kLeft) return ~std::uint64_t{0};
   return std::uint64_t{incarnation} * 4 + static_cast<std::uint64_t>(state);
 }
 
-[[nodiscard]] inline std::uint64_t strength(const Claim& claim) {
-  return strength(claim.state, claim.incarnation);
+[[nodiscard]] inline std::uint64_t precedence(const MemberUpdate& update) {
+  return precedence(update.state, update.incarnation);
 }
-[[nodiscard]] inline std::uint64_t strength(const Member& member) {
-  return strength(member.state, member.incarnation);
+[[nodiscard]] inline std::uint64_t precedence(const Member& member) {
+  return precedence(member.state, member.incarnation);
 }
 
 }  // namespace hogwild::membership

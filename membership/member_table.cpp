@@ -17,8 +17,8 @@ std::uint64_t mix(std::uint64_t word) {
   return word ^ (word >> 31U);
 }
 
-std::uint64_t row_digest(const Member& member) {
-  return mix(mix(member.short_id()) + strength(member));
+std::uint64_t hash_member(const Member& member) {
+  return mix(mix(member.short_id()) + precedence(member));
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ const Member* MemberTable::find(std::uint64_t short_id) const {
   return found == index_.end() ? nullptr : &members_[found->second];
 }
 
-const Member* MemberTable::live_at(const Endpoint& gossip) const {
+const Member* MemberTable::find_live_at(const Endpoint& gossip) const {
   const auto found = std::ranges::find_if(members_, [&](const Member& member) {
     return !member.is_self && member.is_live() && member.profile.gossip == gossip;
   });
@@ -51,7 +51,7 @@ Member& MemberTable::add(Member member) {
   const bool is_new = index_.emplace(member.short_id(), members_.size()).second;
   assert(is_new);
   members_.push_back(std::move(member));
-  count(members_.back(), true);
+  adjust_totals(members_.back(), true);
   return members_.back();
 }
 
@@ -61,7 +61,7 @@ void MemberTable::remove(std::uint64_t short_id) {
   const std::size_t row = found->second;
   assert(row != 0);
   assert(!members_[row].is_live());
-  count(members_[row], false);
+  adjust_totals(members_[row], false);
   index_.erase(found);
   if (row + 1 != members_.size()) {
     members_[row] = std::move(members_.back());
@@ -70,41 +70,41 @@ void MemberTable::remove(std::uint64_t short_id) {
   members_.pop_back();
 }
 
-void MemberTable::set(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
-  count(member, false);
+void MemberTable::set_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
+  adjust_totals(member, false);
   if (member.state != state) member.since = now;
   member.state = state;
   member.incarnation = incarnation;
-  count(member, true);
+  adjust_totals(member, true);
 }
 
-void MemberTable::count(const Member& member, bool add) {
-  const std::size_t one = add ? 1 : ~std::size_t{0};
-  const std::uint64_t digest = row_digest(member);
+void MemberTable::adjust_totals(const Member& member, bool add) {
+  const std::size_t increment = add ? 1 : ~std::size_t{0};
+  const std::uint64_t digest = hash_member(member);
   if (member.is_live()) digest_ += add ? digest : ~digest + 1;
   const std::array by_state = {&counts_.alive, &counts_.suspect, &counts_.dead, &counts_.left};
-  *by_state[static_cast<std::size_t>(member.state)] += one;
+  *by_state[static_cast<std::size_t>(member.state)] += increment;
 }
 
-void Burials::add(Burial burial) {
-  const std::uint64_t id = burial.short_id;
-  if (by_id_.insert_or_assign(id, burial).second) order_.push_back(id);
-  while (by_id_.size() > kMaxBurials) {
+void TombstoneSet::add(Tombstone tombstone) {
+  const std::uint64_t id = tombstone.short_id;
+  if (by_id_.insert_or_assign(id, tombstone).second) order_.push_back(id);
+  while (by_id_.size() > kMaxTombstones) {
     by_id_.erase(order_.front());
     order_.pop_front();
   }
 }
 
-void Burials::remove(std::uint64_t short_id) {
+void TombstoneSet::remove(std::uint64_t short_id) {
   if (by_id_.erase(short_id) > 0) std::erase(order_, short_id);
 }
 
-const Burial* Burials::find(std::uint64_t short_id) const {
+const Tombstone* TombstoneSet::find(std::uint64_t short_id) const {
   const auto found = by_id_.find(short_id);
   return found == by_id_.end() ? nullptr : &found->second;
 }
 
-void Burials::prune(Instant oldest) {
+void TombstoneSet::prune(Instant oldest) {
   std::erase_if(order_, [&](std::uint64_t id) {
     const auto found = by_id_.find(id);
     if (found->second.since >= oldest) return false;

@@ -38,7 +38,7 @@ class MemberTable {
   /// Null for an unknown id.
   [[nodiscard]] const Member* find(std::uint64_t short_id) const;
   /// A live member at an address, other than this node. Null if there is none.
-  [[nodiscard]] const Member* live_at(const Endpoint& gossip) const;
+  [[nodiscard]] const Member* find_live_at(const Endpoint& gossip) const;
   [[nodiscard]] const MemberCounts& counts() const { return counts_; }
   [[nodiscard]] std::size_t size() const { return members_.size(); }
   /// Sum over live members of a hash of (id, incarnation, state): equal views have equal digests,
@@ -54,10 +54,10 @@ class MemberTable {
   [[nodiscard]] Member* find(std::uint64_t short_id);
   [[nodiscard]] Member& self() { return members_.front(); }
   /// Changes what is believed of a row of this table. `since` moves only if the state changes.
-  void set(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
+  void set_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
 
  private:
-  void count(const Member& member, bool add);
+  void adjust_totals(const Member& member, bool add);
 
   std::vector<Member> members_;
   std::unordered_map<std::uint64_t, std::size_t> index_;
@@ -66,34 +66,34 @@ class MemberTable {
 };
 
 /// What is kept of a member that is listed no longer.
-struct Burial {
+struct Tombstone {
   std::uint64_t short_id = 0;
   MemberState state = MemberState::kDead;  // dead or left
   std::uint32_t incarnation = 0;
   Endpoint gossip{};
   Instant since{};
-  bool address_disputed = false;  // reported dead because this node has its address; only once
+  bool had_address_conflict = false;  // reported dead because this node has its address; only once
 };
 
 /// Ids of dead and left members that were reaped, so that late rumors do not revive them, and the
 /// addresses of the dead, so that the other side of a long partition is found again. Invariant: at
 /// most kMaxBurials; the oldest makes room.
-class Burials {
+class TombstoneSet {
  public:
-  static constexpr std::size_t kMaxBurials = 4096;
+  static constexpr std::size_t kMaxTombstones = 4096;
 
-  void add(Burial burial);
+  void add(Tombstone tombstone);
   void remove(std::uint64_t short_id);
-  [[nodiscard]] const Burial* find(std::uint64_t short_id) const;
+  [[nodiscard]] const Tombstone* find(std::uint64_t short_id) const;
   /// Forgets those buried before `oldest`.
   void prune(Instant oldest);
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   [[nodiscard]] bool empty() const { return by_id_.empty(); }
   /// In no order.
-  [[nodiscard]] const std::unordered_map<std::uint64_t, Burial>& all() const { return by_id_; }
+  [[nodiscard]] const std::unordered_map<std::uint64_t, Tombstone>& all() const { return by_id_; }
 
  private:
-  std::unordered_map<std::uint64_t, Burial> by_id_;
+  std::unordered_map<std::uint64_t, Tombstone> by_id_;
   std::deque<std::uint64_t> order_;  // the same ids, oldest first
 };
 

@@ -14,10 +14,10 @@
 namespace hogwild::membership {
 
 /// Names one stream request until its answer or failure is handed back. Never 0, never used twice.
-using StreamToken = std::uint64_t;
+using TcpToken = std::uint64_t;
 
 /// Why a stream brought no reply.
-enum class StreamFailure {
+enum class TcpFailure {
   kRefused,  // the connection was refused: the host is alive, and the port is closed
   kTimeout,  // no connection or no whole reply in time
   kClosed,   // connected, then closed or reset before the whole reply; unreachable host and network
@@ -32,8 +32,8 @@ struct Datagram {
 };
 
 /// Connect by TCP, send `bytes`, await one reply, within `timeout` in all.
-struct StreamRequest {
-  StreamToken token = 0;
+struct TcpRequest {
+  TcpToken token = 0;
   Endpoint to;
   std::uint64_t to_id = 0;  // as above; 0 asks any process
   std::vector<std::byte> bytes;
@@ -71,11 +71,11 @@ struct MemberEvent {
 /// What one or several steps want done, in order. Filled by Swim, emptied by its caller.
 struct Outbox {
   std::vector<Datagram> datagrams;
-  std::vector<StreamRequest> streams;
+  std::vector<TcpRequest> tcp_requests;
   std::vector<MemberEvent> events;
 
   [[nodiscard]] bool empty() const {
-    return datagrams.empty() && streams.empty() && events.empty();
+    return datagrams.empty() && tcp_requests.empty() && events.empty();
   }
   void clear() { *this = {}; }
 };

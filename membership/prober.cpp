@@ -21,7 +21,7 @@ std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
   std::size_t ties = 0;
   for (const Member& member : table.all()) {
     if (member.is_self || !member.is_live()) continue;
-    const Instant since = std::max(member.last_heard, member.probe_turn);
+    const Instant since = std::max(member.last_heard, member.last_probed);
     if (since > oldest) continue;
     ties = since < oldest ? 1 : ties + 1;
     oldest = since;
@@ -46,44 +46,44 @@ bool Prober::is_probing(std::uint64_t target) const {
   return std::ranges::any_of(probes_, [&](const Probe& probe) { return probe.target == target; });
 }
 
-std::optional<Prober::ProbeAnswer> Prober::on_ack(std::uint32_t sequence, std::uint64_t sender,
+std::optional<Prober::ProbeAck> Prober::on_ack(std::uint32_t sequence, std::uint64_t sender,
                                                   Instant now) {
-  Probe* probe = find_sequence(sequence);
+  Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || probe->target != sender) return std::nullopt;
-  const Probe answered = remove(*probe);
-  ProbeAnswer answer{.target = sender, .rtt = std::nullopt, .direct = true};
-  if (answered.stage == Probe::Stage::kDirect) answer.rtt = now - answered.started;
-  return answer;
+  const Probe acked = remove(*probe);
+  ProbeAck result{.target = sender, .rtt = std::nullopt, .direct = true};
+  if (acked.stage == Probe::Stage::kDirect) result.rtt = now - acked.started;
+  return result;
 }
 
-std::optional<Prober::ProbeAnswer> Prober::on_relayed_ack(std::uint32_t sequence,
+std::optional<Prober::ProbeAck> Prober::on_relayed_ack(std::uint32_t sequence,
                                                           std::uint64_t helper) {
-  Probe* probe = find_sequence(sequence);
+  Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return std::nullopt;
-  return ProbeAnswer{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
+  return ProbeAck{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
 }
 
 bool Prober::on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now) {
-  Probe* probe = find_sequence(sequence);
+  Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return false;
   if (std::ranges::count(probe->nacks, helper) == 0) probe->nacks.push_back(helper);
   shorten_if_all_failed(*probe, now);
   return true;
 }
 
-void Prober::helpers_asked(std::uint32_t sequence, std::vector<std::uint64_t> helpers,
-                           StreamToken stream, Instant now) {
-  Probe* probe = find_sequence(sequence);
+void Prober::on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers,
+                           TcpToken tcp_token, Instant now) {
+  Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr) return;
   probe->helpers = std::move(helpers);
-  probe->stream = stream;
+  probe->tcp_token = tcp_token;
   shorten_if_all_failed(*probe, now);
 }
 
-void Prober::on_stream_failed(StreamToken stream, Instant now) {
-  const auto probe = std::ranges::find(probes_, stream, &Probe::stream);
+void Prober::on_tcp_failed(TcpToken tcp_token, Instant now) {
+  const auto probe = std::ranges::find(probes_, tcp_token, &Probe::tcp_token);
   if (probe == probes_.end()) return;
-  probe->stream_failed = true;
+  probe->tcp_failed = true;
   shorten_if_all_failed(*probe, now);
 }
 
@@ -99,7 +99,7 @@ std::optional<Prober::Step> Prober::advance(Instant now) {
   if (due == probes_.end()) return std::nullopt;
   if (is_late(*due, now)) return Step{StepType::kLate, remove(*due)};
   if (due->deadline > now) {
-    due->next_ping = now + std::max(kPingPause, due->timeout);
+    due->next_ping = now + std::max(kMinPingInterval, due->timeout);
     return Step{StepType::kResend, *due};
   }
   switch (due->stage) {
@@ -110,8 +110,8 @@ std::optional<Prober::Step> Prober::advance(Instant now) {
     case Probe::Stage::kResent:
       due->stage = Probe::Stage::kIndirect;
       due->deadline = now + std::max(indirect_timeout_, 4 * due->timeout);
-      due->next_ping = now + std::max(kPingPause, due->timeout);
-      return Step{StepType::kAskHelpers, *due};
+      due->next_ping = now + std::max(kMinPingInterval, due->timeout);
+      return Step{StepType::kStartIndirect, *due};
     case Probe::Stage::kIndirect:
       break;
   }
@@ -124,7 +124,7 @@ Instant Prober::next_deadline() const {
   return next;
 }
 
-Probe* Prober::find_sequence(std::uint32_t sequence) {
+Probe* Prober::find_by_sequence(std::uint32_t sequence) {
   const auto probe = std::ranges::find(probes_, sequence, &Probe::sequence);
   return probe == probes_.end() ? nullptr : &*probe;
 }
@@ -133,9 +133,9 @@ Probe* Prober::find_sequence(std::uint32_t sequence) {
 /// The same if TCP has failed, too, or there are no helpers.
 void Prober::shorten_if_all_failed(Probe& probe, Instant now) {
   if (probe.stage != Probe::Stage::kIndirect || probe.nacks.size() < probe.helpers.size()) return;
-  const bool nothing_else = probe.helpers.empty() && probe.stream != 0 && !probe.stream_failed;
-  if (nothing_else) return;
-  const int round_trips = probe.stream == 0 || probe.stream_failed ? 1 : 3;
+  const bool only_tcp_pending = probe.helpers.empty() && probe.tcp_token != 0 && !probe.tcp_failed;
+  if (only_tcp_pending) return;
+  const int round_trips = probe.tcp_token == 0 || probe.tcp_failed ? 1 : 3;
   probe.deadline = std::min(probe.deadline, now + round_trips * probe.timeout);
 }
 
@@ -146,23 +146,23 @@ Probe Prober::remove(Probe& probe) {
   return removed;
 }
 
-bool Relays::add(Relay relay) {
+bool RelayTable::add(Relay relay) {
   if (relays_.size() >= kMaxRelays) return false;
   relays_.push_back(relay);
   return true;
 }
 
-std::optional<Relay> Relays::on_ack(std::uint32_t sequence, std::uint64_t sender) {
+std::optional<Relay> RelayTable::on_ack(std::uint32_t sequence, std::uint64_t sender) {
   const auto relay = std::ranges::find_if(relays_, [&](const Relay& candidate) {
     return candidate.sequence == sequence && candidate.target == sender;
   });
   if (relay == relays_.end()) return std::nullopt;
-  const Relay answered = *relay;
+  const Relay acked = *relay;
   relays_.erase(relay);
-  return answered;
+  return acked;
 }
 
-std::optional<Relays::Step> Relays::advance(Instant now) {
+std::optional<RelayTable::Step> RelayTable::advance(Instant now) {
   const auto due =
       std::ranges::find_if(relays_, [&](const Relay& relay) { return relay.deadline <= now; });
   if (due == relays_.end()) return std::nullopt;
@@ -171,12 +171,12 @@ std::optional<Relays::Step> Relays::advance(Instant now) {
     due->deadline = now + due->timeout;
     return Step{StepType::kResend, *due};
   }
-  const Relay ended = *due;
+  const Relay expired = *due;
   relays_.erase(due);
-  return Step{StepType::kNack, ended};
+  return Step{StepType::kNack, expired};
 }
 
-Instant Relays::next_deadline() const {
+Instant RelayTable::next_deadline() const {
   Instant next = kNever;
   for (const Relay& relay : relays_) next = std::min(next, relay.deadline);
   return next;

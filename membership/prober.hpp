@@ -42,8 +42,8 @@ struct Probe {
   Duration timeout{0};         // of a direct ping
   std::vector<std::uint64_t> helpers;
   std::vector<std::uint64_t> nacks;
-  StreamToken stream = 0;  // 0: none running
-  bool stream_failed = false;
+  TcpToken tcp_token = 0;  // 0: none running
+  bool tcp_failed = false;
 };
 
 /// The probes that this node has under way: bookkeeping of stages, answers and lateness. Sends
@@ -59,11 +59,11 @@ class Prober {
   static constexpr std::size_t kMaxProbes = 8;
   /// Where a quarter of all packets is lost, 44 of 100 single pings are in vain, and three in a
   /// thousand of seven.
-  static constexpr Duration kPingPause = std::chrono::milliseconds(90);
+  static constexpr Duration kMinPingInterval = std::chrono::milliseconds(90);
 
   enum class StepType {
     kResend,      // send another ping
-    kAskHelpers,  // ask helpers, begin the TCP probe; then helpers_asked()
+    kStartIndirect,  // ask helpers, begin the TCP probe; then helpers_asked()
     kFailed,      // over: nothing came in time
     kLate,        // over without verdict: this node served its own timer too late
   };
@@ -71,7 +71,7 @@ class Prober {
     StepType type = StepType::kFailed;
     Probe probe;  // as it was
   };
-  struct ProbeAnswer {
+  struct ProbeAck {
     std::uint64_t target = 0;
     std::optional<Duration> rtt;  // empty if it is unknown which ping was answered
     bool direct = false;
@@ -79,8 +79,8 @@ class Prober {
 
   /// Sequences begin after `first`, which should be drawn: where messages are not sealed, a
   /// recorded ack of an earlier process must not answer a ping of this one.
-  explicit Prober(Duration indirect_timeout, std::uint32_t first = 0)
-      : indirect_timeout_(indirect_timeout), sequence_(first) {}
+  explicit Prober(Duration indirect_timeout, std::uint32_t first_sequence = 0)
+      : indirect_timeout_(indirect_timeout), sequence_(first_sequence) {}
 
   /// Begins a probe and returns its sequence; empty if one of this target runs or there are too
   /// many.
@@ -91,18 +91,18 @@ class Prober {
   [[nodiscard]] std::uint32_t next_sequence() { return ++sequence_; }
 
   /// An ack from `sender`. Empty for one that answers nothing that is still open.
-  std::optional<ProbeAnswer> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
+  std::optional<ProbeAck> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
   /// A helper reports that the target answered.
-  std::optional<ProbeAnswer> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
+  std::optional<ProbeAck> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
   /// A helper reports that it got no answer. The wait ends early once all helpers did. Returns
   /// false for a member that was not asked.
   bool on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now);
 
   /// What kAskHelpers led to. `stream` is 0 where no TCP probe was begun.
-  void helpers_asked(std::uint32_t sequence, std::vector<std::uint64_t> helpers, StreamToken stream,
+  void on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers, TcpToken tcp_token,
                      Instant now);
   /// The TCP probe of an open probe ended without reply.
-  void on_stream_failed(StreamToken stream, Instant now);
+  void on_tcp_failed(TcpToken tcp_token, Instant now);
   /// Ends the probe of a target, whatever its stage. Empty if there is none.
   std::optional<Probe> finish(std::uint64_t target);
 
@@ -111,7 +111,7 @@ class Prober {
   [[nodiscard]] Instant next_deadline() const;
 
  private:
-  Probe* find_sequence(std::uint32_t sequence);
+  Probe* find_by_sequence(std::uint32_t sequence);
   void shorten_if_all_failed(Probe& probe, Instant now);
   Probe remove(Probe& probe);
 
@@ -124,9 +124,9 @@ class Prober {
 struct Relay {
   std::uint32_t sequence = 0;        // of our ping
   std::uint64_t target = 0;          // short id
-  Endpoint asker{};                  // where the answer goes
-  std::uint64_t asker_id = 0;        // short id
-  std::uint32_t asker_sequence = 0;  // what it is called there
+  Endpoint requester{};                  // where the answer goes
+  std::uint64_t requester_id = 0;        // short id
+  std::uint32_t requester_sequence = 0;  // what it is called there
   Duration timeout{0};
   Instant deadline{};
   bool resent = false;
@@ -134,7 +134,7 @@ struct Relay {
 
 /// The pings that this node has under way as a helper (SWIM, 3.1; nack of Lifeguard).
 /// Invariant: at most kMaxRelays; more are refused, as if the request had been lost.
-class Relays {
+class RelayTable {
  public:
   static constexpr std::size_t kMaxRelays = 64;
 

@@ -7,35 +7,35 @@
 
 namespace hogwild::membership {
 
-void RumorQueue::put(const Claim& claim) {
-  drop(claim.subject);
+void BroadcastQueue::enqueue(const MemberUpdate& update) {
+  remove(update.subject);
   Rumor& rumor = rumors_.emplace_back();
-  rumor.subject = claim.subject;
-  rumor.age = ++puts_;
-  append(rumor.bytes, claim);
+  rumor.subject = update.subject;
+  rumor.enqueue_index = ++enqueue_count_;
+  append(rumor.bytes, update);
 }
 
-void RumorQueue::drop(std::uint64_t subject) {
+void BroadcastQueue::remove(std::uint64_t subject) {
   std::erase_if(rumors_, [&](const Rumor& rumor) { return rumor.subject == subject; });
 }
 
-bool RumorQueue::holds(std::uint64_t subject) const {
+bool BroadcastQueue::contains(std::uint64_t subject) const {
   return std::ranges::count(rumors_, subject, &Rumor::subject) > 0;
 }
 
-std::size_t RumorQueue::fill(std::vector<std::byte>& packet, std::size_t max_bytes,
-                             std::uint32_t max_sends, std::uint64_t except) {
+std::size_t BroadcastQueue::fill_packet(std::vector<std::byte>& packet, std::size_t max_bytes,
+                             std::uint32_t max_transmits, std::uint64_t excluded) {
   std::ranges::sort(rumors_, [](const Rumor& a, const Rumor& b) {
-    return std::tie(a.sends, b.age) < std::tie(b.sends, a.age);
+    return std::tie(a.transmits, b.enqueue_index) < std::tie(b.transmits, a.enqueue_index);
   });
   std::size_t appended = 0;
   for (Rumor& rumor : rumors_) {
-    if (rumor.subject == except || packet.size() + rumor.bytes.size() > max_bytes) continue;
+    if (rumor.subject == excluded || packet.size() + rumor.bytes.size() > max_bytes) continue;
     packet.insert(packet.end(), rumor.bytes.begin(), rumor.bytes.end());
-    ++rumor.sends;
+    ++rumor.transmits;
     ++appended;
   }
-  std::erase_if(rumors_, [&](const Rumor& rumor) { return rumor.sends >= max_sends; });
+  std::erase_if(rumors_, [&](const Rumor& rumor) { return rumor.transmits >= max_transmits; });
   return appended;
 }
 

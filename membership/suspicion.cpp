@@ -6,14 +6,14 @@
 namespace hogwild::membership {
 
 Instant Suspicion::deadline() const {
-  double share = 1;  // of the way from the maximum to the minimum
+  double fraction = 1;  // of the way from the maximum to the minimum
   if (limits_.confirmations > 0) {
-    share =
+    fraction =
         std::min(1.0, std::log(double(accusers_)) / std::log(double(limits_.confirmations) + 1));
   }
-  const auto span = static_cast<double>((limits_.at_most - limits_.at_least).count());
-  const Duration given = limits_.at_most - Duration(static_cast<Duration::rep>(span * share));
-  return std::max(postponed_, std::min(hastened_, start_ + given));
+  const auto span = static_cast<double>((limits_.max_timeout - limits_.min_timeout).count());
+  const Duration timeout = limits_.max_timeout - Duration(static_cast<Duration::rep>(span * fraction));
+  return std::max(earliest_deadline_, std::min(latest_deadline_, start_ + timeout));
 }
 
 void Suspicion::limit_confirmations(std::uint32_t confirmations) {
@@ -22,8 +22,8 @@ void Suspicion::limit_confirmations(std::uint32_t confirmations) {
 
 void Suspicion::set_accusers(std::uint32_t accusers) { accusers_ = std::max(accusers_, accusers); }
 
-void Suspicion::hasten(Instant deadline) { hastened_ = std::min(hastened_, deadline); }
+void Suspicion::cap_deadline(Instant deadline) { latest_deadline_ = std::min(latest_deadline_, deadline); }
 
-void Suspicion::postpone(Instant deadline) { postponed_ = std::max(postponed_, deadline); }
+void Suspicion::postpone(Instant deadline) { earliest_deadline_ = std::max(earliest_deadline_, deadline); }
 
 }  // namespace hogwild::membership

@@ -14,27 +14,27 @@ Duration random_up_to(Duration limit, RandomEngine& random) {
 
 }  // namespace
 
-Swim::Swim(SwimConfig config, SelfInfo self, std::uint64_t seed, Instant now)
+Swim::Swim(SwimConfig config, Profile self, std::uint64_t seed, Instant now)
     : random_(seed),
       view_(config, std::move(self), now),
-      prober_(kIndirectTimeout, static_cast<std::uint32_t>(random_())),
-      next_round_(now + random_up_to(kProbeInterval, random_)),
+      prober_(kIndirectProbeTimeout, static_cast<std::uint32_t>(random_())),
+      next_probe_round_(now + random_up_to(kProbeInterval, random_)),
       next_gossip_(now),
-      next_sync_(now),
-      last_answer_(now) {
+      next_push_pull_(now),
+      last_response_(now) {
   assert(is_valid(members().self().profile));
 }
 
 void Swim::on_tick(Instant now, Outbox& out) {
   if (!view_.has_left()) {
-    while (const auto step = prober_.advance(now)) take_step(*step, now, out);
-    while (const auto step = relays_.advance(now)) take_step(*step, out);
+    while (const auto step = prober_.advance(now)) handle_step(*step, now, out);
+    while (const auto step = relays_.advance(now)) handle_step(*step, out);
     view_.on_tick(now, out);
-    if (challenge_) serve_challenge(now, out);
-    if (next_round_ <= now && has_live_peers()) start_round(now, out);
-    if (healing_.next <= now) heal(now, out);
+    if (challenge_) advance_name_challenge(now, out);
+    if (next_probe_round_ <= now && has_live_peers()) start_probe_round(now, out);
+    if (reconnect_.next <= now) reconnect(now, out);
   }
-  if (farewell_) serve_farewell(now, out);
+  if (leave_) advance_leave(now, out);
   if (next_gossip_ <= now && !view_.rumors().empty()) gossip(kGossipFanout, now, out);
   end_step(now);
 }
@@ -42,18 +42,18 @@ void Swim::on_tick(Instant now, Outbox& out) {
 Instant Swim::next_deadline() const {
   Instant next = kNever;
   if (!view_.rumors().empty()) next = next_gossip_;
-  if (farewell_) next = std::min(next, farewell_->next_send);
+  if (leave_) next = std::min(next, leave_->next_send);
   if (view_.has_left()) return next;
   next = std::min({next, prober_.next_deadline(), relays_.next_deadline(), view_.next_deadline(),
-                   healing_.next});
-  if (has_live_peers()) next = std::min(next, next_round_);
+                   reconnect_.next});
+  if (has_live_peers()) next = std::min(next, next_probe_round_);
   if (challenge_) next = std::min({next, challenge_->next_ping, challenge_->deadline});
   return next;
 }
 
-void Swim::woke(Instant now, Outbox& out) {
+void Swim::on_host_resumed(Instant now, Outbox& out) {
   if (!view_.has_left()) {
-    view_.health().worsen();
+    view_.health().record_failure();
     view_.postpone_suspicions(now);
     std::vector<std::uint64_t> targets;
     for (const Probe& probe : prober_.all()) targets.push_back(probe.target);
@@ -66,7 +66,7 @@ void Swim::woke(Instant now, Outbox& out) {
   end_step(now);
 }
 
-void Swim::heard_from(std::uint64_t short_id, Instant now) { view_.heard_from(short_id, now); }
+void Swim::record_contact(std::uint64_t short_id, Instant now) { view_.record_contact(short_id, now); }
 
 bool Swim::remove(std::uint64_t short_id, Instant now, Outbox& out) {
   const bool is_removed = !view_.has_left() && view_.remove(short_id, now, out);
@@ -82,7 +82,7 @@ void Swim::set_meta(std::vector<std::byte> meta, Instant now, Outbox& out) {
   set_profile(std::move(profile), now, out);
 }
 
-void Swim::set_gossip(Endpoint gossip, Instant now, Outbox& out) {
+void Swim::set_gossip_address(Endpoint gossip, Instant now, Outbox& out) {
   Profile profile = members().self().profile;
   profile.gossip = gossip;
   set_profile(std::move(profile), now, out);
@@ -100,9 +100,9 @@ bool Swim::has_live_peers() const { return members().counts().live() > 1; }
 void Swim::end_step(Instant now) {
   // A dead member may be behind a partition, so dead members are asked forever, at growing
   // intervals.
-  if (std::exchange(healing_.failed_total, counters().failed_total) != counters().failed_total) {
-    healing_.interval = kHealIntervalMin;
-    healing_.next = std::min(healing_.next, now + healing_.interval);
+  if (std::exchange(reconnect_.failed_total, counters().failed_total) != counters().failed_total) {
+    reconnect_.interval = kMinReconnectInterval;
+    reconnect_.next = std::min(reconnect_.next, now + reconnect_.interval);
   }
   view_.counters().health_score = view_.health().score();
 }

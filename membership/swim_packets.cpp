@@ -11,17 +11,17 @@ namespace {
 
 /// Ends first, because they make room for names and addresses; a suspicion after the introduction
 /// of its subject.
-int rank(const Claim& claim) {
-  return claim.state == MemberState::kAlive ? 1 : claim.state == MemberState::kSuspect ? 2 : 0;
+int apply_order(const MemberUpdate& update) {
+  return update.state == MemberState::kAlive ? 1 : update.state == MemberState::kSuspect ? 2 : 0;
 }
 
-bool is_doubt(const Claim& claim) {
-  return claim.state == MemberState::kSuspect || claim.state == MemberState::kDead;
+bool is_accusation(const MemberUpdate& update) {
+  return update.state == MemberState::kSuspect || update.state == MemberState::kDead;
 }
 
-bool doubts(const std::vector<Claim>& claims, std::uint64_t subject) {
+bool contains_accusation(const std::vector<MemberUpdate>& updates, std::uint64_t subject) {
   return std::ranges::any_of(
-      claims, [&](const Claim& claim) { return claim.subject == subject && is_doubt(claim); });
+      updates, [&](const MemberUpdate& update) { return update.subject == subject && is_accusation(update); });
 }
 
 }  // namespace
@@ -36,8 +36,8 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
     return;
   }
   if (sender == 0 || sender == members().self().short_id()) return;
-  view_.heard_from(sender, now);
-  if (!view_.has_left()) believe_all(packet->claims, {from, sender}, true, now, out);
+  view_.record_contact(sender, now);
+  if (!view_.has_left()) apply_updates(packet->updates, {from, sender}, true, now, out);
   switch (packet->type) {
     case PacketType::kPing:
       on_ping(*packet, from, sender, now, out);
@@ -49,35 +49,35 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
       on_ping_request(*packet, from, sender, now, out);
       break;
     case PacketType::kNack:
-      if (prober_.on_nack(packet->sequence, sender, now)) last_answer_ = now;
+      if (prober_.on_nack(packet->sequence, sender, now)) last_response_ = now;
       break;
     case PacketType::kRelayedAck:
       if (!prober_.on_relayed_ack(packet->sequence, sender)) break;
       ++view_.counters().probes_relayed_total;
-      probe_succeeded(now);
+      on_probe_succeeded(now);
       break;
     case PacketType::kGossip:
-      if (!view_.has_left() && doubts(packet->claims, members().self().short_id())) {
-        Packet answer{.type = PacketType::kGossip};
-        answer_doubt(answer);
-        send(answer, from, sender, out);
+      if (!view_.has_left() && contains_accusation(packet->updates, members().self().short_id())) {
+        Packet response{.type = PacketType::kGossip};
+        append_refutation(response);
+        send(response, from, sender, out);
       }
       break;
     case PacketType::kLeave:
       send({.type = PacketType::kLeaveAck, .sequence = packet->sequence}, from, sender, out);
       break;
     case PacketType::kLeaveAck:
-      if (!farewell_ || farewell_->sequence != packet->sequence) break;
-      farewell_->acks += std::erase(farewell_->waiting, sender);
+      if (!leave_ || leave_->sequence != packet->sequence) break;
+      leave_->acks += std::erase(leave_->unacked, sender);
       break;
   }
   end_step(now);
 }
 
 /// Refutes an accusation of this node to the sender, even if others already know the refutation.
-void Swim::answer_doubt(Packet& answer) const {
-  if (!view_.rumors().holds(members().self().short_id())) {
-    answer.claims.push_back(View::introduction(members().self()));
+void Swim::append_refutation(Packet& response) const {
+  if (!view_.rumors().contains(members().self().short_id())) {
+    response.updates.push_back(View::make_alive_update(members().self()));
   }
 }
 
@@ -87,9 +87,9 @@ void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, In
   Packet ack{
       .type = PacketType::kAck, .sequence = packet.sequence, .digest = members().view_digest()};
   if (view_.has_left()) {
-    ack.claims.push_back(view_.claim_about(self));
-  } else if (doubts(packet.claims, self.short_id())) {
-    answer_doubt(ack);
+    ack.updates.push_back(view_.make_update(self));
+  } else if (contains_accusation(packet.updates, self.short_id())) {
+    append_refutation(ack);
   }
   send(ack, from, sender, out);
   compare_digest(packet.digest, sender, from, now, out);
@@ -98,15 +98,15 @@ void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, In
 void Swim::on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now,
                   Outbox& out) {
   if (challenge_ && challenge_->target == sender && challenge_->sequence == packet.sequence) {
-    namesake_answered(out);
+    report_name_conflict(out);
   }
   if (const auto relay = relays_.on_ack(packet.sequence, sender)) {
-    send({.type = PacketType::kRelayedAck, .sequence = relay->asker_sequence}, relay->asker,
-         relay->asker_id, out);
-  } else if (const auto answer = prober_.on_ack(packet.sequence, sender, now)) {
+    send({.type = PacketType::kRelayedAck, .sequence = relay->requester_sequence}, relay->requester,
+         relay->requester_id, out);
+  } else if (const auto result = prober_.on_ack(packet.sequence, sender, now)) {
     ++view_.counters().probes_acked_total;
-    if (answer->rtt) view_.add_round_trip(sender, *answer->rtt);
-    probe_succeeded(now);
+    if (result->rtt) view_.add_rtt_sample(sender, *result->rtt);
+    on_probe_succeeded(now);
   }
   compare_digest(packet.digest, sender, from, now, out);
 }
@@ -117,14 +117,14 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   const Member* target = members().find(packet.target);
   const bool can_help = target != nullptr && !target->is_self;
   // A helper gives up early enough for its nack to count.
-  const Duration limit = std::min(kProbeTimeoutMax, kIndirectTimeout * 2 / 5);
+  const Duration limit = std::min(kMaxProbeTimeout, kIndirectProbeTimeout * 2 / 5);
   Relay relay{.sequence = prober_.next_sequence(),
               .target = packet.target,
-              .asker = from,
-              .asker_id = sender,
-              .asker_sequence = packet.sequence};
+              .requester = from,
+              .requester_id = sender,
+              .requester_sequence = packet.sequence};
   if (can_help) {
-    relay.timeout = view_.timeout_for(*target, limit);
+    relay.timeout = view_.ack_timeout(*target, limit);
     relay.deadline = now + relay.timeout;
   }
   if (can_help && relays_.add(relay)) {
@@ -135,28 +135,28 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
 }
 
 /// Whether the sender took over the name of a dead member, according to its introduction.
-bool Swim::is_heir(const std::vector<Claim>& claims, std::uint64_t sender,
+bool Swim::is_name_successor(const std::vector<MemberUpdate>& updates, std::uint64_t sender,
                    std::uint64_t subject) const {
   const Member* holder = members().find(subject);
-  return holder != nullptr && std::ranges::any_of(claims, [&](const Claim& claim) {
-           return claim.subject == sender && claim.profile &&
-                  claim.profile->name == holder->profile.name;
+  return holder != nullptr && std::ranges::any_of(updates, [&](const MemberUpdate& update) {
+           return update.subject == sender && update.profile &&
+                  update.profile->name == holder->profile.name;
          });
 }
 
-void Swim::believe_all(const std::vector<Claim>& claims, Source source, bool spread, Instant now,
+void Swim::apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource source, bool should_gossip, Instant now,
                        Outbox& out) {
   for (int pass = 0; pass <= 2; ++pass) {
-    for (const Claim& claim : claims) {
-      if (rank(claim) != pass) continue;
-      const bool is_first_hand = claim.subject == source.sender && claim.profile &&
-                                 claim.profile->gossip.address == source.from.address;
-      const View::Context context{.now = now, .spread = spread, .first_hand = is_first_hand};
-      if (is_doubt(claim) && !view_.may_accuse(source.sender, claim.subject, now) &&
-          !is_heir(claims, source.sender, claim.subject)) {
-        pass_on(claim, out);
+    for (const MemberUpdate& update : updates) {
+      if (apply_order(update) != pass) continue;
+      const bool is_first_hand = update.subject == source.sender && update.profile &&
+                                 update.profile->gossip.address == source.from.address;
+      const View::ApplyContext context{.now = now, .should_gossip = should_gossip, .is_first_hand = is_first_hand};
+      if (is_accusation(update) && !view_.can_accuse(source.sender, update.subject, now) &&
+          !is_name_successor(updates, source.sender, update.subject)) {
+        forward_to_accused(update, out);
       } else {
-        believe(claim, context, out);
+        apply_update(update, context, out);
       }
     }
   }
@@ -164,25 +164,25 @@ void Swim::believe_all(const std::vector<Claim>& claims, Source source, bool spr
 
 /// Forwards an accusation that this node does not believe to the accused member only, which refutes
 /// it.
-void Swim::pass_on(const Claim& claim, Outbox& out) {
-  const Member* subject = members().find(claim.subject);
-  if (subject == nullptr || !subject->is_live() || strength(claim) <= strength(*subject)) return;
-  ++view_.counters().accusations_doubted_total;
-  send({.type = PacketType::kGossip, .claims = {claim}}, subject->profile.gossip, claim.subject,
+void Swim::forward_to_accused(const MemberUpdate& update, Outbox& out) {
+  const Member* subject = members().find(update.subject);
+  if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject)) return;
+  ++view_.counters().accusations_ignored_total;
+  send({.type = PacketType::kGossip, .updates = {update}}, subject->profile.gossip, update.subject,
        out);
 }
 
-void Swim::believe(const Claim& claim, const View::Context& context, Outbox& out) {
-  const View::Outcome outcome = view_.apply(claim, context, out);
-  const auto refused = std::ranges::count(claim.accusations, true, &Accusation::refused);
-  if (outcome == View::Outcome::kNewSuspect) {
-    verify(claim.subject, refused > 0, context.now, out);
-  } else if (outcome == View::Outcome::kNewEvidence && refused == 1) {
-    verify(claim.subject, true, context.now, out);
-  } else if (outcome == View::Outcome::kBelieved && claim.state == MemberState::kAlive) {
-    challenge_namesake(context.now, out);
-  } else if (outcome == View::Outcome::kAddressHeld) {
-    ask_holder(claim, context.first_hand, out);
+void Swim::apply_update(const MemberUpdate& update, const View::ApplyContext& context, Outbox& out) {
+  const View::ApplyResult result = view_.apply(update, context, out);
+  const auto refused = std::ranges::count(update.accusations, true, &Accusation::refused);
+  if (result == View::ApplyResult::kNewSuspect) {
+    verify_suspicion(update.subject, refused > 0, context.now, out);
+  } else if (result == View::ApplyResult::kNewAccuser && refused == 1) {
+    verify_suspicion(update.subject, true, context.now, out);
+  } else if (result == View::ApplyResult::kApplied && update.state == MemberState::kAlive) {
+    start_name_challenge(context.now, out);
+  } else if (result == View::ApplyResult::kAddressInUse) {
+    probe_address_holder(update, context.is_first_hand, out);
   }
 }
 
@@ -190,12 +190,12 @@ void Swim::believe(const Claim& claim, const View::Context& context, Outbox& out
 /// can refute them.
 void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& out) {
   std::vector<std::byte> bytes = encode(packet);
-  if (has_claims(packet.type)) {
+  if (carries_updates(packet.type)) {
     const Member* receiver = members().find(to_id);
-    const bool is_doubted = receiver != nullptr && receiver->state != MemberState::kAlive;
-    if (is_doubted) append(bytes, view_.claim_about(*receiver));
+    const bool is_accused = receiver != nullptr && receiver->state != MemberState::kAlive;
+    if (is_accused) append(bytes, view_.make_update(*receiver));
     view_.counters().rumors_sent_total +=
-        view_.rumors().fill(bytes, kMaxPayloadBytes, view_.rumor_sends(), is_doubted ? to_id : 0);
+        view_.rumors().fill_packet(bytes, kMaxPayloadBytes, view_.retransmit_limit(), is_accused ? to_id : 0);
   }
   ++view_.counters().packets_sent_total;
   view_.counters().bytes_sent_total += bytes.size();
@@ -204,7 +204,7 @@ void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& 
 
 void Swim::gossip(std::size_t fanout, Instant now, Outbox& out) {
   next_gossip_ = now + kGossipInterval;
-  const std::vector<std::uint64_t> peers = pick(MemberState::kSuspect, fanout);
+  const std::vector<std::uint64_t> peers = pick_random_members(MemberState::kSuspect, fanout);
   if (peers.empty()) view_.rumors().clear();
   for (const std::uint64_t peer : peers) {
     if (view_.rumors().empty()) return;

@@ -10,9 +10,9 @@ namespace {
 
 /// Adds the new accusations of `more`, and returns whether there were any. If there is no room, a
 /// refused connection replaces a silence.
-bool merge(std::vector<Accusation>& accusations, const std::vector<Accusation>& more) {
+bool merge_accusations(std::vector<Accusation>& accusations, const std::vector<Accusation>& incoming) {
   bool changed = false;
-  for (const Accusation& accusation : more) {
+  for (const Accusation& accusation : incoming) {
     const auto known = std::ranges::find(accusations, accusation.accuser, &Accusation::accuser);
     if (known != accusations.end()) {
       changed |= accusation.refused && !known->refused;
@@ -35,70 +35,70 @@ bool merge(std::vector<Accusation>& accusations, const std::vector<Accusation>& 
 View::View(const SwimConfig& config, Profile self, Instant now)
     : config_(config), table_(std::move(self), now), last_change_(now) {}
 
-View::Outcome View::apply(const Claim& claim, const Context& context, Outbox& out) {
-  Member* member = table_.find(claim.subject);
+View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+  Member* member = table_.find(update.subject);
   if (member == nullptr) {
     // An unknown member cannot be listed as suspect or dead, because such a claim has no profile.
-    return claim.state == MemberState::kAlive ? admit(claim, context, out) : Outcome::kIgnored;
+    return update.state == MemberState::kAlive ? admit(update, context, out) : ApplyResult::kIgnored;
   }
-  if (member->is_self) return apply_to_self(claim, context, out);
-  if (strength(claim) < strength(*member)) return Outcome::kIgnored;
-  switch (claim.state) {
+  if (member->is_self) return apply_to_self(update, context, out);
+  if (precedence(update) < precedence(*member)) return ApplyResult::kIgnored;
+  switch (update.state) {
     case MemberState::kAlive:
-      return apply_alive(*member, claim, context, out);
+      return apply_alive(*member, update, context, out);
     case MemberState::kSuspect:
-      return apply_suspect(*member, claim, context, describe(claim.accusations), out);
+      return apply_suspect(*member, update, context, format_accusations(update.accusations), out);
     case MemberState::kDead:
-      return apply_end(*member, claim, context,
-                       claim.declared_by == 0 ? "reported dead by others"
-                                              : "declared by " + name_of(claim.declared_by),
+      return apply_dead_or_left(*member, update, context,
+                       update.declared_by == 0 ? "reported dead by others"
+                                              : "declared by " + member_name(update.declared_by),
                        out);
     case MemberState::kLeft:
-      return apply_end(*member, claim, context,
+      return apply_dead_or_left(*member, update, context,
                        member->state == MemberState::kAlive
                            ? "said goodbye"
                            : "said goodbye, or was removed by hand",
                        out);
   }
-  return Outcome::kIgnored;
+  return ApplyResult::kIgnored;
 }
 
-View::Outcome View::apply_to_self(const Claim& claim, const Context& context, Outbox& out) {
-  if (has_left()) return Outcome::kAboutSelf;
-  if (claim.state == MemberState::kLeft) {
+View::ApplyResult View::apply_to_self(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+  if (has_left()) return ApplyResult::kAboutSelf;
+  if (update.state == MemberState::kLeft) {
     if (!std::exchange(expelled_, true)) {
       out.events.push_back({MemberEventType::kExpelled, table_.self(),
                             "the other members consider this node gone forever"});
     }
-    return Outcome::kAboutSelf;
+    return ApplyResult::kAboutSelf;
   }
-  if (claim.state != MemberState::kAlive && claim.incarnation >= table_.self().incarnation) {
-    refute(claim.incarnation, context.now);
+  if (update.state != MemberState::kAlive && update.incarnation >= table_.self().incarnation) {
+    refute(update.incarnation, context.now);
   }
-  return Outcome::kAboutSelf;
+  return ApplyResult::kAboutSelf;
 }
 
 void View::refute(std::uint32_t incarnation, Instant now) {
   Member& self = table_.self();
-  table_.set(self, MemberState::kAlive, std::min(incarnation, kMaxIncarnation - 1) + 1, now);
-  rumors_.put(introduction(self));
+  table_.set_state(self, MemberState::kAlive, std::min(incarnation, kMaxIncarnation - 1) + 1, now);
+  rumors_.enqueue(make_alive_update(self));
   last_change_ = now;
-  health_.worsen();
+  health_.record_failure();
 }
 
-View::Outcome View::apply_alive(Member& member, const Claim& claim, const Context& context,
+View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update, const ApplyContext& context,
                                 Outbox& out) {
-  const Profile& profile = *claim.profile;
-  const bool is_news = claim.incarnation > member.incarnation;
-  if (!is_news || profile.id != member.profile.id || profile.name != member.profile.name) {
-    return Outcome::kIgnored;
+  const Profile& profile = *update.profile;
+  const bool is_newer = update.incarnation > member.incarnation;
+  if (!is_newer || profile.id != member.profile.id || profile.name != member.profile.name) {
+    return ApplyResult::kIgnored;
   }
   const MemberState before = member.state;
   const bool is_changed = profile != member.profile;
   member.profile = profile;
-  believe(member, MemberState::kAlive, claim.incarnation, context.now);
-  if (context.spread) rumors_.put(claim);
-  const std::string evidence = "by its own incarnation " + std::to_string(claim.incarnation);
+  set_member_state(member, MemberState::kAlive, update.incarnation, context.now);
+  if (context.should_gossip) rumors_.enqueue(update);
+  const std::string evidence = "by its own incarnation " + std::to_string(update.incarnation);
   if (before == MemberState::kSuspect) {
     ++counters_.refuted_total;
     out.events.push_back({MemberEventType::kRefuted, member, evidence});
@@ -107,119 +107,119 @@ View::Outcome View::apply_alive(Member& member, const Claim& claim, const Contex
     out.events.push_back({MemberEventType::kReturned, member, evidence});
   }
   if (is_changed) out.events.push_back({MemberEventType::kMetaChanged, member, evidence});
-  return Outcome::kBelieved;
+  return ApplyResult::kApplied;
 }
 
-View::Outcome View::apply_suspect(Member& member, const Claim& claim, const Context& context,
+View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update, const ApplyContext& context,
                                   std::string evidence, Outbox& out) {
   const bool is_known =
-      member.state == MemberState::kSuspect && member.incarnation == claim.incarnation;
+      member.state == MemberState::kSuspect && member.incarnation == update.incarnation;
   if (is_known) {
-    if (!merge(member.suspected_by, claim.accusations)) return Outcome::kIgnored;
+    if (!merge_accusations(member.suspected_by, update.accusations)) return ApplyResult::kIgnored;
     update_suspicion(member, context.now);
-    if (context.spread) rumors_.put(claim_about(member));
-    return Outcome::kNewEvidence;
+    if (context.should_gossip) rumors_.enqueue(make_update(member));
+    return ApplyResult::kNewAccuser;
   }
   const bool was_suspect = member.state == MemberState::kSuspect;
-  believe(member, MemberState::kSuspect, claim.incarnation, context.now);
-  member.suspected_by = claim.accusations;
+  set_member_state(member, MemberState::kSuspect, update.incarnation, context.now);
+  member.suspected_by = update.accusations;
   start_suspicion(member, context.now);
-  if (context.spread) rumors_.put(claim);
-  if (was_suspect) return Outcome::kNewSuspect;
+  if (context.should_gossip) rumors_.enqueue(update);
+  if (was_suspect) return ApplyResult::kNewSuspect;
   ++counters_.suspected_total;
   out.events.push_back({MemberEventType::kSuspected, member, std::move(evidence)});
-  return Outcome::kNewSuspect;
+  return ApplyResult::kNewSuspect;
 }
 
-View::Outcome View::apply_end(Member& member, const Claim& claim, const Context& context,
+View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& update, const ApplyContext& context,
                               std::string evidence, Outbox& out) {
-  const bool is_left = claim.state == MemberState::kLeft;
-  if (strength(claim) <= strength(member)) {
-    return Outcome::kIgnored;
+  const bool is_left = update.state == MemberState::kLeft;
+  if (precedence(update) <= precedence(member)) {
+    return ApplyResult::kIgnored;
   }
-  const bool was_over = !member.is_live();
+  const bool was_gone = !member.is_live();
   const bool is_silent = member.state == MemberState::kSuspect && !is_left &&
                          std::ranges::count(member.suspected_by, true, &Accusation::refused) == 0;
-  believe(member, claim.state, claim.incarnation, context.now);
-  member.is_lost = is_silent || (was_over && !is_left && member.is_lost);
+  set_member_state(member, update.state, update.incarnation, context.now);
+  member.is_lost = is_silent || (was_gone && !is_left && member.is_lost);
   limit_confirmations();
   schedule_reap(context.now + config_.reap_after);
-  if (context.spread) rumors_.put(claim);
-  if (was_over && !is_left) return Outcome::kBelieved;  // dead already, in an earlier incarnation
+  if (context.should_gossip) rumors_.enqueue(update);
+  if (was_gone && !is_left) return ApplyResult::kApplied;  // dead already, in an earlier incarnation
   ++(is_left ? counters_.left_total : counters_.failed_total);
   out.events.push_back(
       {is_left ? MemberEventType::kLeft : MemberEventType::kFailed, member, std::move(evidence)});
-  return Outcome::kBelieved;
+  return ApplyResult::kApplied;
 }
 
-void View::believe(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
-  table_.set(member, state, incarnation, now);
+void View::set_member_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
+  table_.set_state(member, state, incarnation, now);
   member.suspected_by.clear();
   if (member.is_live()) member.is_lost = false;
   suspicions_.erase(member.short_id());
   last_change_ = now;
 }
 
-bool View::may_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const {
+bool View::can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const {
   const Member& self = table_.self();
-  if (subject == self.short_id() || now - self.since < kTrustAfter) return true;
+  if (subject == self.short_id() || now - self.since < kMinAccuserAge) return true;
   const Member* member = table_.find(accuser);
   return member != nullptr && member->state == MemberState::kAlive &&
-         now - member->since >= kTrustAfter;
+         now - member->since >= kMinAccuserAge;
 }
 
-void View::heard_from(std::uint64_t short_id, Instant now) {
+void View::record_contact(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
   if (member != nullptr) member->last_heard = now;
 }
 
-void View::probed(std::uint64_t short_id, Instant now) {
+void View::record_probe(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
-  if (member != nullptr) member->probe_turn = now;
+  if (member != nullptr) member->last_probed = now;
 }
 
-bool View::begin_refusal_check(std::uint64_t short_id, Instant now) {
+bool View::try_start_closed_port_check(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
-  if (member == nullptr || now < member->next_refusal_check) return false;
-  member->next_refusal_check = now + kProbeInterval;
+  if (member == nullptr || now < member->next_closed_port_check) return false;
+  member->next_closed_port_check = now + kProbeInterval;
   return true;
 }
 
-void View::add_round_trip(std::uint64_t short_id, Duration sample) {
+void View::add_rtt_sample(std::uint64_t short_id, Duration sample) {
   Member* member = table_.find(short_id);
   if (member != nullptr) member->rtt.add(sample);
-  rtt_of_all_.add(sample);
+  cluster_rtt_.add(sample);
   counters_.rtt.add(sample);
 }
 
-Duration View::timeout_for(const Member& member, Duration at_most) const {
-  const RoundTrip& rtt = member.rtt.smoothed() ? member.rtt : rtt_of_all_;
-  return rtt.timeout(std::min(kProbeTimeoutMin, at_most), at_most);
+Duration View::ack_timeout(const Member& member, Duration max_timeout) const {
+  const RttEstimator& rtt = member.rtt.smoothed() ? member.rtt : cluster_rtt_;
+  return rtt.timeout(std::min(kMinProbeTimeout, max_timeout), max_timeout);
 }
 
 void View::set_profile(Profile profile, Instant now) {
   Member& self = table_.self();
   if (has_left() || self.profile == profile) return;
   self.profile = std::move(profile);
-  table_.set(self, self.state, std::min(self.incarnation, kMaxIncarnation - 1) + 1, now);
-  rumors_.put(introduction(self));
+  table_.set_state(self, self.state, std::min(self.incarnation, kMaxIncarnation - 1) + 1, now);
+  rumors_.enqueue(make_alive_update(self));
   last_change_ = now;
 }
 
 void View::leave(Instant now) {
-  table_.set(table_.self(), MemberState::kLeft, table_.self().incarnation, now);
+  table_.set_state(table_.self(), MemberState::kLeft, table_.self().incarnation, now);
   suspicions_.clear();
   rumors_.clear();
-  rumors_.put(claim_about(table_.self()));
+  rumors_.enqueue(make_update(table_.self()));
   last_change_ = now;
 }
 
-std::uint32_t View::rumor_sends() const {
+std::uint32_t View::retransmit_limit() const {
   // bit_width(n) is ceil(log2(n + 1)).
-  return kRumorSendFactor * static_cast<std::uint32_t>(std::bit_width(table_.counts().live()));
+  return kRetransmitFactor * static_cast<std::uint32_t>(std::bit_width(table_.counts().live()));
 }
 
-const Member* View::older_namesake() const {
+const Member* View::find_older_name_holder() const {
   const Profile& self = table_.self().profile;
   const auto found = std::ranges::find_if(table_.all(), [&](const Member& member) {
     return !member.is_self && member.is_live() && member.profile.name == self.name &&
@@ -228,15 +228,15 @@ const Member* View::older_namesake() const {
   return found == table_.all().end() ? nullptr : &*found;
 }
 
-std::string View::name_of(std::uint64_t short_id) const {
+std::string View::member_name(std::uint64_t short_id) const {
   const Member* member = table_.find(short_id);
   return member != nullptr ? member->profile.name : short_id_to_string(short_id);
 }
 
-std::string View::describe(const std::vector<Accusation>& accusations) const {
+std::string View::format_accusations(const std::vector<Accusation>& accusations) const {
   std::string text = "accused by";
   for (const Accusation& accusation : accusations) {
-    text += ' ' + name_of(accusation.accuser);
+    text += ' ' + member_name(accusation.accuser);
     if (accusation.refused) text += " (refused)";
   }
   return text;

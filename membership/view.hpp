@@ -25,27 +25,27 @@ namespace hogwild::membership {
 /// queued as a rumor; a member is suspect if and only if it has a timer.
 class View {
  public:
-  static constexpr Duration kTrustAfter = std::chrono::seconds(2);
+  static constexpr Duration kMinAccuserAge = std::chrono::seconds(2);
 
-  enum class Outcome {
+  enum class ApplyResult {
     kIgnored,      // nothing new, or not believed
-    kBelieved,     // the view changed
+    kApplied,     // the view changed
     kNewSuspect,   // the view changed: the subject has just become suspect
-    kNewEvidence,  // the subject was suspect and has one more accuser
-    kNameRefused,  // not admitted: an older live member has the name
-    kAddressHeld,  // not admitted: a live member has the address, and was not asked yet
+    kNewAccuser,  // the subject was suspect and has one more accuser
+    kNameInUse,  // not admitted: an older live member has the name
+    kAddressInUse,  // not admitted: a live member has the address, and was not asked yet
     kAboutSelf,    // refuted, or nothing to refute
   };
-  struct Context {
+  struct ApplyContext {
     Instant now;
-    bool spread = true;       // queue what was learned
-    bool first_hand = false;  // an `alive` that came from the very address that it names
+    bool should_gossip = true;       // queue what was learned
+    bool is_first_hand = false;  // an `alive` that came from the very address that it names
   };
 
   View(const SwimConfig& config, Profile self, Instant now);
 
   /// Believes the claim if it is stronger than what is believed. REQUIRES: the invariant of Claim.
-  Outcome apply(const Claim& claim, const Context& context, Outbox& out);
+  ApplyResult apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out);
   /// This node's own accusation. `evidence` goes into the event.
   void accuse(std::uint64_t short_id, bool refused, std::string evidence, Instant now, Outbox& out);
   /// This node knows that the process is gone: dead at once.
@@ -56,17 +56,17 @@ class View {
   /// two seconds in this node's view: a node that hears no member accuses all others, and is soon
   /// suspect itself. Accusations of this node always count, because it can refute them, and so do
   /// all while this node has just started.
-  [[nodiscard]] bool may_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
+  [[nodiscard]] bool can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
   /// Every suspicion lasts for some time from now on.
   void postpone_suspicions(Instant now);
-  void heard_from(std::uint64_t short_id, Instant now);
-  void probed(std::uint64_t short_id, Instant now);
+  void record_contact(std::uint64_t short_id, Instant now);
+  void record_probe(std::uint64_t short_id, Instant now);
   /// Whether to check an ICMP report that a member's port is closed. At most once per probe
   /// interval, because such reports can be forged.
-  [[nodiscard]] bool begin_refusal_check(std::uint64_t short_id, Instant now);
-  void add_round_trip(std::uint64_t short_id, Duration sample);
+  [[nodiscard]] bool try_start_closed_port_check(std::uint64_t short_id, Instant now);
+  void add_rtt_sample(std::uint64_t short_id, Duration sample);
   /// How long to wait for an ack. A member that was never measured counts as one like all others.
-  [[nodiscard]] Duration timeout_for(const Member& member, Duration at_most) const;
+  [[nodiscard]] Duration ack_timeout(const Member& member, Duration max_timeout) const;
   /// Changes the profile of this node. REQUIRES: id and name are as before.
   void set_profile(Profile profile, Instant now);
   /// This node has left: final.
@@ -78,35 +78,35 @@ class View {
   [[nodiscard]] Instant next_deadline() const;
 
   /// The claim of this view about a member. For dead and left members it has no profile.
-  [[nodiscard]] Claim claim_about(const Member& member) const;
-  [[nodiscard]] Claim claim_about(const Burial& burial) const;
+  [[nodiscard]] MemberUpdate make_update(const Member& member) const;
+  [[nodiscard]] MemberUpdate make_update(const Tombstone& tombstone) const;
   /// The alive claim that introduces a live member, also a suspect.
-  [[nodiscard]] static Claim introduction(const Member& member);
+  [[nodiscard]] static MemberUpdate make_alive_update(const Member& member);
   /// What two views have to exchange: the claims that are stronger here, and the ids whose claims
   /// are stronger there. Claims that need no profile are accepted at once, if `from` may make them.
-  struct Difference {
-    std::vector<Claim> claims;
+  struct ViewDiff {
+    std::vector<MemberUpdate> updates;
     std::vector<std::uint64_t> wanted;
   };
-  Difference reconcile(const std::vector<Summary>& theirs, std::uint64_t from, Instant now,
+  ViewDiff reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from, Instant now,
                        Outbox& out);
-  [[nodiscard]] std::vector<Summary> summaries() const;
+  [[nodiscard]] std::vector<MemberSummary> summaries() const;
   /// The introduction of a member, and its suspicion if there is one. Empty for an unknown id.
-  [[nodiscard]] std::vector<Claim> full_claims(std::uint64_t short_id) const;
+  [[nodiscard]] std::vector<MemberUpdate> make_full_updates(std::uint64_t short_id) const;
 
   /// How often a rumor is sent: factor * ceil(log2(N + 1)).
-  [[nodiscard]] std::uint32_t rumor_sends() const;
+  [[nodiscard]] std::uint32_t retransmit_limit() const;
   /// A live member other than this node that has its name and started earlier; null if none.
-  [[nodiscard]] const Member* older_namesake() const;
+  [[nodiscard]] const Member* find_older_name_holder() const;
   /// True if over a quarter of the members, and more than two, became suspect within the last two
   /// seconds.
-  [[nodiscard]] bool is_storm(Instant now) const;
+  [[nodiscard]] bool is_suspicion_storm(Instant now) const;
 
   [[nodiscard]] const SwimConfig& config() const { return config_; }
   [[nodiscard]] const MemberTable& table() const { return table_; }
-  [[nodiscard]] const Burials& burials() const { return burials_; }
-  [[nodiscard]] RumorQueue& rumors() { return rumors_; }
-  [[nodiscard]] const RumorQueue& rumors() const { return rumors_; }
+  [[nodiscard]] const TombstoneSet& tombstones() const { return tombstones_; }
+  [[nodiscard]] BroadcastQueue& rumors() { return rumors_; }
+  [[nodiscard]] const BroadcastQueue& rumors() const { return rumors_; }
   [[nodiscard]] LocalHealth& health() { return health_; }
   [[nodiscard]] const LocalHealth& health() const { return health_; }
   [[nodiscard]] SwimCounters& counters() { return counters_; }
@@ -115,18 +115,18 @@ class View {
   [[nodiscard]] Instant last_change() const { return last_change_; }
 
  private:
-  Outcome apply_to_self(const Claim& claim, const Context& context, Outbox& out);
-  Outcome admit(const Claim& claim, const Context& context, Outbox& out);
-  [[nodiscard]] bool make_room(Instant now, Outbox& out);
-  [[nodiscard]] Duration draw_turn(std::uint64_t short_id) const;
-  Outcome settle_address(const Claim& claim, const Context& context);
-  bool settle_name(const Profile& newcomer, const Context& context, Outbox& out);
-  Outcome apply_alive(Member& member, const Claim& claim, const Context& context, Outbox& out);
-  Outcome apply_suspect(Member& member, const Claim& claim, const Context& context,
+  ApplyResult apply_to_self(const MemberUpdate& update, const ApplyContext& context, Outbox& out);
+  ApplyResult admit(const MemberUpdate& update, const ApplyContext& context, Outbox& out);
+  [[nodiscard]] bool evict_if_full(Instant now, Outbox& out);
+  [[nodiscard]] Duration probe_order_offset(std::uint64_t short_id) const;
+  ApplyResult check_address(const MemberUpdate& update, const ApplyContext& context);
+  bool resolve_name_conflict(const Profile& newcomer, const ApplyContext& context, Outbox& out);
+  ApplyResult apply_alive(Member& member, const MemberUpdate& update, const ApplyContext& context, Outbox& out);
+  ApplyResult apply_suspect(Member& member, const MemberUpdate& update, const ApplyContext& context,
                         std::string evidence, Outbox& out);
-  Outcome apply_end(Member& member, const Claim& claim, const Context& context,
+  ApplyResult apply_dead_or_left(Member& member, const MemberUpdate& update, const ApplyContext& context,
                     std::string evidence, Outbox& out);
-  void believe(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
+  void set_member_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
   void refute(std::uint32_t incarnation, Instant now);
   void start_suspicion(const Member& member, Instant now);
   void update_suspicion(const Member& member, Instant now);
@@ -134,20 +134,20 @@ class View {
   void expire_suspicions(Instant now, Outbox& out);
   void schedule_reap(Instant at);
   void reap(Instant now, Outbox& out);
-  void bury(std::uint64_t short_id, Instant now, Outbox& out);
-  void learn_end(const Summary& summary, Instant now, Outbox& out);
-  [[nodiscard]] std::string describe(const std::vector<Accusation>& accusations) const;
-  [[nodiscard]] std::string name_of(std::uint64_t short_id) const;
+  void replace_with_tombstone(std::uint64_t short_id, Instant now, Outbox& out);
+  void apply_summary(const MemberSummary& summary, Instant now, Outbox& out);
+  [[nodiscard]] std::string format_accusations(const std::vector<Accusation>& accusations) const;
+  [[nodiscard]] std::string member_name(std::uint64_t short_id) const;
 
   // Fixed after construction.
   SwimConfig config_;
 
   MemberTable table_;
-  Burials burials_;
-  RumorQueue rumors_;
+  TombstoneSet tombstones_;
+  BroadcastQueue rumors_;
   std::map<std::uint64_t, Suspicion> suspicions_;  // by short id, of suspect members
   LocalHealth health_;
-  RoundTrip rtt_of_all_;
+  RttEstimator cluster_rtt_;
   SwimCounters counters_;
   Instant last_change_;
   Instant next_reap_ = kNever;

@@ -6,42 +6,42 @@
 
 namespace hogwild::membership {
 
-View::Outcome View::admit(const Claim& claim, const Context& context, Outbox& out) {
-  const Profile& profile = *claim.profile;
-  const Burial* burial = burials_.find(claim.subject);
-  if (burial != nullptr &&
-      (burial->state == MemberState::kLeft || claim.incarnation <= burial->incarnation)) {
-    return Outcome::kIgnored;
+View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+  const Profile& profile = *update.profile;
+  const Tombstone* tombstone = tombstones_.find(update.subject);
+  if (tombstone != nullptr &&
+      (tombstone->state == MemberState::kLeft || update.incarnation <= tombstone->incarnation)) {
+    return ApplyResult::kIgnored;
   }
-  if (!make_room(context.now, out)) {
+  if (!evict_if_full(context.now, out)) {
     ++counters_.members_over_limit_total;
-    return Outcome::kIgnored;
+    return ApplyResult::kIgnored;
   }
-  const bool is_disputed = burial != nullptr && burial->address_disputed;
-  if (!is_disputed) {
-    const Outcome settled = settle_address(claim, context);
-    if (settled != Outcome::kBelieved) return settled;
+  const bool had_address_conflict = tombstone != nullptr && tombstone->had_address_conflict;
+  if (!had_address_conflict) {
+    const ApplyResult result = check_address(update, context);
+    if (result != ApplyResult::kApplied) return result;
   }
-  if (!settle_name(profile, context, out)) return Outcome::kNameRefused;
-  burials_.remove(claim.subject);
+  if (!resolve_name_conflict(profile, context, out)) return ApplyResult::kNameInUse;
+  tombstones_.remove(update.subject);
 
   Member newcomer;
   newcomer.profile = profile;
-  newcomer.incarnation = claim.incarnation;
+  newcomer.incarnation = update.incarnation;
   newcomer.since = context.now;
-  newcomer.probe_turn = context.now - draw_turn(claim.subject);
+  newcomer.last_probed = context.now - probe_order_offset(update.subject);
   const Member& member = table_.add(std::move(newcomer));
   last_change_ = context.now;
   ++counters_.joined_total;
-  if (context.spread) rumors_.put(claim);
+  if (context.should_gossip) rumors_.enqueue(update);
   out.events.push_back({MemberEventType::kJoined, member,
-                        context.first_hand ? "introduced itself" : "heard from others"});
-  return Outcome::kBelieved;
+                        context.is_first_hand ? "introduced itself" : "heard from others"});
+  return ApplyResult::kApplied;
 }
 
 /// Whether one more member fits into the table. If it is full, removes the member that has been
 /// dead or left for longest. Otherwise a rolling restart would keep new members out.
-bool View::make_room(Instant now, Outbox& out) {
+bool View::evict_if_full(Instant now, Outbox& out) {
   if (table_.size() < config_.max_members) return true;
   const Member* oldest = nullptr;
   for (const Member& member : table_.all()) {
@@ -49,47 +49,47 @@ bool View::make_room(Instant now, Outbox& out) {
     if (oldest == nullptr || member.since < oldest->since) oldest = &member;
   }
   if (oldest == nullptr) return false;
-  bury(oldest->short_id(), now, out);
+  replace_with_tombstone(oldest->short_id(), now, out);
   return true;
 }
 
 /// A random place in the order of probes, so that nodes that learn of many members at once do not
 /// all probe them in the same order. The span is constant: if it grew with the number of members,
 /// all nodes would probe the first known members last.
-Duration View::draw_turn(std::uint64_t short_id) const {
-  const std::uint64_t lot = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;
-  const auto share = static_cast<Duration::rep>(lot >> 54U);  // of 1024
-  return kProbeInterval * share / 16;
+Duration View::probe_order_offset(std::uint64_t short_id) const {
+  const std::uint64_t hash = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;
+  const auto fraction = static_cast<Duration::rep>(hash >> 54U);  // of 1024
+  return kProbeInterval * fraction / 16;
 }
 
 /// Whether a newcomer may have its address. Of two processes at one address only one can be there,
 /// and a claim may be old or a lie: a live member is asked before it loses its address. Hearsay of
 /// an earlier start than the member's is old for sure.
-View::Outcome View::settle_address(const Claim& claim, const Context& context) {
-  const Profile& newcomer = *claim.profile;
+View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyContext& context) {
+  const Profile& newcomer = *update.profile;
   if (newcomer.gossip == table_.self().profile.gossip) {
-    burials_.add({.short_id = claim.subject,
+    tombstones_.add({.short_id = update.subject,
                   .state = MemberState::kDead,
-                  .incarnation = claim.incarnation,
+                  .incarnation = update.incarnation,
                   .gossip = newcomer.gossip,
                   .since = context.now,
-                  .address_disputed = true});
+                  .had_address_conflict = true});
     schedule_reap(context.now + config_.reap_after);
-    rumors_.put({.state = MemberState::kDead,
-                 .subject = claim.subject,
-                 .incarnation = claim.incarnation,
+    rumors_.enqueue({.state = MemberState::kDead,
+                 .subject = update.subject,
+                 .incarnation = update.incarnation,
                  .declared_by = table_.self().short_id()});
-    return Outcome::kIgnored;
+    return ApplyResult::kIgnored;
   }
-  const Member* holder = table_.live_at(newcomer.gossip);
-  if (holder == nullptr) return Outcome::kBelieved;
-  const bool is_old = !context.first_hand && !started_before(holder->profile, newcomer);
-  return is_old ? Outcome::kIgnored : Outcome::kAddressHeld;
+  const Member* holder = table_.find_live_at(newcomer.gossip);
+  if (holder == nullptr) return ApplyResult::kApplied;
+  const bool is_stale = !context.is_first_hand && !started_before(holder->profile, newcomer);
+  return is_stale ? ApplyResult::kIgnored : ApplyResult::kAddressInUse;
 }
 
 /// One live member a name: an older one keeps it unless it is suspect. False if the newcomer must
 /// wait for its end; it finds out about the older one by itself and challenges it.
-bool View::settle_name(const Profile& newcomer, const Context& context, Outbox& out) {
+bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& context, Outbox& out) {
   for (const Member& member : table_.all()) {
     if (!member.is_live() || member.profile.name != newcomer.name ||
         !started_before(member.profile, newcomer)) {

@@ -8,34 +8,34 @@
 
 namespace hogwild::membership {
 
-Claim View::claim_about(const Member& member) const {
-  if (member.state == MemberState::kAlive) return introduction(member);
-  Claim claim{.state = member.state,
+MemberUpdate View::make_update(const Member& member) const {
+  if (member.state == MemberState::kAlive) return make_alive_update(member);
+  MemberUpdate update{.state = member.state,
               .subject = member.short_id(),
               .incarnation = member.incarnation,
               .accusations = member.suspected_by};
-  if (member.state == MemberState::kDead) claim.declared_by = table_.self().short_id();
-  return claim;
+  if (member.state == MemberState::kDead) update.declared_by = table_.self().short_id();
+  return update;
 }
 
-Claim View::introduction(const Member& member) {
+MemberUpdate View::make_alive_update(const Member& member) {
   return {.state = MemberState::kAlive,
           .subject = member.short_id(),
           .incarnation = member.incarnation,
           .profile = member.profile};
 }
 
-std::vector<Claim> View::full_claims(std::uint64_t short_id) const {
+std::vector<MemberUpdate> View::make_full_updates(std::uint64_t short_id) const {
   const Member* member = table_.find(short_id);
   if (member == nullptr) return {};
-  std::vector<Claim> claims;
-  if (member->is_live()) claims.push_back(introduction(*member));
-  if (member->state != MemberState::kAlive) claims.push_back(claim_about(*member));
-  return claims;
+  std::vector<MemberUpdate> updates;
+  if (member->is_live()) updates.push_back(make_alive_update(*member));
+  if (member->state != MemberState::kAlive) updates.push_back(make_update(*member));
+  return updates;
 }
 
-std::vector<Summary> View::summaries() const {
-  std::vector<Summary> summaries;
+std::vector<MemberSummary> View::summaries() const {
+  std::vector<MemberSummary> summaries;
   summaries.reserve(table_.size());
   for (const Member& member : table_.all()) {
     summaries.push_back({member.short_id(), member.incarnation, member.state});
@@ -43,37 +43,37 @@ std::vector<Summary> View::summaries() const {
   return summaries;
 }
 
-View::Difference View::reconcile(const std::vector<Summary>& theirs, std::uint64_t from,
+View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from,
                                  Instant now, Outbox& out) {
-  Difference difference;
-  std::unordered_set<std::uint64_t> known_to_them;
-  const auto teach = [&](std::vector<Claim> claims) {
-    std::ranges::move(claims, std::back_inserter(difference.claims));
+  ViewDiff difference;
+  std::unordered_set<std::uint64_t> remote_ids;
+  const auto add_updates = [&](std::vector<MemberUpdate> updates) {
+    std::ranges::move(updates, std::back_inserter(difference.updates));
   };
-  for (const Summary& summary : theirs) {
-    if (!known_to_them.insert(summary.short_id).second) continue;
-    const bool is_over = summary.state == MemberState::kDead || summary.state == MemberState::kLeft;
+  for (const MemberSummary& summary : remote) {
+    if (!remote_ids.insert(summary.short_id).second) continue;
+    const bool is_gone = summary.state == MemberState::kDead || summary.state == MemberState::kLeft;
     const Member* member = table_.find(summary.short_id);
-    const bool needs_no_profile = is_over || (member != nullptr && member->is_self);
-    const bool may_say =
-        summary.state == MemberState::kLeft || may_accuse(from, summary.short_id, now);
-    if (needs_no_profile && may_say) learn_end(summary, now, out);
-    const std::uint64_t claimed = strength(summary.state, summary.incarnation);
+    const bool needs_no_profile = is_gone || (member != nullptr && member->is_self);
+    const bool is_trusted =
+        summary.state == MemberState::kLeft || can_accuse(from, summary.short_id, now);
+    if (needs_no_profile && is_trusted) apply_summary(summary, now, out);
+    const std::uint64_t remote_precedence = precedence(summary.state, summary.incarnation);
     if (member != nullptr) {
-      if (strength(*member) > claimed) teach(full_claims(summary.short_id));
-      if (strength(*member) < claimed && !member->is_self) {
+      if (precedence(*member) > remote_precedence) add_updates(make_full_updates(summary.short_id));
+      if (precedence(*member) < remote_precedence && !member->is_self) {
         difference.wanted.push_back(summary.short_id);
       }
-    } else if (const Burial* burial = burials_.find(summary.short_id);
-               burial != nullptr && strength(burial->state, burial->incarnation) >= claimed) {
-      if (!is_over) teach({claim_about(*burial)});
-    } else if (!is_over) {
+    } else if (const Tombstone* tombstone = tombstones_.find(summary.short_id);
+               tombstone != nullptr && precedence(tombstone->state, tombstone->incarnation) >= remote_precedence) {
+      if (!is_gone) add_updates({make_update(*tombstone)});
+    } else if (!is_gone) {
       difference.wanted.push_back(summary.short_id);
     }
   }
   for (const Member& member : table_.all()) {
-    if (member.is_live() && !known_to_them.contains(member.short_id())) {
-      teach(full_claims(member.short_id()));
+    if (member.is_live() && !remote_ids.contains(member.short_id())) {
+      add_updates(make_full_updates(member.short_id()));
     }
   }
   return difference;
@@ -81,19 +81,19 @@ View::Difference View::reconcile(const std::vector<Summary>& theirs, std::uint64
 
 /// A summary that needs no profile to be believed: an end, or doubt about this node itself, whose
 /// accusers do not matter here.
-void View::learn_end(const Summary& summary, Instant now, Outbox& out) {
+void View::apply_summary(const MemberSummary& summary, Instant now, Outbox& out) {
   if (summary.state == MemberState::kAlive) return;
-  Claim claim{
+  MemberUpdate update{
       .state = summary.state, .subject = summary.short_id, .incarnation = summary.incarnation};
-  if (summary.state == MemberState::kSuspect) claim.accusations.push_back({});
-  apply(claim, {.now = now}, out);
+  if (summary.state == MemberState::kSuspect) update.accusations.push_back({});
+  apply(update, {.now = now}, out);
 }
 
-Claim View::claim_about(const Burial& burial) const {
-  return {.state = burial.state,
-          .subject = burial.short_id,
-          .incarnation = burial.incarnation,
-          .declared_by = burial.state == MemberState::kDead ? table_.self().short_id() : 0};
+MemberUpdate View::make_update(const Tombstone& tombstone) const {
+  return {.state = tombstone.state,
+          .subject = tombstone.short_id,
+          .incarnation = tombstone.incarnation,
+          .declared_by = tombstone.state == MemberState::kDead ? table_.self().short_id() : 0};
 }
 
 }  // namespace hogwild::membership

@@ -27,22 +27,22 @@ void put(std::vector<std::byte>& bytes, auto... fields) {
 
 /// Takes fields off a message. It remembers the first error, and reads zeros from then on. So a
 /// decoder reads all fields and checks once.
-class Reader {
+class WireReader {
  public:
-  explicit Reader(std::span<const std::byte> bytes) : bytes_(bytes) {}
+  explicit WireReader(std::span<const std::byte> bytes) : bytes_(bytes) {}
 
-  void require(bool holds, DecodeError error) {
-    if (holds || error_) return;
+  void require(bool condition, DecodeError error) {
+    if (condition || error_) return;
     error_ = error;
     bytes_ = {};
   }
-  void fill(std::span<std::byte> field) {
+  void read_bytes(std::span<std::byte> field) {
     require(field.size() <= bytes_.size(), DecodeError::kTruncated);
     if (error_) return;
     std::ranges::copy(bytes_.first(field.size()), field.begin());
     bytes_ = bytes_.subspan(field.size());
   }
-  void get(auto&... fields) { (fill(std::as_writable_bytes(std::span(&fields, 1))), ...); }
+  void get(auto&... fields) { (read_bytes(std::as_writable_bytes(std::span(&fields, 1))), ...); }
   template <typename Field>
   Field next() {
     Field field{};
@@ -50,7 +50,7 @@ class Reader {
     return field;
   }
   /// Reads a count of items that must all be there.
-  std::size_t count(std::size_t item_bytes) {
+  std::size_t read_count(std::size_t item_bytes) {
     const auto items = next<std::uint32_t>();
     require(items <= bytes_.size() / item_bytes, DecodeError::kTruncated);
     return error_ ? 0 : items;
@@ -67,12 +67,12 @@ class Reader {
   std::optional<DecodeError> error_;
 };
 
-Endpoint read_endpoint(Reader& reader) {
+Endpoint read_endpoint(WireReader& reader) {
   const auto family = reader.next<std::uint8_t>();
   const bool is_v4 = family == kFamilyV4;
   reader.require(is_v4 || family == kFamilyV6, DecodeError::kBadValue);
   Endpoint endpoint = Endpoint::v4({}, 0);
-  reader.fill(std::as_writable_bytes(std::span(endpoint.address).last(is_v4 ? 4 : 16)));
+  reader.read_bytes(std::as_writable_bytes(std::span(endpoint.address).last(is_v4 ? 4 : 16)));
   reader.get(endpoint.port);
   // A v4-mapped address has one spelling on the wire, so that equal endpoints have equal bytes.
   reader.require(endpoint.is_v4() == is_v4 && !endpoint.is_unspecified(), DecodeError::kBadValue);
@@ -80,18 +80,18 @@ Endpoint read_endpoint(Reader& reader) {
 }
 
 /// Reads what follows the incarnation of an alive claim.
-void read_profile(Reader& reader, Profile& profile) {
+void read_profile(WireReader& reader, Profile& profile) {
   reader.get(profile.start_time_unix_ms);
   profile.gossip = read_endpoint(reader);
   profile.name.resize(reader.next<std::uint8_t>());
-  reader.fill(std::as_writable_bytes(std::span(profile.name)));
+  reader.read_bytes(std::as_writable_bytes(std::span(profile.name)));
   profile.meta.resize(reader.next<std::uint8_t>());
   reader.require(profile.meta.size() <= kMaxMetaBytes, DecodeError::kBadCount);
-  reader.fill(profile.meta);
+  reader.read_bytes(profile.meta);
   reader.require(is_valid_name(profile.name), DecodeError::kBadName);
 }
 
-void read_accusations(Reader& reader, std::vector<Accusation>& accusations) {
+void read_accusations(WireReader& reader, std::vector<Accusation>& accusations) {
   const auto count = reader.next<std::uint8_t>();
   reader.require(count > 0 && count <= kMaxAccusations, DecodeError::kBadCount);
   while (accusations.size() < std::min<std::size_t>(count, kMaxAccusations)) {
@@ -104,31 +104,31 @@ void read_accusations(Reader& reader, std::vector<Accusation>& accusations) {
 }
 
 /// Reads claims to the end of the message. There must be none unless `are_allowed`.
-std::vector<Claim> read_claims(Reader& reader, bool are_allowed) {
+std::vector<MemberUpdate> read_updates(WireReader& reader, bool are_allowed) {
   reader.require(are_allowed || reader.empty(), DecodeError::kTrailing);
-  std::vector<Claim> claims;
+  std::vector<MemberUpdate> updates;
   while (!reader.empty()) {
-    Claim& claim = claims.emplace_back();
-    reader.get(claim.state);
-    reader.require(claim.state <= MemberState::kLeft, DecodeError::kUnknownType);
-    reader.get(claim.subject);
-    if (claim.state == MemberState::kAlive)
-      claim.profile.emplace().id = {claim.subject, reader.next<std::uint64_t>()};
-    reader.get(claim.incarnation);
-    if (claim.profile) read_profile(reader, *claim.profile);
-    if (claim.state == MemberState::kSuspect) read_accusations(reader, claim.accusations);
-    if (claim.state == MemberState::kDead) reader.get(claim.declared_by);
-    reader.require(claim.subject != 0 && claim.incarnation <= kMaxIncarnation,
+    MemberUpdate& update = updates.emplace_back();
+    reader.get(update.state);
+    reader.require(update.state <= MemberState::kLeft, DecodeError::kUnknownType);
+    reader.get(update.subject);
+    if (update.state == MemberState::kAlive)
+      update.profile.emplace().id = {update.subject, reader.next<std::uint64_t>()};
+    reader.get(update.incarnation);
+    if (update.profile) read_profile(reader, *update.profile);
+    if (update.state == MemberState::kSuspect) read_accusations(reader, update.accusations);
+    if (update.state == MemberState::kDead) reader.get(update.declared_by);
+    reader.require(update.subject != 0 && update.incarnation <= kMaxIncarnation,
                    DecodeError::kBadValue);
   }
-  return claims;
+  return updates;
 }
 
 bool has_digest(PacketType type) { return type == PacketType::kPing || type == PacketType::kAck; }
 
 }  // namespace
 
-bool has_claims(PacketType type) {
+bool carries_updates(PacketType type) {
   return has_digest(type) || type == PacketType::kGossip || type == PacketType::kLeave;
 }
 
@@ -138,12 +138,12 @@ std::string_view to_string(DecodeError error) {
   return kNames[static_cast<std::size_t>(error)];
 }
 
-void append(std::vector<std::byte>& bytes, const Claim& claim) {
-  assert(claim.profile.has_value() == (claim.state == MemberState::kAlive));
-  assert(claim.accusations.empty() == (claim.state != MemberState::kSuspect));
-  if (const auto& profile = claim.profile) {
+void append(std::vector<std::byte>& bytes, const MemberUpdate& update) {
+  assert(update.profile.has_value() == (update.state == MemberState::kAlive));
+  assert(update.accusations.empty() == (update.state != MemberState::kSuspect));
+  if (const auto& profile = update.profile) {
     const bool is_v4 = profile->gossip.is_v4();
-    put(bytes, claim.state, profile->id.low, profile->id.high, claim.incarnation,
+    put(bytes, update.state, profile->id.low, profile->id.high, update.incarnation,
         profile->start_time_unix_ms, is_v4 ? kFamilyV4 : kFamilyV6);
     put_all(bytes, std::span(profile->gossip.address).last(is_v4 ? 4 : 16));
     put(bytes, profile->gossip.port, static_cast<std::uint8_t>(profile->name.size()));
@@ -151,11 +151,11 @@ void append(std::vector<std::byte>& bytes, const Claim& claim) {
     put(bytes, static_cast<std::uint8_t>(profile->meta.size()));
     return put_all(bytes, profile->meta);
   }
-  put(bytes, claim.state, claim.subject, claim.incarnation);
-  if (claim.state == MemberState::kDead) put(bytes, claim.declared_by);
-  if (claim.state != MemberState::kSuspect) return;
-  put(bytes, static_cast<std::uint8_t>(claim.accusations.size()));
-  for (const Accusation& one : claim.accusations) put(bytes, one.accuser, one.refused);
+  put(bytes, update.state, update.subject, update.incarnation);
+  if (update.state == MemberState::kDead) put(bytes, update.declared_by);
+  if (update.state != MemberState::kSuspect) return;
+  put(bytes, static_cast<std::uint8_t>(update.accusations.size()));
+  for (const Accusation& accusation : update.accusations) put(bytes, accusation.accuser, accusation.refused);
 }
 
 std::vector<std::byte> encode(const Packet& packet) {
@@ -164,12 +164,12 @@ std::vector<std::byte> encode(const Packet& packet) {
   if (packet.type != PacketType::kGossip) put(bytes, packet.sequence);
   if (has_digest(packet.type)) put(bytes, packet.digest);
   if (packet.type == PacketType::kPingRequest) put(bytes, packet.target);
-  for (const Claim& claim : packet.claims) append(bytes, claim);
+  for (const MemberUpdate& update : packet.updates) append(bytes, update);
   return bytes;
 }
 
 std::expected<Packet, DecodeError> decode_packet(std::span<const std::byte> bytes) {
-  Reader reader(bytes);
+  WireReader reader(bytes);
   reader.require(bytes.size() <= kMaxPacketBytes, DecodeError::kTooLong);
   Packet packet{.type = reader.next<PacketType>()};
   reader.require(packet.type >= PacketType::kPing && packet.type <= PacketType::kLeaveAck,
@@ -177,47 +177,47 @@ std::expected<Packet, DecodeError> decode_packet(std::span<const std::byte> byte
   if (packet.type != PacketType::kGossip) reader.get(packet.sequence);
   if (has_digest(packet.type)) reader.get(packet.digest);
   if (packet.type == PacketType::kPingRequest) reader.get(packet.target);
-  packet.claims = read_claims(reader, has_claims(packet.type));
+  packet.updates = read_updates(reader, carries_updates(packet.type));
   return reader.result(std::move(packet));
 }
 
-std::vector<std::byte> encode(const StreamMessage& message) {
+std::vector<std::byte> encode(const TcpMessage& message) {
   std::vector<std::byte> bytes;
-  if (message.type == StreamType::kSyncRequest) {
+  if (message.type == TcpMessageType::kPushPullRequest) {
     put(bytes, message.type, message.digest, static_cast<std::uint32_t>(message.summaries.size()));
-    for (const Summary& one : message.summaries)
-      put(bytes, one.short_id, one.incarnation, one.state);
+    for (const MemberSummary& summary : message.summaries)
+      put(bytes, summary.short_id, summary.incarnation, summary.state);
   } else {
     put(bytes, message.type, message.member);
   }
-  if (message.type == StreamType::kSyncReply) {
+  if (message.type == TcpMessageType::kPushPullResponse) {
     put(bytes, static_cast<std::uint32_t>(message.wanted.size()));
     put_all(bytes, message.wanted);
   }
-  for (const Claim& claim : message.claims) append(bytes, claim);
+  for (const MemberUpdate& update : message.updates) append(bytes, update);
   return bytes;
 }
 
-std::expected<StreamMessage, DecodeError> decode_stream(std::span<const std::byte> bytes,
+std::expected<TcpMessage, DecodeError> decode_tcp_message(std::span<const std::byte> bytes,
                                                         std::size_t max_bytes) {
-  Reader reader(bytes);
+  WireReader reader(bytes);
   reader.require(bytes.size() <= max_bytes, DecodeError::kTooLong);
-  StreamMessage message{.type = reader.next<StreamType>()};
-  const StreamType type = message.type;
-  reader.require(type >= StreamType::kSyncRequest && type <= StreamType::kProbeReply,
+  TcpMessage message{.type = reader.next<TcpMessageType>()};
+  const TcpMessageType type = message.type;
+  reader.require(type >= TcpMessageType::kPushPullRequest && type <= TcpMessageType::kProbeResponse,
                  DecodeError::kUnknownType);
-  reader.get(type == StreamType::kSyncRequest ? message.digest : message.member);
-  if (type == StreamType::kSyncRequest) message.summaries.resize(reader.count(kSummaryBytes));
-  for (Summary& one : message.summaries) {
-    reader.get(one.short_id, one.incarnation, one.state);
+  reader.get(type == TcpMessageType::kPushPullRequest ? message.digest : message.member);
+  if (type == TcpMessageType::kPushPullRequest) message.summaries.resize(reader.read_count(kSummaryBytes));
+  for (MemberSummary& summary : message.summaries) {
+    reader.get(summary.short_id, summary.incarnation, summary.state);
     reader.require(
-        one.short_id != 0 && one.incarnation <= kMaxIncarnation && one.state <= MemberState::kLeft,
+        summary.short_id != 0 && summary.incarnation <= kMaxIncarnation && summary.state <= MemberState::kLeft,
         DecodeError::kBadValue);
   }
-  if (type == StreamType::kSyncReply) message.wanted.resize(reader.count(sizeof(std::uint64_t)));
+  if (type == TcpMessageType::kPushPullResponse) message.wanted.resize(reader.read_count(sizeof(std::uint64_t)));
   for (std::uint64_t& id : message.wanted) reader.get(id);
-  message.claims =
-      read_claims(reader, type == StreamType::kSyncRequest || type == StreamType::kSyncReply);
+  message.updates =
+      read_updates(reader, type == TcpMessageType::kPushPullRequest || type == TcpMessageType::kPushPullResponse);
   return reader.result(std::move(message));
 }
 

@@ -62,36 +62,36 @@ struct Packet {
   std::uint32_t sequence = 0;
   std::uint64_t digest = 0;
   std::uint64_t target = 0;
-  std::vector<Claim> claims{};
+  std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const Packet&, const Packet&) = default;
 };
 
 /// What a view holds about one member, without its profile.
-struct Summary {
+struct MemberSummary {
   std::uint64_t short_id = 0;
   std::uint32_t incarnation = 0;
   MemberState state = MemberState::kAlive;
 
-  friend bool operator==(const Summary&, const Summary&) = default;
+  friend bool operator==(const MemberSummary&, const MemberSummary&) = default;
 };
 
-enum class StreamType : std::uint8_t {
-  kSyncRequest = 1,
-  kSyncReply = 2,
+enum class TcpMessageType : std::uint8_t {
+  kPushPullRequest = 1,
+  kPushPullResponse = 2,
   kProbe = 3,
-  kProbeReply = 4
+  kProbeResponse = 4
 };
 
-struct StreamMessage {
-  StreamType type = StreamType::kProbe;
+struct TcpMessage {
+  TcpMessageType type = TcpMessageType::kProbe;
   std::uint64_t member = 0;             // probe: target; probe reply and sync reply: sender
   std::uint64_t digest = 0;             // sync request
-  std::vector<Summary> summaries{};     // sync request
+  std::vector<MemberSummary> summaries{};     // sync request
   std::vector<std::uint64_t> wanted{};  // sync reply
-  std::vector<Claim> claims{};          // sync request and reply
+  std::vector<MemberUpdate> updates{};          // sync request and reply
 
-  friend bool operator==(const StreamMessage&, const StreamMessage&) = default;
+  friend bool operator==(const TcpMessage&, const TcpMessage&) = default;
 };
 
 /// Why bytes were refused. The message is dropped whole; no state changes.
@@ -108,15 +108,15 @@ inline constexpr std::size_t kDecodeErrorCount = 7;
 
 [[nodiscard]] std::string_view to_string(DecodeError error);
 
-[[nodiscard]] bool has_claims(PacketType type);
+[[nodiscard]] bool carries_updates(PacketType type);
 /// Appends one claim. REQUIRES: the invariant of Claim.
-void append(std::vector<std::byte>& bytes, const Claim& claim);
+void append(std::vector<std::byte>& bytes, const MemberUpdate& update);
 
 [[nodiscard]] std::vector<std::byte> encode(const Packet& packet);
-[[nodiscard]] std::vector<std::byte> encode(const StreamMessage& message);
+[[nodiscard]] std::vector<std::byte> encode(const TcpMessage& message);
 [[nodiscard]] std::expected<Packet, DecodeError> decode_packet(std::span<const std::byte> bytes);
 /// Refuses more than `max_bytes`.
-[[nodiscard]] std::expected<StreamMessage, DecodeError> decode_stream(
+[[nodiscard]] std::expected<TcpMessage, DecodeError> decode_tcp_message(
     std::span<const std::byte> bytes, std::size_t max_bytes);
 
 }  // namespace hogwild::membership

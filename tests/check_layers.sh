@@ -47,10 +47,10 @@ forbid 'only daemon/ and http/ may name sockets' '<sys/socket\.h>|<netinet/|<arp
 forbid 'membership/ is standard C++ alone' '#include <(boost|fmt|eigen3|Eigen|zlib)' membership
 forbid 'what cannot be printed must not end the work: say() instead' 'fmt::print' daemon/[!p]*
 forbid 'cores do not sleep or lock' 'sleep_for|sleep_until|std::mutex|\.detach\(\)' membership sgd/learn sgd/replica
-forbid 'JSON is written by http::json_text(), which mends text that is not UTF-8' 'json::serialize' daemon
+forbid 'JSON is written by http::format_json_value(), which replaces invalid UTF-8' 'json::serialize' daemon
 # One name, one meaning. The listed types mean the same in each place.
 if found=$(lines_of daemon http membership sgd | sed -nE 's/^[^ ]* *(struct|class|enum class) ([A-Z][A-Za-z]*)( final)? [{:].*/\2/p' |
-  sort | uniq -d | grep -vxE 'Free|MemberCounts|MemberState|OpenStream|Seed|Segment|Step|StepType'); then
+  sort | uniq -d | grep -vxE 'Free|MemberCounts|MemberState|Seed|Segment|Step|StepType'); then
   printf 'several types have the name:\n%s\n' "$found"
   broken=1
 fi

@@ -17,7 +17,7 @@ int run_node(Options options);
 int run_keygen(const Options& options);
 
 /// run_watch() for nodes that this process has started with `options`.
-int watch_own_nodes(Options options, std::vector<HostPort> nodes);
+int watch_local_nodes(Options options, std::vector<HostPort> nodes);
 
 /// Follows the error of a client that finds no node.
 inline constexpr const char* kNoNodeHint =
@@ -27,6 +27,6 @@ inline constexpr const char* kNoNodeHint =
 /// The HTTP endpoint that a command without an address asks. Of the nodes at the usual ports of
 /// this machine it is the first whose run is under way, else one that waits for a run, else one of
 /// the newest run. If no node answers, it is the usual address.
-[[nodiscard]] HostPort find_node();
+[[nodiscard]] HostPort find_local_node();
 
 }  // namespace hogwild::daemon

@@ -26,19 +26,19 @@ namespace hogwild::daemon {
 namespace {
 
 /// Writes the weights of rows beside their text, where the reader looks for them, and commits both.
-sgd::Written commit_with_weights(OutputFile& text, const sgd::Dataset& dataset) {
-  const std::string path = text.path().string() + std::string(sgd::kWeightEnding);
+sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& dataset) {
+  const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
   if (text.path() == "-") {
     if (!dataset.weight.empty()) {
-      say(stderr, "the rows' weights are not written; name a file to have them beside it\n");
+      print_to(stderr, "the rows' weights are not written; name a file to have them beside it\n");
     }
     return text.commit();
   }
   if (dataset.weight.empty()) {  // those of the file that is replaced would count for these rows
     const auto committed = text.commit();
-    if (!committed || !sgd::has_weights(text.path()) || ::unlink(path.c_str()) == 0)
+    if (!committed || !sgd::has_weight_file(text.path()) || ::unlink(path.c_str()) == 0)
       return committed;
-    return file_failure(path, "cannot remove the weights of the old rows");
+    return file_error(path, "cannot remove the weights of the old rows");
   }
   const auto weights = OutputFile::open(path);
   if (!weights) return std::unexpected(weights.error());
@@ -58,13 +58,13 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
       ++unlabelled;
     }
   }
-  for (const auto& further : dataset.further_label) ++labels[further.label];
+  for (const auto& extra : dataset.extra_labels) ++labels[extra.label];
   std::uint64_t empty = 0;
-  std::uint64_t most = 0;
+  std::uint64_t max_row_nonzeros = 0;
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
     const std::uint64_t size = dataset.rows.starts()[row + 1] - dataset.rows.starts()[row];
     empty += size == 0 ? 1U : 0U;
-    most = std::max(most, size);
+    max_row_nonzeros = std::max(max_row_nonzeros, size);
   }
   const auto rows = dataset.row_count();
   const std::uint64_t nonzeros = dataset.rows.starts().back();
@@ -76,10 +76,10 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
       {"labels", labels.size()},
       {"positive", labels.size() == 2 ? boost::json::value(labels.rbegin()->second) : nullptr},
       {"nonzeros_per_row", static_cast<double>(nonzeros) / static_cast<double>(rows)},
-      {"nonzeros_max", most},
+      {"nonzeros_max", max_row_nonzeros},
       {"empty_rows", empty},
       {"unlabelled_rows", unlabelled},
-      {"multilabel_rows_further_labels", dataset.further_label.size()},
+      {"multilabel_rows_further_labels", dataset.extra_labels.size()},
       {"bytes", 8 * (rows + 1 + nonzeros)},
       {"fingerprint", fmt::format("{:016x}", dataset.fingerprint)},
   };
@@ -87,73 +87,73 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
     boost::json::object counts;
     for (const auto& [label, count] : labels) {
       if (counts.size() == 1000) break;
-      counts[sgd::label_text(label)] = count;
+      counts[sgd::format_label(label)] = count;
     }
     info["label_counts"] = std::move(counts);
-    say(stdout, "{}\n", http::json_text(info));
+    print_to(stdout, "{}\n", http::format_json_value(info));
     return kDone;
   }
   for (const auto& [key, value] : info) {
-    say(stdout, "{} {}\n", std::string_view(key),
+    print_to(stdout, "{} {}\n", std::string_view(key),
         value.is_string() ? std::string(value.get_string())
         : value.is_null() ? "-"
-                          : http::json_text(value));
+                          : http::format_json_value(value));
   }
   return kDone;
 }
 
 /// Prints the number of each class, if labels were names.
 void print_classes(const sgd::Recipe& recipe) {
-  constexpr std::size_t kMostPrinted = 20;
-  const std::size_t count = std::min(recipe.classes.size(), kMostPrinted);
+  constexpr std::size_t kMaxPrintedClasses = 20;
+  const std::size_t count = std::min(recipe.classes.size(), kMaxPrintedClasses);
   for (std::size_t i = 0; i < count; ++i) {
-    say(stderr, "class {} is {}\n", i + 1, recipe.classes[i]);
+    print_to(stderr, "class {} is {}\n", i + 1, recipe.classes[i]);
   }
   if (count < recipe.classes.size()) {
-    say(stderr, "and {} more, which the recipe names\n", recipe.classes.size() - count);
+    print_to(stderr, "and {} more, which the recipe names\n", recipe.classes.size() - count);
   }
 }
 
 /// Prints the decisions about raw data, and writes the recipe if `fit` is not null. Commit it
 /// after the rows, so that a failure leaves the old pair.
-std::expected<void, std::string> finish_recipe(const sgd::RawReading& raw, OutputFile* fit) {
-  for (const std::string& note : raw.notes) say(stderr, "{}\n", note);
-  if (raw.recipe && sgd::are_hardly_classes(raw.recipe->classes.size(), raw.recipe->texts)) {
-    say(stderr,
+std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, OutputFile* fit) {
+  for (const std::string& note : raw.notes) print_to(stderr, "{}\n", note);
+  if (raw.recipe && sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
+    print_to(stderr,
         "most rows have a class of their own; expected plain numbers, such as 1234.50, if they are "
         "to be predicted\n");
   }
   if (fit == nullptr) return {};
-  if (auto written = fit->write(sgd::to_text(*raw.recipe)); !written) return written;
+  if (auto written = fit->write(sgd::format_recipe(*raw.recipe)); !written) return written;
   print_classes(*raw.recipe);
   return {};
 }
 
 /// Lays rows out for training where they are written: a cache may be larger than the memory.
-int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawReading& raw,
+int write_cache(const sgd::DataSource& source, const Options& options, sgd::RecipeContext& raw,
                 OutputFile* fit, OutputFile& output) {
   std::expected<sgd::TrainingSet, sgd::DataError> set;
   const auto file =
       source.kind == sgd::DataSource::Kind::kCache ? std::nullopt : output.descriptor();
-  auto room = room_for_rows(source, std::filesystem::absolute(options.output).parent_path());
-  if (!room) return complain("data convert", room.error(), kFailed);
+  auto spill = make_spill_policy(source, std::filesystem::absolute(options.output).parent_path());
+  if (!spill) return report_error("data convert", spill.error(), kFailed);
   {
     LoadDisplay display;
     // Training with either kind of loss takes labels that can be both.
     set = sgd::load_training(
         source, options.learn.threads,
-        {.progress = display.progress(), .raw = &raw, .room = *room, .kind = {}, .file = file});
+        {.progress = display.progress(), .recipe_context = &raw, .spill = *spill, .kind = {}, .file = file});
   }
-  if (!set) return complain("data convert", set.error().message(), kBadData);
+  if (!set) return report_error("data convert", set.error().message(), kBadData);
   if (!set->scale.is_exact) {
-    return complain("data convert",
+    return report_error("data convert",
                     source.text +
                         ": its values differ so much in size that a cache, which holds "
                         "them scaled, cannot hold the smallest; use the text",
                     kBadData);
   }
-  auto written = finish_recipe(raw, fit);
-  if (!written) return complain("data", written.error(), kFailed);
+  auto written = write_recipe(raw, fit);
+  if (!written) return report_error("data", written.error(), kFailed);
   if (file) {
     sgd::complete_cache(*set, options.learn.threads, *file);
   } else {
@@ -162,48 +162,48 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::RawR
   }
   if (written) written = output.commit();
   if (written && fit != nullptr) written = fit->commit();
-  return written ? kDone : complain("data convert", written.error(), kFailed);
+  return written ? kDone : report_error("data convert", written.error(), kFailed);
 }
 
 }  // namespace
 
 int run_data(const Options& options) {
-  sgd::RawReading raw{.options = options.learn.raw};
-  std::optional<sgd::RawForm> form = options.learn.from;
+  sgd::RecipeContext raw{.options = options.learn.raw};
+  std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());
-    if (!recipe) return complain("data", recipe.error().message(), kBadData);
-    form = form.value_or(recipe->form);
+    if (!recipe) return report_error("data", recipe.error().message(), kBadData);
+    format = format.value_or(recipe->format);
     raw.recipe = std::move(*recipe);
   }
-  const auto source = sgd::parse_data_source(options.data, form, sgd::DataPart::kTest);
-  if (!source) return complain("data", source.error(), kUsage);
-  const bool writes = options.command != kDataInfoCommand;
-  const auto output = OutputFile::open(writes ? options.output : std::filesystem::path(),
-                                       OutputFile::Form::kByName);
-  if (!output) return complain("data", output.error(), kFailed);
-  const auto fit = OutputFile::open_if_named(options.fit);
-  if (!fit) return complain("data", fit.error(), kFailed);
+  const auto source = sgd::parse_data_source(options.data, format, sgd::DataSplit::kTest);
+  if (!source) return report_error("data", source.error(), kUsage);
+  const bool has_output = options.command != kDataInfoCommand;
+  const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
+                                       OutputFile::CompressionMode::kByExtension);
+  if (!output) return report_error("data", output.error(), kFailed);
+  const auto fit = OutputFile::open_optional(options.fit);
+  if (!fit) return report_error("data", fit.error(), kFailed);
   if (options.output.extension() == ".hwd") {
     return write_cache(*source, options, raw, fit->get(), **output);
   }
-  auto room = writes ? room_for_rows(*source) : sgd::RowRoom{};
-  if (!room) return complain("data", room.error(), kFailed);
+  auto spill = has_output ? make_spill_policy(*source) : sgd::SpillPolicy{};
+  if (!spill) return report_error("data", spill.error(), kFailed);
   const auto dataset = [&] {
     LoadDisplay display;
     return sgd::load_data(*source, options.learn.threads,
-                          {display.progress(), &raw, *room, /*has_entries=*/writes});
+                          {display.progress(), &raw, *spill, /*has_entries=*/has_output});
   }();
-  if (!dataset) return complain("data", dataset.error().message(), kBadData);
-  if (const auto written = finish_recipe(raw, fit->get()); !written) {
-    return complain("data", written.error(), kFailed);
+  if (!dataset) return report_error("data", dataset.error().message(), kBadData);
+  if (const auto written = write_recipe(raw, fit->get()); !written) {
+    return report_error("data", written.error(), kFailed);
   }
-  if (!writes) return print_info(*dataset, options.format == OutputFormat::kJson);
+  if (!has_output) return print_info(*dataset, options.format == OutputFormat::kJson);
   auto written = sgd::write_svmlight(*dataset, options.learn.threads,
                                      [&](std::string_view text) { return (*output)->write(text); });
   if (written) written = commit_with_weights(**output, *dataset);
   if (written && *fit) written = (*fit)->commit();
-  return written ? kDone : complain("data", written.error(), kFailed);
+  return written ? kDone : report_error("data", written.error(), kFailed);
 }
 
 }  // namespace hogwild::daemon

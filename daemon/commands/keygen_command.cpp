@@ -16,12 +16,12 @@ namespace {
 void print_new_key() {
   struct stat out {};
   if (::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && (out.st_mode & 077U) != 0) {
-    say(stderr,
+    print_to(stderr,
         "hogwild keygen: other users could read the output file (mode {:04o}); use (umask 077; "
         "hogwild keygen > FILE)\n",
         static_cast<unsigned>(out.st_mode & 07777U));
   }
-  std::fputs(new_key_text().c_str(), stdout);
+  std::fputs(generate_key_file().c_str(), stdout);
 }
 
 }  // namespace
@@ -32,7 +32,7 @@ int run_keygen(const Options& options) {
       {options.promote_in, RotationStep::kPromote},
       {options.retire_in, RotationStep::kRetire}};
   if (std::ranges::count_if(steps, [](const auto& step) { return !step.first.empty(); }) > 1) {
-    return complain("keygen",
+    return report_error("keygen",
                     "expected one of --add-to, --promote-in and --retire-in: finish each step on "
                     "all nodes before the next",
                     kUsage);
@@ -40,8 +40,8 @@ int run_keygen(const Options& options) {
   for (const auto& [file, step] : steps) {
     if (file.empty()) continue;
     const auto changed = rotate_key_file(file, step);
-    if (!changed) return complain("keygen", changed.error(), kFailed);
-    say(stdout, "{}\n", *changed);
+    if (!changed) return report_error("keygen", changed.error(), kFailed);
+    print_to(stdout, "{}\n", *changed);
     return kDone;
   }
   print_new_key();

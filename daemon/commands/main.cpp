@@ -30,7 +30,7 @@ namespace {
 
 /// Reserves the numbers of closed standard streams. Otherwise the next file to be opened would get
 /// such a number, and messages would go into that file. Reading and writing still fail.
-void hold_standard_streams() {
+void reserve_standard_streams() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(stream, F_GETFD) >= 0) continue;
     static_cast<void>(::open("/dev/null", stream == STDIN_FILENO ? O_WRONLY : O_RDONLY));
@@ -39,8 +39,8 @@ void hold_standard_streams() {
 
 /// Handles SIGBUS. Caches are mapped, so reading behind the new end of a cache that became shorter
 /// raises it. (It interrupts only a memory access, so this handler may call any function.)
-void end_without_data(int signal, siginfo_t* about, void*) {
-  const auto address = reinterpret_cast<std::uintptr_t>(about->si_addr);
+void handle_sigbus(int signal, siginfo_t* info, void*) {
+  const auto address = reinterpret_cast<std::uintptr_t>(info->si_addr);
   std::ifstream maps("/proc/self/maps");
   for (std::string line; std::getline(maps, line);) {  // BEGIN-END … /PATH
     std::uintptr_t begin = 0;
@@ -48,7 +48,7 @@ void end_without_data(int signal, siginfo_t* about, void*) {
     const bool is_range = std::sscanf(line.c_str(), "%zx-%zx", &begin, &end) == 2;
     const auto path = line.find('/');
     if (!is_range || address < begin || address >= end || path == std::string::npos) continue;
-    say(stderr, "hogwild: {}: became shorter while it was in use, or its disk failed\n",
+    print_to(stderr, "hogwild: {}: became shorter while it was in use, or its disk failed\n",
         line.substr(path));
     ::_exit(kBadData);
   }
@@ -58,7 +58,7 @@ void end_without_data(int signal, siginfo_t* about, void*) {
 /// Turns broken pipes and file size limits into errors of a write. Sets handlers for the signals
 /// that end a process: without them the first process of a container would ignore these signals.
 /// `hogwild node` replaces the handlers.
-void settle_signals() {
+void install_signal_handlers() {
   static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
   static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
@@ -66,46 +66,46 @@ void settle_signals() {
     if (std::signal(signal, end) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
   }
   struct sigaction bus_error {};
-  bus_error.sa_sigaction = end_without_data;
+  bus_error.sa_sigaction = handle_sigbus;
   bus_error.sa_flags = SA_SIGINFO;
   ::sigaction(SIGBUS, &bus_error, nullptr);
 }
 
 /// Tries the files for HTTP and uploads, so that a mistake shows before a long run. Returns the
 /// error, or an empty text. A pipe can be read only once, so its content is not checked here.
-std::string http_files_complaint(const NodeOptions& options) {
+std::expected<void, std::string> validate_http_files(const NodeOptions& options) {
   std::error_code error;
   for (const auto& [flag, path] : {std::pair("--http-token-file", options.http_token_file),
                                    {"--http-cert", options.http_cert},
                                    {"--http-key", options.http_key},
                                    {"--ca-file", options.ca_file}}) {
     if (path.empty()) continue;
-    const std::string place = fmt::format("{} {}: ", flag, path.string());
-    if (::access(path.c_str(), R_OK) != 0) return place + std::strerror(errno);
-    if (is_directory(path, error)) return place + "a directory, expected a file";
+    const std::string prefix = fmt::format("{} {}: ", flag, path.string());
+    if (::access(path.c_str(), R_OK) != 0) return std::unexpected(prefix + std::strerror(errno));
+    if (is_directory(path, error)) return std::unexpected(prefix + "a directory, expected a file");
   }
   if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
-    return fmt::format("--http-token-file {}: expected a token in its first line",
-                       options.http_token_file.string());
+    return std::unexpected(fmt::format("--http-token-file {}: expected a token in its first line",
+                       options.http_token_file.string()));
   }
   if (is_regular_file(options.http_cert, error) && is_regular_file(options.http_key, error)) {
-    const auto tls = http::server_tls(options.http_cert, options.http_key);
-    if (!tls) return "--http-cert and --http-key: " + tls.error();
+    const auto tls = http::make_server_tls(options.http_cert, options.http_key);
+    if (!tls) return std::unexpected("--http-cert and --http-key: " + tls.error());
   }
   if (is_regular_file(options.ca_file, error)) {
-    if (const auto tls = http::client_tls(options.ca_file); !tls) {
-      return "--ca-file: " + tls.error();
+    if (const auto tls = http::make_client_tls(options.ca_file); !tls) {
+      return std::unexpected("--ca-file: " + tls.error());
     }
   }
   return {};
 }
 
 int run(const Options& options) {
-  if (const auto complaint = http_files_complaint(options); !complaint.empty()) {
-    return complain(words_of(options.command), complaint, kUsage);
+  if (const auto valid = validate_http_files(options); !valid) {
+    return report_error(command_name(options.command), valid.error(), kUsage);
   }
-  const auto with_memory_watch = [&](auto command) {
-    const auto watch = watch_memory();
+  const auto with_memory_watchdog = [&](auto command) {
+    const auto watchdog = start_memory_watchdog();
     return command(options);
   };
   switch (options.command) {
@@ -115,13 +115,13 @@ int run(const Options& options) {
     case kDemoCommand:
       return run_local(options);
     case kTrainCommand:
-      return with_memory_watch(run_train);
+      return with_memory_watchdog(run_train);
     case kPredictCommand:
-      return with_memory_watch(run_predict);
+      return with_memory_watchdog(run_predict);
     case kDataInfoCommand:
     case kDataConvertCommand:
     case kDataSynthCommand:
-      return with_memory_watch(run_data);
+      return with_memory_watchdog(run_data);
     case kStatusCommand:
     case kMembersCommand:
     case kStopCommand:
@@ -134,40 +134,40 @@ int run(const Options& options) {
     case kKeygenCommand:
       return run_keygen(options);
     case kPrintCommand:
-      say(stdout, "{}", options.text);
+      print_to(stdout, "{}", options.text);
   }
   return kDone;
 }
 
 /// Looks for `--log-format json` before all options are understood: errors of these are JSON, too.
-bool wants_json(const std::vector<std::string>& given) {
-  const auto named = std::ranges::find(given, "--log-format");
-  return std::ranges::find(given, "--log-format=json") != given.end() ||
-         (named != given.end() && named + 1 != given.end() && named[1] == "json") ||
-         http::variable("HOGWILD_LOG_FORMAT") == "json";
+bool has_json_log_format(const std::vector<std::string>& args) {
+  const auto flag = std::ranges::find(args, "--log-format");
+  return std::ranges::find(args, "--log-format=json") != args.end() ||
+         (flag != args.end() && flag + 1 != args.end() && flag[1] == "json") ||
+         http::get_env("HOGWILD_LOG_FORMAT") == "json";
 }
 
 int run_command_line(int count, char** arguments) {
-  const std::vector<std::string> given(arguments + 1, arguments + count);
-  prints_json_errors = wants_json(given);
+  const std::vector<std::string> args(arguments + 1, arguments + count);
+  use_json_errors = has_json_log_format(args);
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
-  const auto options = parse_options(given, environment, allowed_cpus());
+  const auto options = parse_options(args, environment, available_cpu_count());
   if (!options) {
-    const std::string& why = options.error();
-    if (prints_json_errors) return complain(given.empty() ? "" : given.front(), why, kUsage);
-    say(stderr, "{}", why);
+    const std::string& message = options.error();
+    if (use_json_errors) return report_error(args.empty() ? "" : args.front(), message, kUsage);
+    print_to(stderr, "{}", message);
     return kUsage;
   }
-  prints_json_errors = options->log.format == LogFormat::kJson;
+  use_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
   if (code == kDiverged) return kFailed;
   // These two print progress there; their results are files.
   const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;
   const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
   if (is_printed || !prints_result || code != kDone) return code;
-  if (errno == EPIPE) end_of_pipe();
-  say(stderr, "hogwild: cannot write to standard output\n");
+  if (errno == EPIPE) exit_on_broken_pipe();
+  print_to(stderr, "hogwild: cannot write to standard output\n");
   return kFailed;
 }
 
@@ -175,14 +175,14 @@ int run_command_line(int count, char** arguments) {
 }  // namespace hogwild::daemon
 
 int main(int count, char** arguments) {
-  hogwild::daemon::hold_standard_streams();
-  hogwild::daemon::settle_signals();
+  hogwild::daemon::reserve_standard_streams();
+  hogwild::daemon::install_signal_handlers();
   try {
     return hogwild::daemon::run_command_line(count, arguments);
   } catch (const std::bad_alloc&) {
     std::fputs("hogwild: out of memory\n", stderr);
   } catch (const std::exception& error) {
-    hogwild::daemon::say(stderr, "hogwild: {}\n", error.what());
+    hogwild::daemon::print_to(stderr, "hogwild: {}\n", error.what());
   }
   return hogwild::daemon::kFailed;
 }

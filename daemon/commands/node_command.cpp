@@ -31,7 +31,7 @@ namespace {
 
 /// Warns if other users can read a token or the key of a certificate. Users often make these files
 /// by hand, so the node accepts them anyway.
-void check_token_file(const std::filesystem::path& path, Logging& log) {
+void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
   struct stat status {};
   if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
   if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
@@ -40,7 +40,7 @@ void check_token_file(const std::filesystem::path& path, Logging& log) {
 }
 
 /// The checkpoint in --state, if there is one.
-std::expected<std::optional<sgd::Snapshot>, DataFailure> find_checkpoint(
+std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(
     const NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
@@ -65,11 +65,11 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> find_checkpoint(
 
 /// Shows people at a terminal how the run goes: `hogwild watch`, beside the node. Pipes and files
 /// get the lines of the log alone.
-class RunView {
+class TerminalView {
  public:
   /// Changes `options` so that the node reports its port, and logs only what the view does not
   /// show. REQUIRES: this process has one thread.
-  explicit RunView(Options& options) {
+  explicit TerminalView(Options& options) {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.given.contains("log-format")) return;
     if (!terminal_size(STDOUT_FILENO) || !terminal_size(STDERR_FILENO)) return;
@@ -77,8 +77,8 @@ class RunView {
     if (foreground > 0 && foreground != ::getpgrp()) {  // it must not draw over other commands
       options.log.is_watched = true;
       options.on_start = [](const NodeOptions& started) {
-        show_start(started);
-        say(stdout, "To follow the run: hogwild watch\n");
+        print_addresses(started);
+        print_to(stdout, "To follow the run: hogwild watch\n");
       };
       return;
     }
@@ -88,9 +88,9 @@ class RunView {
       ::close(port[1]);
       HostPort node{options.http.is_any_address() ? "127.0.0.1" : options.http.host};
       if (::read(port[0], &node.port, sizeof node.port) != sizeof node.port) return kFailed;
-      const int exit_code = watch_own_nodes(options, {node});
-      if (is_finished(exit_code) && options.on_finish == OnFinish::kServe) {
-        say(stdout, "Serving the result; Ctrl-C ends it\n");
+      const int exit_code = watch_local_nodes(options, {node});
+      if (has_run_result(exit_code) && options.on_finish == OnFinish::kServe) {
+        print_to(stdout, "Serving the result; Ctrl-C ends it\n");
       }
       return exit_code;
     });
@@ -99,45 +99,45 @@ class RunView {
     options.on_start = [this, pipe = port[1]](const NodeOptions& started) {
       name_ = started.name;
       directory_ = started.out;
-      show_start(started);
+      print_addresses(started);
       std::fflush(stdout);
       static_cast<void>(!::write(pipe, &started.http.port, sizeof started.http.port));
       ::close(pipe);
     };
   }
   /// Waits for the view to show the result. Without a result, names the files.
-  void end(int exit_code) const {
+  void finish(int exit_code) const {
     if (watcher_ <= 0) return;
     std::error_code error;
-    const bool has_result = last_write_time(directory_ / "model.bin", error) >= begun_at_;
-    for (int left = is_finished(exit_code) || has_result ? 200 : 0; left > 0; --left) {
+    const bool has_result = last_write_time(directory_ / "model.bin", error) >= started_at_;
+    for (int remaining = has_run_result(exit_code) || has_result ? 200 : 0; remaining > 0; --remaining) {
       if (::waitpid(watcher_, nullptr, WNOHANG) != 0) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     ::kill(watcher_, SIGTERM);
     ::waitpid(watcher_, nullptr, 0);
-    say(stdout, "\r\x1b[K");  // its live line
+    print_to(stdout, "\r\x1b[K");  // its live line
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
-    if (last_write_time(directory_ / "report.html", error) < begun_at_) return;  // it had no run
-    say(stdout, "{} left before the run was over; other nodes, if any, go on\n", name_);
-    say(stdout, "files      {}\n", directory_.string());
+    if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // it had no run
+    print_to(stdout, "{} left before the run was over; other nodes, if any, go on\n", name_);
+    print_to(stdout, "files      {}\n", directory_.string());
   }
 
  private:
-  static void show_start(const NodeOptions& started) {
-    say(stdout, "{}  {}   more nodes join with --join {}\n", started.name, started.http_url(),
+  static void print_addresses(const NodeOptions& started) {
+    print_to(stdout, "{}  {}   more nodes join with --join {}\n", started.name, started.http_url(),
         started.gossip.text());
     if (!started.join.empty() || started.given.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;
     }
-    say(stdout,
+    print_to(stdout,
         "Port {} is taken, perhaps by a node of an earlier run: --join localhost leads to that "
         "one\n",
         kDefaultGossipPort);
   }
 
-  std::filesystem::file_time_type begun_at_ = std::filesystem::file_time_type::clock::now();
+  std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
   pid_t watcher_ = 0;
   std::string name_;
   std::filesystem::path directory_;
@@ -147,37 +147,37 @@ class RunView {
 
 int run_node(Options options) {
   // SIGHUP makes a node open its log again. The signal waits until the node handles it.
-  sigset_t hang_up;
-  ::sigemptyset(&hang_up);
-  ::sigaddset(&hang_up, SIGHUP);
-  ::pthread_sigmask(SIG_BLOCK, &hang_up, nullptr);
-  const auto watch = watch_memory();
-  if (options.learn.exits_with_parent) end_with_parent();
-  RunView view(options);
+  sigset_t sighup;
+  ::sigemptyset(&sighup);
+  ::sigaddset(&sighup, SIGHUP);
+  ::pthread_sigmask(SIG_BLOCK, &sighup, nullptr);
+  const auto watchdog = start_memory_watchdog();
+  if (options.learn.exits_with_parent) exit_with_parent();
+  TerminalView view(options);
   auto log = Logging::open(options.log);
-  if (!log) return complain("node", log.error(), kUsage);
+  if (!log) return report_error("node", log.error(), kUsage);
   KeyRing keys;
   if (!options.key_file.empty()) {
     auto read = read_key_file(options.key_file);
-    if (!read) return complain("node", read.error(), kUsage);
+    if (!read) return report_error("node", read.error(), kUsage);
     keys = std::move(*read);
   }
   for (const auto& path : {options.model, options.weights}) {  // fail now, not after the run
-    if (const auto file = OutputFile::open_if_named(path); !file) {
-      return complain("node", file.error(), kFailed);
+    if (const auto file = OutputFile::open_optional(path); !file) {
+      return report_error("node", file.error(), kFailed);
     }
   }
-  check_token_file(options.http_token_file, **log);
-  check_token_file(options.http_key, **log);
+  warn_if_not_private(options.http_token_file, **log);
+  warn_if_not_private(options.http_key, **log);
   // Secrets are in this process: no core file, and no look into it by others of the same user.
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     static_cast<void>(::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0));
   }
-  auto initial = load_initial_model(options.learn);
-  if (!initial) return complain("node", initial.error().message, initial.error().exit_code);
-  auto checkpoint = find_checkpoint(options);
+  auto initial = load_warm_start_model(options.learn);
+  if (!initial) return report_error("node", initial.error().message, initial.error().exit_code);
+  auto checkpoint = load_checkpoint(options);
   if (!checkpoint) {
-    return complain("node", "--state " + checkpoint.error().message.text,
+    return report_error("node", "--state " + checkpoint.error().message.text,
                     checkpoint.error().exit_code);
   }
   std::unique_ptr<Node> node;
@@ -186,11 +186,11 @@ int run_node(Options options) {
                                   std::move(*initial));
   } catch (const std::exception& error) {
     (*log)->drain();
-    return complain("node", error.what(), kFailed);
+    return report_error("node", error.what(), kFailed);
   }
-  ::pthread_sigmask(SIG_UNBLOCK, &hang_up, nullptr);
+  ::pthread_sigmask(SIG_UNBLOCK, &sighup, nullptr);
   const int exit_code = node->run();
-  view.end(exit_code);
+  view.finish(exit_code);
   return exit_code;
 }
 

@@ -34,100 +34,100 @@
 namespace hogwild::daemon {
 namespace {
 
-using Step = DataResult<void>;
+using StageResult = DataResult<void>;
 
 /// The first Ctrl-C ends training with the model so far, if there can be one, and the second one
 /// ends the process.
 class Interruption {
  public:
-  static void await() {
-    const auto before = std::signal(SIGINT, [](int) {
-      if (is_training_ && !is_wanted_.exchange(true)) {
-        return tell("\nFinishing with the model so far; Ctrl-C again ends at once\n");
+  static void install_handler() {
+    const auto previous = std::signal(SIGINT, [](int) {
+      if (is_training_ && !is_requested_.exchange(true)) {
+        return write_notice("\nFinishing with the model so far; Ctrl-C again ends at once\n");
       }
-      tell("\nInterrupted: nothing was saved\n");
+      write_notice("\nInterrupted: nothing was saved\n");
       ::_exit(kInterrupted);
     });
-    if (before == SIG_IGN) static_cast<void>(std::signal(SIGINT, SIG_IGN));
+    if (previous == SIG_IGN) static_cast<void>(std::signal(SIGINT, SIG_IGN));
   }
   /// From now on there is a model to finish. Returns what becomes true when a user wants that.
   static const std::atomic<bool>* begin_training() {
     is_training_ = true;
-    return &is_wanted_;
+    return &is_requested_;
   }
-  [[nodiscard]] static bool is_wanted() { return is_wanted_; }
+  [[nodiscard]] static bool is_requested() { return is_requested_; }
 
  private:
-  static void tell(std::string_view text) {
-    if (prints_json_errors) return;
+  static void write_notice(std::string_view text) {
+    if (use_json_errors) return;
     static_cast<void>(!::write(STDERR_FILENO, text.data(), text.size()));
   }
 
   static inline std::atomic<bool> is_training_ = false;
-  static inline std::atomic<bool> is_wanted_ = false;
+  static inline std::atomic<bool> is_requested_ = false;
 };
 
 // ── Before training ──
 
-Step open_outputs(TrainJob& job) {
+StageResult open_outputs(TrainJob& job) {
   for (const auto& [path, file] :
        {std::pair(&job.options.model, &job.model), std::pair(&job.options.weights, &job.weights),
         std::pair(&job.options.report, &job.report)}) {
-    auto opened = OutputFile::open_if_named(*path);
+    auto opened = OutputFile::open_optional(*path);
     if (!opened) return data_failure(kFailed, opened.error());
     *file = std::move(*opened);
   }
   return {};
 }
 
-Step load_data(TrainJob& job) {
+StageResult load_data(TrainJob& job) {
   LearnOptions& learn = job.learn;
-  auto initial = load_initial_model(learn);
+  auto initial = load_warm_start_model(learn);
   if (!initial) return std::unexpected(initial.error());
   job.initial = std::move(*initial);
   NodeOptions completed = job.options;
   completed.learn = learn;
   const auto run =
-      run_options(completed, job.initial ? job.initial->start : "", std::random_device{}());
+      make_run_options(completed, job.initial ? job.initial->id : "", std::random_device{}());
   const sgd::RunSettings& settings = job.info.settings = run.settings;
-  job.given = run.given;
+  job.given = run.explicit_settings;
   LoadDisplay display;
-  auto data = load_all_training_data(learn, display.progress());
+  auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
   job.data = std::move(*data);
-  change_columns_in_place(settings, learn.threads, job.data);
-  return job.initial ? add_initial(*job.initial, settings, job.data) : Step();
+  standardize_in_place(settings, learn.threads, job.data);
+  return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
 }
 
-Step describe_run(TrainJob& job) {
+StageResult describe_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
-  if (!data.column_warning.text.empty()) {
-    say(stderr, "hogwild train: {}: {}\n", job.learn.train, data.column_warning.text);
+  if (!data.feature_warning.text.empty()) {
+    print_to(stderr, "hogwild train: {}: {}\n", job.learn.train, data.feature_warning.text);
   }
-  for (const DataText& note : data.notes) {
-    if (job.shown == Shown::kText) say(stdout, "{}\n", note.text);
+  for (const SensitiveText& note : data.notes) {
+    if (job.progress_format == ProgressFormat::kText) print_to(stdout, "{}\n", note.text);
   }
-  const auto too_wide =
-      model_complaint(job.options.model, train.order.id_count(), train.labels.column_count());
-  if (!too_wide.empty()) return data_failure(kBadData, too_wide);
-  if (const auto why = held_back_complaint(job.learn, train.rows.row_count()); !why.empty()) {
-    return data_failure(kBadData, job.learn.train + ": " + why);
+  const auto model_fits =
+      validate_model_path(job.options.model, train.feature_index.id_count(), train.labels.output_count());
+  if (!model_fits) return data_failure(kBadData, model_fits.error());
+  if (const auto valid = validate_calibration_rows(job.learn, train.rows.row_count()); !valid) {
+    return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
-  job.info.constants = run_constants(data);
+  job.info.constants = compute_run_constants(data);
   train.mean_square = std::vector<double>();  // training uses this memory again
   job.info.recipe = std::move(data.recipe);
-  job.info.names = std::move(train.names);
+  job.info.feature_names = std::move(train.names);
   sgd::RunSettings& settings = job.info.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  settings.choose_missing(job.given, job.info.with_old_rows(nonzeros), train.rows.column_count());
+  settings.apply_defaults(job.given, job.info.extrapolate_nonzeros(nonzeros), train.rows.output_count());
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
 }
 
 /// Chooses one of several values of lambda, and shows what it was chosen by.
-Step search_lambda(TrainJob& job) {
-  const SearchPlan plan{.lambdas = job.options.learn.lambda,
+StageResult search_lambda(TrainJob& job) {
+  const GridSearchPlan plan{.lambdas = job.options.learn.lambda,
                         .folds = job.options.folds,
                         .limits = job.limits,
                         .threads = job.learn.threads};
@@ -139,20 +139,20 @@ Step search_lambda(TrainJob& job) {
                               job.learn.train, rows.row_count(), plan.folds));
   }
   const std::uint64_t models = plan.lambdas.size() * std::max(1U, plan.folds);
-  const std::uint64_t at_a_time = std::min<std::uint64_t>(models, plan.threads);
-  const std::uint64_t needed =
-      at_a_time * sgd::learner_bytes(rows.feature_count(), rows.column_count(), 1);
-  if (auto complaint = memory_complaint(fmt::format("training {} models at a time", at_a_time),
-                                        needed, available_bytes());
-      !complaint.empty()) {
-    return data_failure(kFailed, complaint + "; expected fewer --threads");
+  const std::uint64_t concurrent_models = std::min<std::uint64_t>(models, plan.threads);
+  const std::uint64_t needed_bytes =
+      concurrent_models * sgd::estimate_learner_bytes(rows.feature_count(), rows.output_count(), 1);
+  if (const auto valid = validate_memory(fmt::format("training {} models at a time", concurrent_models),
+                                        needed_bytes, available_memory_bytes());
+      !valid) {
+    return data_failure(kFailed, valid.error() + "; expected fewer --threads");
   }
-  const auto results = search(job.data, job.info, sgd::kernels_of(job.learn.instructions), plan);
-  const SearchResult* const best = best_of(results);
-  if (job.shown == Shown::kText) {
-    say(stdout, "{} models, measured on {}\n{}", models,
+  const auto results = run_grid_search(job.data, job.info, sgd::get_kernels(job.learn.instructions), plan);
+  const GridSearchResult* const best = find_best_result(results);
+  if (job.progress_format == ProgressFormat::kText) {
+    print_to(stdout, "{} models, measured on {}\n{}", models,
         plan.folds > 0 ? fmt::format("{} parts of the training rows", plan.folds) : "the test rows",
-        search_text(results, best));
+        format_search_results(results, best));
   }
   if (best == nullptr) {
     return data_failure(
@@ -160,93 +160,93 @@ Step search_lambda(TrainJob& job) {
         job.learn.train + ": no lambda gave a finite loss: values of the rows are too large");
   }
   job.info.settings.lambda = best->lambda;
-  job.search = search_json(results, best, plan.folds);
+  job.search = search_results_to_json(results, best, plan.folds);
   return {};
 }
 
 // ── Training ──
 
 /// Trains to the limits. With early stopping, returns the weights of the best test loss.
-DataResult<Trained> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
+DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
   const std::uint64_t rows = job.info.trained_rows();
   const std::uint64_t patience = job.data.test ? job.info.settings.early_stopping : 0;
-  Trained now;
+  TrainingOutcome trained;
   std::vector<sgd::HistoryPoint> history;
-  sgd::Improvement improvement;
+  sgd::EarlyStoppingState improvement;
   std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
   do {
-    const bool is_first = now.progress.updates == 0;
-    now.progress = trainer.train_on();
-    now.weights = sgd::weights_of(trainer.image(), trainer.rule());
+    const bool is_first = trained.progress.updates == 0;
+    trained.progress = trainer.train_to_next_evaluation();
+    trained.weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     if (job.data.test) {
-      now.test = sgd::evaluate(now.weights, *job.data.test, job.learn.loss, job.learn.threads,
+      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.learn.loss, job.learn.threads,
                                trainer.rule().class_weight);
     }
-    now.losses.add(now.progress.train_loss, now.test_loss());
-    print_evaluation(job, now, is_first);
-    if (now.progress.has_overflowed) {
+    trained.losses.add(trained.progress.train_loss, trained.test_loss());
+    print_evaluation(job, trained, is_first);
+    if (trained.progress.has_overflowed) {
       return data_failure(
           kFailed,
           fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
                       "after {} updates); scale the columns to a similar size",
-                      job.learn.train, job.data.train->scale.largest_norm, now.progress.updates));
+                      job.learn.train, job.data.train->scale.max_norm, trained.progress.updates));
     }
     if (patience == 0) continue;
-    history.push_back({.updates = now.progress.updates, .test_loss = now.test_loss()});
-    improvement = sgd::improvement_of(history, rows);
-    if (improvement.best_row == history.size() - 1) best = {std::move(now.weights), now.test};
-    if (improvement.epochs_since >= patience) break;
-  } while (!now.progress.is_over);
-  if (now.progress.updates == 0 && Interruption::is_wanted()) {
+    history.push_back({.updates = trained.progress.updates, .test_loss = trained.test_loss()});
+    improvement = sgd::compute_early_stopping_state(history, rows);
+    if (improvement.best_row == history.size() - 1) best = {std::move(trained.weights), trained.test};
+    if (improvement.epochs_since_best >= patience) break;
+  } while (!trained.progress.is_done);
+  if (trained.progress.updates == 0 && Interruption::is_requested()) {
     return data_failure(kInterrupted, "interrupted: nothing was saved");
   }
-  if (improvement.best_row) std::tie(now.weights, now.test) = std::move(best);
-  if (job.shown == Shown::kText && improvement.epochs_since > 0) {
-    say(stdout, "keeping the model of epoch {}, which has the best test loss\n",
+  if (improvement.best_row) std::tie(trained.weights, trained.test) = std::move(best);
+  if (job.progress_format == ProgressFormat::kText && improvement.epochs_since_best > 0) {
+    print_to(stdout, "keeping the model of epoch {}, which has the best test loss\n",
         history[*improvement.best_row].updates / rows);
   }
-  return now;
+  return trained;
 }
 
 /// Measures the final weights on the training rows, and checks them for divergence.
-void evaluate_final_model(const TrainJob& job, const sgd::Rule& rule, Trained& trained) {
+void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
   const std::uint64_t rows = job.info.trained_rows();
   const auto evaluate = [&](std::uint64_t count) {
     return sgd::evaluate(trained.weights, job.data.train->rows, {0, count}, rule.loss,
                          job.learn.threads, rule.class_weight);
   };
-  const auto judge = [&] {
-    trained.objective = sgd::objective(trained.weights, rule, trained.fit.mean_loss);
+  const auto check_divergence = [&] {
+    trained.objective = sgd::objective(trained.weights, rule, trained.train_evaluation.mean_loss);
     const FinalModel model{.weights = trained.weights,
                            .updates = trained.progress.updates,
-                           .loss = {trained.fit.mean_loss, rows}};
+                           .loss = {trained.train_evaluation.mean_loss, rows}};
     trained.has_diverged = has_diverged(model, job.info, rule, &job.data, job.learn.threads);
   };
   // If nobody sees the figures, a pass over all rows is only needed to confirm a suspicion.
   constexpr std::uint64_t kSampleRows = 10'000;
-  if (job.shown == Shown::kNothing && !job.report && rows > kSampleRows) {
-    trained.fit.mean_loss = std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
-    judge();
+  if (job.progress_format == ProgressFormat::kNone && !job.report && rows > kSampleRows) {
+    trained.train_evaluation.mean_loss = std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
+    check_divergence();
     if (!trained.has_diverged) return;
   }
-  trained.fit = evaluate(rows);
-  judge();
+  trained.train_evaluation = evaluate(rows);
+  check_divergence();
 }
 
-DataResult<Trained> train(TrainJob& job) {
+DataResult<TrainingOutcome> train(TrainJob& job) {
   const LearnOptions& learn = job.learn;
   const sgd::TrainingRows& rows = job.data.train->rows;
-  std::optional<sgd::SumsImage> start;
+  std::optional<sgd::SumsSnapshot> start;
   if (job.data.initial) {
-    job.info.old_metric = job.data.initial->metric;
-    start = sgd::image_of(*job.data.initial, job.info.rule());
+    job.info.prior_preconditioner = job.data.initial->preconditioner;
+    start = sgd::make_initial_sums(*job.data.initial, job.info.rule());
     if (!start)
       return data_failure(kBadData, "--init: its weights are too large to continue training");
   }
   job.limits.is_interrupted = Interruption::begin_training();
-  LocalTrainer trainer(rows, held_back(job.info), job.info.rule(), job.limits,
-                       job.info.settings.seed, sgd::kernels_of(learn.instructions),
-                       workers_for(rows, learn.threads), learn.pin, start ? &*start : nullptr);
+  LocalTrainer trainer(rows, calibration_rows(job.info), job.info.rule(), job.limits,
+                       job.info.settings.seed, sgd::get_kernels(learn.instructions),
+                       choose_worker_count(rows, learn.threads), learn.pin, start ? &*start : nullptr);
   auto trained = train_and_evaluate(job, trainer);
   if (trained) evaluate_final_model(job, trainer.rule(), *trained);
   return trained;
@@ -254,49 +254,49 @@ DataResult<Trained> train(TrainJob& job) {
 
 // ── After training ──
 
-TrainResult result_of(const TrainJob& job, const Trained& trained) {
+TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::TrainingSet& train = *job.data.train;
   const sgd::Weights& weights = trained.weights;
   sgd::Sigmoids sigmoids;
-  if (const sgd::RowSpan rows = held_back(job.info); rows.count() > 0) {
+  if (const sgd::RowSpan rows = calibration_rows(job.info); rows.count() > 0) {
     sigmoids = sgd::fit_sigmoids(weights, train.rows, rows);
   }
   TrainResult result;
   if (trained.test && trained.test->regression) {
     result.measures = {.rows = trained.test->rows, .regression = *trained.test->regression};
   } else if (trained.test) {
-    result.measures = sgd::measure(
-        weights, *job.data.test, sgd::sigmoids_of(job.learn.loss, sigmoids, weights.column_count()),
+    result.measures = sgd::compute_metrics(
+        weights, *job.data.test, sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()),
         job.learn.threads);
   }
-  result.model = linear_model(weights, job.info, sigmoids, &train.order, job.learn.threads);
-  result.notes = feature_notes(result.model, job.info);
+  result.model = to_linear_model(weights, job.info, sigmoids, &train.feature_index, job.learn.threads);
+  result.notes = make_feature_notes(result.model, job.info);
   return result;
 }
 
 /// Writes the files, and returns the exit code. A file that cannot be written costs no other one.
-int save(TrainJob& job, const Trained& trained, const TrainResult& result) {
+int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
   const auto& [model, weights, report] = std::tie(job.model, job.weights, job.report);
   int code = kDone;
   const auto check = [&](const std::expected<void, std::string>& written) {
-    if (!written) code = complain("train", written.error(), kFailed);
+    if (!written) code = report_error("train", written.error(), kFailed);
   };
   if (model) check(write_model(*model, result.model, job.learn.threads));
   const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
-  if (report) check(report->commit(http::json_text(report_of(job, trained, result)) + "\n"));
-  if (trained.has_diverged) code = complain("train", sgd::kDivergedAdvice, kFailed);
+  if (report) check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
+  if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
   if (code != kDone && is_continued) {  // A second try with the new model would count rows twice.
-    return complain("train", job.options.model.string() + " has the new model", code);
+    return report_error("train", job.options.model.string() + " has the new model", code);
   }
   if (code != kDone) return code;
-  if (Interruption::is_wanted()) {
+  if (Interruption::is_requested()) {
     const std::string saved = model ? job.options.model.string() + " has the model so far"
                                     : "the model was not saved, see --model";
-    return complain("train", "interrupted: " + saved, kInterrupted);
+    return report_error("train", "interrupted: " + saved, kInterrupted);
   }
-  if (job.shown == Shown::kText && !model && !weights && !report) {
-    say(stdout, "the model was not saved; --model FILE saves it\n");
+  if (job.progress_format == ProgressFormat::kText && !model && !weights && !report) {
+    print_to(stdout, "the model was not saved; --model FILE saves it\n");
   }
   return kDone;
 }
@@ -309,19 +309,19 @@ int run_train(const Options& options) {
   constexpr int kNever = std::numeric_limits<int>::max();
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);
-  Interruption::await();
-  if (options.learn.exits_with_parent) end_with_parent();
-  const auto fail = [](const DataFailure& why) {
-    return complain("train", why.message, why.exit_code);
+  Interruption::install_handler();
+  if (options.learn.exits_with_parent) exit_with_parent();
+  const auto fail = [](const DataFailure& failure) {
+    return report_error("train", failure.message, failure.exit_code);
   };
   TrainJob job{options};
-  for (const auto step : {open_outputs, load_data, describe_run, search_lambda}) {
-    if (const Step done = step(job); !done) return fail(done.error());
+  for (const auto stage : {open_outputs, load_data, describe_run, search_lambda}) {
+    if (const StageResult done = stage(job); !done) return fail(done.error());
   }
   print_start(job);
   const auto trained = train(job);
   if (!trained) return fail(trained.error());
-  const TrainResult result = result_of(job, *trained);
+  const TrainResult result = make_result(job, *trained);
   print_result(job, *trained, result);
   return save(job, *trained, result);
 }

@@ -16,35 +16,35 @@
 namespace hogwild::daemon {
 
 /// What standard output gets. It gets nothing if a file is written there.
-enum class Shown : std::uint8_t { kNothing, kText, kJson };
-[[nodiscard]] Shown shown_for(const Options& options);
+enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
+[[nodiscard]] ProgressFormat select_progress_format(const Options& options);
 
 /// Everything that is known before the first update.
 struct TrainJob {
   const Options& options;
-  Shown shown = shown_for(options);
+  ProgressFormat progress_format = select_progress_format(options);
   LearnOptions learn = options.learn;                        ///< completed by the model of --init
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless a user asked for it.
-  std::shared_ptr<const InitialModel> initial{};
+  std::shared_ptr<const WarmStartModel> initial{};
   TrainingData data{};
-  sgd::RunInfo info{};
-  sgd::SettingTexts given{};  ///< the settings that the user named
+  sgd::RunSpec info{};
+  sgd::SettingValues given{};  ///< the settings that the user named
   LocalLimits limits{};
   boost::json::value search{};  ///< for the report; null if lambda was given
 
-  [[nodiscard]] double epochs_of(std::uint64_t updates) const {
+  [[nodiscard]] double to_epochs(std::uint64_t updates) const {
     return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
   }
 };
 
 /// The weights that training ends with, and how they came about.
-struct Trained {
+struct TrainingOutcome {
   LocalProgress progress{};
   sgd::Weights weights{};
   std::optional<sgd::Evaluation> test{};  ///< of these weights
-  sgd::LastLosses losses{};
+  sgd::RecentLosses losses{};
   /// The evaluation on the training rows. If nothing shows it, it holds only an estimated loss.
-  sgd::Evaluation fit{};
+  sgd::Evaluation train_evaluation{};
   double objective = 0;
   bool has_diverged = false;
 
@@ -55,15 +55,15 @@ struct Trained {
 /// The model as users get it.
 struct TrainResult {
   sgd::LinearModel model;
-  sgd::FeatureNotes notes;
-  sgd::Measures measures;  ///< of the test rows, if there are any
+  sgd::FeatureInfo notes;
+  sgd::Metrics measures;  ///< of the test rows, if there are any
 };
 
 void print_start(const TrainJob& job);
-void print_evaluation(const TrainJob& job, const Trained& now, bool is_first);
-void print_result(const TrainJob& job, const Trained& trained, const TrainResult& result);
+void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool is_first);
+void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
 /// The content of --report.
-[[nodiscard]] boost::json::object report_of(const TrainJob& job, const Trained& trained,
+[[nodiscard]] boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
                                             const TrainResult& result);
 
 }  // namespace hogwild::daemon

@@ -28,87 +28,87 @@ namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
-using http::decimals;
+using http::format_fixed;
 using http::from_json;
-using http::percent_text;
-using http::word;
+using http::format_percent;
+using http::to_display;
 
 /// A node sends its status once per second.
-constexpr std::chrono::seconds kLongestWithoutEvent{5};
+constexpr std::chrono::seconds kEventTimeout{5};
 /// How long all nodes may be out of reach, but not gone.
-constexpr std::chrono::seconds kLongestAbsence{60};
+constexpr std::chrono::seconds kUnreachableTimeout{60};
 
 // ── What is shown ──
 
 /// The figures that the model is judged by.
-void show_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
+void print_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
   const http::TrainingInfo& training = status.training;
-  const std::string objective = decimals(result.objective, 5);
+  const std::string objective = format_fixed(result.objective, 5);
   if (!training.test_loss) {
-    say(stdout, "\n{:11}{}   (objective {})\n", http::measure_of(word(status.run.loss)),
+    print_to(stdout, "\n{:11}{}   (objective {})\n", http::primary_metric_name(to_display(status.run.loss)),
         http::kNoTestData, objective);
   } else if (result.rmse) {
-    say(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-        highlighted(word(result.rmse)), word(result.mae), decimals(result.r2, 4),
-        word(result.mean_rmse), objective);
+    print_to(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
+        highlight(to_display(result.rmse)), to_display(result.mae), format_fixed(result.r2, 4),
+        to_display(result.mean_rmse), objective);
   } else {
-    say(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
-        highlighted(percent_text(training.test_accuracy)), decimals(training.test_loss, 5),
+    print_to(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
+        highlight(format_percent(training.test_accuracy)), format_fixed(training.test_loss, 5),
         objective);
   }
   if (result.balanced_accuracy) {
-    say(stdout, "measures   balanced accuracy {}{}\n", percent_text(result.balanced_accuracy),
-        result.roc_auc ? ", ROC AUC " + decimals(result.roc_auc, 4) : "");
-    say(stdout, "baseline   {} by always predicting the largest class\n",
-        percent_text(result.majority_accuracy));
+    print_to(stdout, "measures   balanced accuracy {}{}\n", format_percent(result.balanced_accuracy),
+        result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : "");
+    print_to(stdout, "baseline   {} by always predicting the largest class\n",
+        format_percent(result.majority_accuracy));
   }
   if (result.advice)
-    say(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
+    print_to(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
 }
 
 /// `from` is the node that reports it, `seconds` the time that training took.
-void show_result(const HostPort& from, const http::Finished& end, std::optional<double> seconds) {
+void print_run_result(const HostPort& from, const http::FinishedEvent& end, std::optional<double> seconds) {
   const auto& [status, report] = end;
   const http::TrainingInfo& training = status.training;
   const auto result = status.result.value_or(http::ResultInfo());
-  show_quality(status, result);
-  say(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n", word(training.updates_total),
-      decimals(training.epoch, 2), decimals(seconds, 3), word(training.stop_reason));
+  print_quality(status, result);
+  print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n", to_display(training.updates_total),
+      format_fixed(training.epoch, 2), format_fixed(seconds, 3), to_display(training.stop_reason));
   // Members confirm that they hold the same model, bit for bit, before a run is over.
-  const bool is_whole = result.unreached.empty();
-  say(stdout, "digest     {}, model {} {}{}{}\n", word(status.replica.state_digest),
+  const bool has_reached_all = result.unreached.empty();
+  print_to(stdout, "digest     {}, model {} {}{}{}\n", to_display(status.replica.state_digest),
       result.nodes == 1 ? "on"
-      : is_whole        ? "identical on all"
+      : has_reached_all        ? "identical on all"
                         : "identical on",
-      plural(result.nodes, "node"),
-      is_whole ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
+      format_count(result.nodes, "node"),
+      has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
   if (report.directory) {
-    say(stdout, "files      {}{}\n", *report.directory,
+    print_to(stdout, "files      {}{}\n", *report.directory,
         from.is_loopback() ? "" : " on " + status.node.name);
   }
-  std::vector<sgd::MainEffect> effects;
+  std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
   const double errors_left = result.r2 ? 1 - *result.r2
                              : training.test_accuracy && result.majority_accuracy
                                  ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
                                  : 1;
-  say(stdout, "{}", sgd::effects_text(effects, errors_left));
+  print_to(stdout, "{}", sgd::format_feature_importance(effects, errors_left));
 }
 
 /// Prints the links of the uploaded files. If the upload failed, prints why, and `statistics`.
-void show_upload(const http::ReportStatus& report, std::string_view statistics) {
+void print_upload(const http::ReportStatus& report, std::string_view statistics) {
   for (const http::ReportFile& file : report.files) {
-    if (file.link) say(stdout, "link       {}  {}\n", file.name, *file.link);
+    if (file.link) print_to(stdout, "link       {}  {}\n", file.name, *file.link);
   }
   if (!report.upload || !report.upload->error) return;
-  say(stdout, "\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
-      report.upload->url, http::printable(*report.upload->error), report.directory.value_or("."),
+  print_to(stdout, "\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
+      report.upload->url, http::to_printable(*report.upload->error), report.directory.value_or("."),
       statistics);
 }
 
 /// Where a member's HTTP endpoint can be reached from here; nothing if it listens only on the
 /// loopback address of another machine.
-std::optional<HostPort> address_of(const http::MemberStatus& member) {
+std::optional<HostPort> reachable_http_address(const http::MemberStatus& member) {
   auto http = http::parse_destination(member.http.value_or(""));
   const auto gossip = http::parse_destination(member.gossip);
   if (!http || !gossip) return std::nullopt;
@@ -120,49 +120,49 @@ std::optional<HostPort> address_of(const http::MemberStatus& member) {
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 /// What a terminal shows below the table while a node has that status.
-std::string live_text(const http::NodeStatus& status) {
+std::string format_live_line(const http::NodeStatus& status) {
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
   const http::TrainingInfo& training = status.training;
-  std::string text = word(status.node.state);
-  if (training.epoch) text += "  epoch " + decimals(training.epoch, 2);
+  std::string text = to_display(status.node.state);
+  if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0)
-    text += "  " + http::short_number(*training.updates_per_second) + "/s";
-  text += "  " + plural(status.cluster.members.alive, "node");
-  if (training.eta_seconds) text += "  " + http::short_duration(*training.eta_seconds) + " left";
+    text += "  " + http::format_si(*training.updates_per_second) + "/s";
+  text += "  " + format_count(status.cluster.members.alive, "node");
+  if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
   return text;
 }
 
 // ── Following ──
 
 /// Shows each event of a run once, whichever of its nodes reports it.
-class RunWatch {
+class RunWatcher {
  public:
-  RunWatch(const Options& options, std::vector<HostPort> nodes)
+  RunWatcher(const Options& options, std::vector<HostPort> nodes)
       : options_(options), nodes_(std::move(nodes)) {
-    if (nodes_.empty()) nodes_.push_back(find_node());
+    if (nodes_.empty()) nodes_.push_back(find_local_node());
   }
 
   int run() {
-    for (auto heard = Clock::now();;) {
-      bool is_anybody_there = false;
+    for (auto last_response = Clock::now();;) {
+      bool is_any_node_up = false;
       std::string reason;
       for (std::size_t i = 0; i < nodes_.size(); ++i) {  // a node names others
-        has_answered_ = false;
-        const http::FetchFailure failure = follow(HostPort(nodes_[i]));
+        has_responded_ = false;
+        const http::FetchError failure = follow(HostPort(nodes_[i]));
         if (has_ended_) return exit_code_;
-        if (has_answered_) heard = Clock::now();
-        is_anybody_there = is_anybody_there || has_answered_ || !failure.is_gone;
-        reason = failure.text;
+        if (has_responded_) last_response = Clock::now();
+        is_any_node_up = is_any_node_up || has_responded_ || !failure.is_node_down;
+        reason = failure.message;
       }
-      const bool is_lost = !is_anybody_there || Clock::now() - heard > kLongestAbsence;
+      const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
       if (is_lost && has_result_) return exit_code_;  // only the links are missing
-      if (!live_.empty() && is_lost) say(stdout, "\n");
+      if (!live_.empty() && is_lost) print_to(stdout, "\n");
       if (members_.empty()) {
-        const bool needs_hint = !is_anybody_there && options_.command == kWatchCommand;
-        return complain("watch", reason + (needs_hint ? kNoNodeHint : ""), kFailed);
+        const bool needs_hint = !is_any_node_up && options_.command == kWatchCommand;
+        return report_error("watch", reason + (needs_hint ? kNoNodeHint : ""), kFailed);
       }
       if (is_lost) {
-        return complain("watch", "no node of the run can be reached any more: " + reason, kFailed);
+        return report_error("watch", "no node of the run can be reached any more: " + reason, kFailed);
       }
       std::this_thread::sleep_for(std::chrono::milliseconds(200));
     }
@@ -173,146 +173,146 @@ class RunWatch {
 
   /// Members know each other by addresses, which certificates often lack. If the user has chosen
   /// the authority, its signature is enough for nodes that the user did not name.
-  [[nodiscard]] http::ClientRequest request(const HostPort& node, std::string target) const {
+  [[nodiscard]] http::ClientRequest make_request(const HostPort& node, std::string target) const {
     return {
         .server = node,
         .target = std::move(target),
         .is_tls = options_.is_tls,
-        .authorities = options_.ca_file,
-        .checks_name = options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
+        .ca_file = options_.ca_file,
+        .verify_hostname = options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
   }
 
   template <typename Value>
-  [[nodiscard]] Value ask(const HostPort& node, const char* target) const {
+  [[nodiscard]] Value get(const HostPort& node, const char* target) const {
     return from_json<Value>(
-        http::fetch_json(request(node, target), {.exchange = kLongestWithoutEvent}));
+        http::fetch_json(make_request(node, target), {.request_timeout = kEventTimeout}));
   }
 
   /// Follows a node until the run is over or the node stops answering. Returns the reason.
-  http::FetchFailure follow(const HostPort& node) {
+  http::FetchError follow(const HostPort& node) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
       const json::value event = http::parse_json(data);
       if (event.is_null() || has_ended_) return;
       // From level 2 on, the log scrolls through the terminal, and there is no live line.
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
-      if (size) say(stdout, "\r\x1b[K");
-      if (!std::exchange(has_answered_, true)) catch_up(node);
+      if (size) print_to(stdout, "\r\x1b[K");
+      if (!std::exchange(has_responded_, true)) catch_up(node);
       if (size && type == "status" && !has_result_) {
         const auto status = from_json<http::NodeStatus>(event);
-        live_ = live_text(status);
+        live_ = format_live_line(status);
         is_waiting_ = status.node.wait_reason.has_value();
       }
       if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
-      show_event(node, type, event);
+      handle_event(node, type, event);
       if (size && !has_ended_) {
-        say(stdout, "{}", first_line(http::clipped(live_, size->columns - 1, 1)));
+        print_to(stdout, "{}", first_line(http::clip_to_screen(live_, size->columns - 1, 1)));
       }
-      if (std::fflush(stdout) != 0) end_of_pipe();
+      if (std::fflush(stdout) != 0) exit_on_broken_pipe();
     };
-    auto wanted = request(node, "/v1/events");
-    wanted.accept = "text/event-stream";
-    const auto answer = http::fetch(
-        wanted, {.exchange = kLongestWithoutEvent},
-        [&](std::string_view piece) { return events.read(piece, handle) && !has_ended_; });
-    if (!answer) return answer.error();
-    if (answer->status != 200) return {node.text() + ": " + http::problem_detail(*answer)};
+    auto request = make_request(node, "/v1/events");
+    request.accept = "text/event-stream";
+    const auto response = http::fetch(
+        request, {.request_timeout = kEventTimeout},
+        [&](std::string_view chunk) { return events.read(chunk, handle) && !has_ended_; });
+    if (!response) return response.error();
+    if (response->status != 200) return {node.text() + ": " + http::describe_error_response(*response)};
     return {node.text() + " has ended", true};
   }
 
   /// What happened before this node was followed.
   void catch_up(const HostPort& node) {
     const bool is_first = members_.empty();
-    for (const auto& member : ask<http::MemberList>(node, "/v1/members").members) {
-      show_member(member, !is_first);
+    for (const auto& member : get<http::MemberList>(node, "/v1/members").members) {
+      handle_member(member, !is_first);
     }
-    const auto rows = ask<http::History>(node, "/v1/training/history").points;
+    const auto rows = get<http::History>(node, "/v1/training/history").points;
     if (is_first && !rows.empty())
-      show_old_run(ask<http::NodeStatus>(node, "/v1/status"), rows.back());
-    for (const auto& row : rows) show_row(node, row);
+      print_old_run_notice(get<http::NodeStatus>(node, "/v1/status"), rows.back());
+    for (const auto& row : rows) handle_evaluation(node, row);
   }
 
   /// Nodes that serve their result may be forgotten ones, of another run than the user means.
-  void show_old_run(const http::NodeStatus& status, const http::HistoryRow& last) const {
+  void print_old_run_notice(const http::NodeStatus& status, const http::HistoryRow& last) const {
     if (status.node.state != http::NodeState::kFinished || !status.run.started_at) return;
     using Seconds = std::chrono::duration<double>;
     const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
     if (ago < Seconds(Clock::now() - started_).count() + 1) return;
-    say(stdout,
+    print_to(stdout,
         "This run ended {} ago; its nodes serve the result until hogwild leave HOST:PORT ends "
         "them\n\n",
-        http::short_duration(ago));
+        http::format_elapsed(ago));
   }
 
-  void show_event(const HostPort& node, std::string_view type, const json::value& event) {
-    if (type == "evaluation") show_row(node, from_json<http::HistoryRow>(event));
-    if (type == "member") show_member(from_json<http::MemberStatus>(event), true);
-    if (type == "uploading" || type == "finished") show_end(node, from_json<http::Finished>(event));
-    if (type == "status") show_status(node, from_json<http::NodeStatus>(event));
+  void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
+    if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
+    if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
+    if (type == "uploading" || type == "finished") handle_finished(node, from_json<http::FinishedEvent>(event));
+    if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
   }
 
-  void show_status(const HostPort& node, const http::NodeStatus& status) {
+  void handle_status(const HostPort& node, const http::NodeStatus& status) {
     has_run_ = status.run.id.has_value();
     if (status.result) {
-      const auto report = ask<http::ReportStatus>(node, "/v1/report");
-      if (report.complete || report.upload) show_end(node, {status, report});
+      const auto report = get<http::ReportStatus>(node, "/v1/report");
+      if (report.complete || report.upload) handle_finished(node, {status, report});
       return;
     }
     if (!live_.empty()) return;
     // Shows a wait only if two statuses in a row have it.
-    const auto& waits = status.node.waiting_for;
-    const bool lasts = waits == std::exchange(waits_, waits);
-    if (!lasts || !waits || waits == std::exchange(shown_waits_, *waits)) return;
-    say(stdout, "{}\n", live_text(status));
+    const auto& wait_reason = status.node.waiting_for;
+    const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
+    if (!is_persistent || !wait_reason || wait_reason == std::exchange(printed_wait_reason_, *wait_reason)) return;
+    print_to(stdout, "{}\n", format_live_line(status));
   }
 
-  void show_row(const HostPort& node, const http::HistoryRow& row) {
-    if (row.updates <= shown_updates_) return;
-    const bool is_first = shown_updates_ == 0;
-    const bool is_numeric =
+  void handle_evaluation(const HostPort& node, const http::HistoryRow& row) {
+    if (row.updates <= last_row_updates_) return;
+    const bool is_first = last_row_updates_ == 0;
+    const bool is_regression =
         row.test_rmse ||
         (is_first && !row.test_loss &&
-         http::measure_of(word(ask<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
-    const std::string line = evaluation_text(row, is_numeric, is_first);
-    if (options_.log.level > 0) say(stdout, "{}", line);
+         http::primary_metric_name(to_display(get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
+    const std::string line = format_evaluation_row(row, is_regression, is_first);
+    if (options_.log.level > 0) print_to(stdout, "{}", line);
     // At level 0 the table is not printed, and from level 2 on, log lines tear it apart.
-    if (options_.log.level != 1) unseen_table_ += line;
-    shown_updates_ = row.updates;
+    if (options_.log.level != 1) deferred_table_ += line;
+    last_row_updates_ = row.updates;
     seconds_ = row.t_seconds;
   }
 
-  void show_member(const http::MemberStatus& member, bool is_news) {
+  void handle_member(const http::MemberStatus& member, bool should_announce) {
     using enum http::MemberState;
     const bool is_live = member.state == kAlive || member.state == kSuspect;
-    const auto address = address_of(member);
+    const auto address = reachable_http_address(member);
     if (is_live && address && std::ranges::find(nodes_, *address) == nodes_.end()) {
       nodes_.push_back(*address);
     }
     const auto [known, is_new] = members_.try_emplace(member.id, is_live);
     const bool was_live = std::exchange(known->second, is_live);
     if (has_result_) return;  // nodes leave when the run is over
-    if (!is_news || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
+    if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // all join before it begins
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
-    say(stdout, "{} {}; {} {}\n", member.name,
+    print_to(stdout, "{} {}; {} {}\n", member.name,
         is_live                 ? (is_new ? "joined" : "is back")
         : member.state == kDead ? "died"
                                 : "left",
-        plural(static_cast<std::uint64_t>(live), "node"),
+        format_count(static_cast<std::uint64_t>(live), "node"),
         is_live     ? "now"
         : live == 1 ? "goes on"
                     : "go on");
   }
 
   /// Prints the result once, and the outcome of the upload as soon as that is known.
-  void show_end(const HostPort& node, const http::Finished& end) {
-    if (!std::exchange(has_result_, true)) show_result(node, end, seconds_);
+  void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
+    if (!std::exchange(has_result_, true)) print_run_result(node, end, seconds_);
     if (end.status.result && end.status.result->diverged) exit_code_ = kDiverged;
     if (!end.report.complete) {
       live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
       return;
     }
-    show_upload(end.report, unseen_table_);
+    print_upload(end.report, deferred_table_);
     has_ended_ = true;
   }
 
@@ -321,27 +321,27 @@ class RunWatch {
   std::vector<HostPort> nodes_;          ///< to be followed, in this order
   std::map<std::string, bool> members_;  ///< whether they live, by id
   bool has_run_ = false;
-  bool has_answered_ = false;  ///< the node that is followed
+  bool has_responded_ = false;  ///< the node that is followed
   bool has_result_ = false;    ///< The result was printed; the upload may go on.
   bool has_ended_ = false;
   int exit_code_ = kDone;     ///< Valid once there is a result.
-  std::string unseen_table_;  ///< the evaluations, unless they were printed as one table
-  std::uint64_t shown_updates_ = 0;
+  std::string deferred_table_;  ///< the evaluations, unless they were printed as one table
+  std::uint64_t last_row_updates_ = 0;
   std::optional<double> seconds_;  ///< of training, by the last row
   std::string live_;               ///< the line below the table
   bool is_waiting_ = false;        ///< True if the last status had a wait reason.
-  std::optional<std::string> waits_;
-  std::string shown_waits_;
+  std::optional<std::string> last_wait_reason_;
+  std::string printed_wait_reason_;
 };
 
 }  // namespace
 
-int run_watch(const Options& options) { return RunWatch(options, options.nodes).run(); }
+int run_watch(const Options& options) { return RunWatcher(options, options.nodes).run(); }
 
-int watch_own_nodes(Options options, std::vector<HostPort> nodes) {
+int watch_local_nodes(Options options, std::vector<HostPort> nodes) {
   options.is_tls = !options.http_cert.empty();
   options.ca_file = options.http_cert;
-  return RunWatch(options, std::move(nodes)).run();
+  return RunWatcher(options, std::move(nodes)).run();
 }
 
 }  // namespace hogwild::daemon

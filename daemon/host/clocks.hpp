@@ -12,7 +12,7 @@ namespace hogwild::daemon {
 }
 
 /// The date of a moment of the steady clock.
-[[nodiscard]] inline http::WallTime wall_time(std::chrono::steady_clock::time_point then) {
+[[nodiscard]] inline http::WallTime to_wall_time(std::chrono::steady_clock::time_point then) {
   // Rounded once, so that each answer has the same time.
   const auto ago = std::chrono::steady_clock::now() - then;
   return floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - ago);

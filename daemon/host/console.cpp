@@ -19,28 +19,28 @@
 namespace hogwild::daemon {
 namespace {
 
-using http::variable;
+using http::get_env;
 
-bool has_colours(int descriptor) {
-  return terminal_size(descriptor) && variable("NO_COLOR").empty();
+bool should_use_colour(int descriptor) {
+  return terminal_size(descriptor) && get_env("NO_COLOR").empty();
 }
 
-constexpr int kPauseMs = 10;
+constexpr int kRetryDelayMs = 10;
 
 /// Opens standard error again, so that writing never blocks. O_NONBLOCK on the given descriptor
 /// would affect other processes that share it.
-int own_standard_error() {
-  struct stat facts {};
-  if (::fstat(STDERR_FILENO, &facts) != 0 || S_ISREG(facts.st_mode)) return STDERR_FILENO;
-  const int own = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-  return own >= 0 ? own : STDERR_FILENO;
+int reopen_stderr_nonblocking() {
+  struct stat info {};
+  if (::fstat(STDERR_FILENO, &info) != 0 || S_ISREG(info.st_mode)) return STDERR_FILENO;
+  const int reopened = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  return reopened >= 0 ? reopened : STDERR_FILENO;
 }
 
 }  // namespace
 
 std::optional<TerminalSize> terminal_size(int descriptor) {
   if (::isatty(descriptor) == 0) return std::nullopt;
-  if (variable("TERM").empty() || variable("TERM") == "dumb") return std::nullopt;
+  if (get_env("TERM").empty() || get_env("TERM") == "dumb") return std::nullopt;
   TerminalSize size;
   winsize reported{};
   if (::ioctl(descriptor, TIOCGWINSZ, &reported) == 0 && reported.ws_col > 0 &&
@@ -51,12 +51,12 @@ std::optional<TerminalSize> terminal_size(int descriptor) {
   return size;
 }
 
-std::string highlighted(const std::string& text) {
-  return has_colours(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
+std::string highlight(const std::string& text) {
+  return should_use_colour(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
 }
 
 Console::Console(const LogOptions& options)
-    : options_(options), descriptor_(options.file.empty() ? own_standard_error() : -1) {}
+    : options_(options), descriptor_(options.file.empty() ? reopen_stderr_nonblocking() : -1) {}
 
 Console::~Console() {
   if (descriptor_ > STDERR_FILENO) ::close(descriptor_);
@@ -67,35 +67,35 @@ std::expected<void, std::string> Console::open() {
   // A pipe that is open for reading, too, survives its reader: the next reader goes on.
   const int opened = ::open(options_.file.c_str(),
                             O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
-  if (opened < 0) return file_failure(options_.file, "cannot open");
-  const int before = std::exchange(descriptor_, opened);
-  if (before >= 0) ::close(before);
+  if (opened < 0) return file_error(options_.file, "cannot open");
+  const int previous = std::exchange(descriptor_, opened);
+  if (previous >= 0) ::close(previous);
   return {};
 }
 
 void Console::print(std::string_view line, LogLevel level, bool is_warning) {
   if (options_.is_watched && !is_warning && level <= LogLevel::kEvaluations) return;
   std::string text = options_.prefix + std::string(line);
-  if (is_terminal_ && level == LogLevel::kMinimal && variable("NO_COLOR").empty()) {
+  if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
     text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // yellow, bold
   }
   if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // erases the live line
-  is_stuck_ = !write_in_time(descriptor_, text + '\n', is_stuck_ ? 0 : kPatienceMs);
+  is_stalled_ = !write_with_timeout(descriptor_, text + '\n', is_stalled_ ? 0 : kWriteTimeoutMs);
 }
 
 // A pipe takes a piece of PIPE_BUF bytes as a whole. A terminal may report room that is too small
 // for a letter: then this waits.
-bool write_in_time(int descriptor, std::string_view text, int patience_ms) {
+bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms) {
   while (!text.empty()) {
     pollfd ready{.fd = descriptor, .events = POLLOUT, .revents = 0};
-    if (::poll(&ready, 1, patience_ms) <= 0) return false;
+    if (::poll(&ready, 1, timeout_ms) <= 0) return false;
     const ssize_t written =
         ::write(descriptor, text.data(), std::min<std::size_t>(text.size(), PIPE_BUF));
     if (written > 0) {
       text.remove_prefix(static_cast<std::size_t>(written));
-    } else if (errno == EAGAIN && patience_ms >= kPauseMs) {
-      ::poll(nullptr, 0, kPauseMs);
-      patience_ms -= kPauseMs;
+    } else if (errno == EAGAIN && timeout_ms >= kRetryDelayMs) {
+      ::poll(nullptr, 0, kRetryDelayMs);
+      timeout_ms -= kRetryDelayMs;
     } else {
       return false;
     }

@@ -20,7 +20,7 @@ struct TerminalSize {
 [[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
 
 /// A main result for standard output: green on a terminal, unless NO_COLOR is set.
-[[nodiscard]] std::string highlighted(const std::string& text);
+[[nodiscard]] std::string highlight(const std::string& text);
 
 /// Shows the log while a node runs: on standard error, or in --log-file.
 ///
@@ -44,11 +44,11 @@ class Console {
   const LogOptions options_;
   int descriptor_;
   const bool is_terminal_ = terminal_size(descriptor_).has_value();
-  bool is_stuck_ = false;
+  bool is_stalled_ = false;
 };
 
-inline constexpr int kPatienceMs = 1000;
+inline constexpr int kWriteTimeoutMs = 1000;
 /// Returns false if writing fails, or if `descriptor` takes nothing for `patience_ms`.
-bool write_in_time(int descriptor, std::string_view text, int patience_ms = kPatienceMs);
+bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms = kWriteTimeoutMs);
 
 }  // namespace hogwild::daemon

@@ -7,7 +7,7 @@
 
 namespace hogwild::daemon {
 
-std::vector<std::filesystem::path> control_groups(const std::filesystem::path& root,
+std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::path& root,
                                                   std::string_view controller) {
   const auto mounts = root / "sys/fs/cgroup";
   std::vector<std::filesystem::path> groups;
@@ -22,8 +22,8 @@ std::vector<std::filesystem::path> control_groups(const std::filesystem::path& r
       continue;
     has_unified |= is_unified;
     groups.push_back(mounts / controllers);
-    for (const auto& part : std::filesystem::path(group).relative_path()) {
-      groups.push_back(groups.back() / part);
+    for (const auto& component : std::filesystem::path(group).relative_path()) {
+      groups.push_back(groups.back() / component);
     }
   }
   if (!has_unified) groups.push_back(mounts);

@@ -17,7 +17,7 @@ enum ExitCode : int {
 };
 
 /// Returns true if a process with this exit code saw its run end with a result, good or bad.
-[[nodiscard]] constexpr bool is_finished(int exit_code) {
+[[nodiscard]] constexpr bool has_run_result(int exit_code) {
   return exit_code == kDone || exit_code == kDiverged;
 }
 

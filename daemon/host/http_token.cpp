@@ -17,7 +17,7 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr mode_t kOfOthers = S_IRWXG | S_IRWXO;
+constexpr mode_t kGroupAndOtherBits = S_IRWXG | S_IRWXO;
 
 std::string token_prefix(std::uint16_t http_port) { return fmt::format("hogwild-{}-", http_port); }
 
@@ -35,7 +35,7 @@ std::string new_token(std::uint16_t http_port) {
 bool is_private(const std::filesystem::path& directory) {
   struct stat status {};
   return ::lstat(directory.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
-         status.st_uid == ::geteuid() && (status.st_mode & kOfOthers) == 0;
+         status.st_uid == ::geteuid() && (status.st_mode & kGroupAndOtherBits) == 0;
 }
 
 /// A private directory of this user that outlives no restart of the machine.
@@ -46,11 +46,11 @@ std::optional<std::filesystem::path> runtime_directory() {
     if (!is_private(directory)) return std::nullopt;
     return directory;
   };
-  const std::string given(http::variable("XDG_RUNTIME_DIR"));
-  const std::filesystem::path usual =
-      given.starts_with('/') ? given : fmt::format("/run/user/{}", ::geteuid());
-  if (is_private(usual)) {
-    if (auto directory = make_private(usual / "hogwild")) return directory;
+  const std::string configured(http::get_env("XDG_RUNTIME_DIR"));
+  const std::filesystem::path runtime =
+      configured.starts_with('/') ? configured : fmt::format("/run/user/{}", ::geteuid());
+  if (is_private(runtime)) {
+    if (auto directory = make_private(runtime / "hogwild")) return directory;
   }
   std::error_code error;
   const auto temporary = std::filesystem::temp_directory_path(error);
@@ -59,7 +59,7 @@ std::optional<std::filesystem::path> runtime_directory() {
 }
 
 /// Removes the token files of killed processes, which no process has locked.
-void remove_old_tokens(const std::filesystem::path& directory) {
+void remove_stale_tokens(const std::filesystem::path& directory) {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
     if (!entry.path().filename().string().starts_with("http-token-")) continue;
@@ -72,14 +72,14 @@ void remove_old_tokens(const std::filesystem::path& directory) {
 
 /// A new file that only this user can read, locked until this process ends; nothing if `directory`
 /// cannot have one.
-std::optional<std::filesystem::path> write_private(const std::filesystem::path& directory,
+std::optional<std::filesystem::path> write_private_file(const std::filesystem::path& directory,
                                                    const std::string& text) {
   std::string path = directory / "http-token-XXXXXX";
   const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);  // mode 0600, and never through a link
   if (descriptor < 0) return std::nullopt;
   struct stat status {};
   const bool is_written =
-      ::fstat(descriptor, &status) == 0 && (status.st_mode & kOfOthers) == 0 &&
+      ::fstat(descriptor, &status) == 0 && (status.st_mode & kGroupAndOtherBits) == 0 &&
       ::write(descriptor, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   if (is_written && ::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return path;
   ::close(descriptor);
@@ -93,18 +93,18 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
   std::ifstream in(file);
   std::string token;
   std::getline(in, token);
-  if (http::trimmed(token).empty()) return std::nullopt;
-  return std::string(http::trimmed(token));
+  if (http::trim_ascii(token).empty()) return std::nullopt;
+  return std::string(http::trim_ascii(token));
 }
 
-std::optional<std::filesystem::path> make_token_file(const std::filesystem::path& state,
+std::optional<std::filesystem::path> create_token_file(const std::filesystem::path& state_directory,
                                                      std::uint16_t http_port) {
   const std::string text = new_token(http_port) + '\n';
-  if (!state.empty()) {
-    if (const auto written = write_private(state, text)) {
+  if (!state_directory.empty()) {
+    if (const auto written = write_private_file(state_directory, text)) {
       // One name, so that processes that were killed leave one file. Clients have other working
       // directories.
-      const auto path = std::filesystem::absolute(state) / "http-token";
+      const auto path = std::filesystem::absolute(state_directory) / "http-token";
       if (::rename(written->c_str(), path.c_str()) == 0) return path;
       ::unlink(written->c_str());
     }
@@ -112,15 +112,15 @@ std::optional<std::filesystem::path> make_token_file(const std::filesystem::path
   const auto directory = runtime_directory();
   if (!directory) return std::nullopt;
   // One process at a time: a file that another one makes has no lock at first.
-  const int own_turn = ::open(directory->c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  ::flock(own_turn, LOCK_EX);
-  remove_old_tokens(*directory);
-  auto path = write_private(*directory, text);
-  ::close(own_turn);
+  const int directory_lock = ::open(directory->c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  ::flock(directory_lock, LOCK_EX);
+  remove_stale_tokens(*directory);
+  auto path = write_private_file(*directory, text);
+  ::close(directory_lock);
   return path;
 }
 
-std::optional<std::string> own_token(const std::filesystem::path& file, std::uint16_t http_port) {
+std::optional<std::string> read_node_token(const std::filesystem::path& file, std::uint16_t http_port) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(file, error)) return std::nullopt;  // a pipe would block
   auto token = read_token(file);

@@ -16,13 +16,13 @@ namespace hogwild::daemon {
 /// temporary files. Nothing: no place keeps it from other users.
 ///
 /// The token begins with the HTTP port of its node, see own_token().
-[[nodiscard]] std::optional<std::filesystem::path> make_token_file(
-    const std::filesystem::path& state, std::uint16_t http_port);
+[[nodiscard]] std::optional<std::filesystem::path> create_token_file(
+    const std::filesystem::path& state_directory, std::uint16_t http_port);
 
 /// Reads the token file that the node at `http_port` names in /v1/config. Returns nothing if this
 /// user cannot read the file, or if it is not such a token. So another program at that port cannot
 /// make a client send the contents of other files.
-[[nodiscard]] std::optional<std::string> own_token(const std::filesystem::path& file,
+[[nodiscard]] std::optional<std::string> read_node_token(const std::filesystem::path& file,
                                                    std::uint16_t http_port);
 
 }  // namespace hogwild::daemon

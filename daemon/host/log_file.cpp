@@ -14,17 +14,17 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::size_t kMostUnwrittenBytes = 1U << 16U;  // of an open file
+constexpr std::size_t kMaxBufferedBytes = 1U << 16U;  // of an open file
 
-std::filesystem::path partial_name(const std::filesystem::path& path) {
+std::filesystem::path partial_path(const std::filesystem::path& path) {
   auto name = path;
   name += ".partial";
   return name;
 }
 
 /// Not through a link: in a directory of another user it could lead to any file of this one.
-int open_to_append(const std::filesystem::path& path, int how) {
-  return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | how, 0666);
+int open_to_append(const std::filesystem::path& path, int extra_flags) {
+  return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | extra_flags, 0666);
 }
 
 }  // namespace
@@ -38,11 +38,11 @@ std::expected<void, std::string> LogFile::open(const std::filesystem::path& path
   assert(!is_open());
   // Keeps the log of a process that was killed.
   auto crashed = path;
-  std::rename(partial_name(path).c_str(), (crashed += ".crashed").c_str());
-  descriptor_ = open_to_append(partial_name(path), O_TRUNC);
-  if (!is_open()) return file_failure(partial_name(path), "cannot open");
+  std::rename(partial_path(path).c_str(), (crashed += ".crashed").c_str());
+  descriptor_ = open_to_append(partial_path(path), O_TRUNC);
+  if (!is_open()) return file_error(partial_path(path), "cannot open");
   path_ = path;
-  dropped_lines_ += std::exchange(missed_lines_, 0);
+  dropped_lines_ += std::exchange(dropped_before_open_, 0);
   flush();
   return {};
 }
@@ -53,43 +53,43 @@ std::expected<void, std::string> LogFile::finish() {
   if (has_failed_) {
     return std::unexpected(fmt::format("{}: some lines could not be written", path_.string()));
   }
-  if (::fsync(descriptor_) != 0) return file_failure(path_, "cannot sync");
-  if (has_name_) return {};
-  if (std::rename(partial_name(path_).c_str(), path_.c_str()) != 0) {
-    if (auto copied = copy_to_name(); !copied) return copied;
+  if (::fsync(descriptor_) != 0) return file_error(path_, "cannot sync");
+  if (has_final_name_) return {};
+  if (std::rename(partial_path(path_).c_str(), path_.c_str()) != 0) {
+    if (auto copied = copy_to_final_path(); !copied) return copied;
   }
-  has_name_ = true;
+  has_final_name_ = true;
   return {};
 }
 
-std::expected<void, std::string> LogFile::copy_to_name() {
+std::expected<void, std::string> LogFile::copy_to_final_path() {
   std::error_code error;
   std::filesystem::create_directories(path_.parent_path(), error);
   const auto copy = OutputFile::open(path_);
   if (!copy) return std::unexpected(copy.error());
-  std::string piece(kMostUnwrittenBytes, '\0');
+  std::string chunk(kMaxBufferedBytes, '\0');
   ssize_t count = 0;
-  for (off_t offset = 0; (count = ::pread(descriptor_, piece.data(), piece.size(), offset)) > 0;
+  for (off_t offset = 0; (count = ::pread(descriptor_, chunk.data(), chunk.size(), offset)) > 0;
        offset += count) {
-    const std::string_view read(piece.data(), static_cast<std::size_t>(count));
+    const std::string_view read(chunk.data(), static_cast<std::size_t>(count));
     if (auto written = (*copy)->write(read); !written) return written;
   }
-  if (count < 0) return file_failure(path_, "cannot be copied");
+  if (count < 0) return file_error(path_, "cannot be copied");
   if (auto committed = (*copy)->commit(); !committed) return committed;
-  const int named = open_to_append(path_, 0);
-  if (named < 0) return file_failure(path_, "cannot open");
-  ::close(std::exchange(descriptor_, named));
+  const int reopened = open_to_append(path_, 0);
+  if (reopened < 0) return file_error(path_, "cannot open");
+  ::close(std::exchange(descriptor_, reopened));
   return {};
 }
 
 void LogFile::append(LogLevel level, std::string_view line) {
-  if (!has_room(level, line.size() + 1)) {
-    ++(is_open() ? dropped_lines_ : missed_lines_);
+  if (!has_capacity(level, line.size() + 1)) {
+    ++(is_open() ? dropped_lines_ : dropped_before_open_);
     return;
   }
   bytes_ += line.size() + 1;
   pending_.append(line).push_back('\n');
-  if (pending_.size() > kMostUnwrittenBytes) flush();
+  if (pending_.size() > kMaxBufferedBytes) flush();
 }
 
 void LogFile::flush() {
@@ -104,16 +104,16 @@ void LogFile::flush() {
   if (!rest.empty()) {
     has_failed_ = true;
     const std::string_view written(pending_.data(), pending_.size() - rest.size());
-    const std::size_t torn = written.size() - (written.rfind('\n') + 1);
+    const std::size_t partial_line_bytes = written.size() - (written.rfind('\n') + 1);
     const off_t end = ::lseek(descriptor_, 0, SEEK_END);
-    if (torn > 0) static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(torn)));
+    if (partial_line_bytes > 0) static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(partial_line_bytes)));
   }
   pending_.clear();
 }
 
-bool LogFile::has_room(LogLevel level, std::size_t bytes) const {
-  if (!is_open()) return bytes_ + bytes <= kMostPendingBytes;
-  return bytes_ + bytes <= (level == LogLevel::kTraffic ? most_bytes_ : 2 * most_bytes_);
+bool LogFile::has_capacity(LogLevel level, std::size_t bytes) const {
+  if (!is_open()) return bytes_ + bytes <= kMaxPendingBytes;
+  return bytes_ + bytes <= (level == LogLevel::kTraffic ? max_bytes_ : 2 * max_bytes_);
 }
 
 }  // namespace hogwild::daemon

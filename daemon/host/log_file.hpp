@@ -17,9 +17,9 @@ namespace hogwild::daemon {
 /// only, also on a full disk.
 class LogFile {
  public:
-  static constexpr std::size_t kMostPendingBytes = 1U << 20U;
+  static constexpr std::size_t kMaxPendingBytes = 1U << 20U;
 
-  explicit LogFile(std::uint64_t most_bytes) : most_bytes_(most_bytes) {}
+  explicit LogFile(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
   ~LogFile();
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
@@ -39,19 +39,19 @@ class LogFile {
  private:
   /// For a name that a rename cannot give: the directory was moved away, or the name is a mount
   /// point.
-  [[nodiscard]] std::expected<void, std::string> copy_to_name();
+  [[nodiscard]] std::expected<void, std::string> copy_to_final_path();
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }
-  [[nodiscard]] bool has_room(LogLevel level, std::size_t bytes) const;
+  [[nodiscard]] bool has_capacity(LogLevel level, std::size_t bytes) const;
 
-  std::uint64_t most_bytes_;
+  std::uint64_t max_bytes_;
   std::filesystem::path path_;
   int descriptor_ = -1;
   std::string pending_;             // not written yet
   std::uint64_t bytes_ = 0;         // written and pending
-  std::uint64_t missed_lines_ = 0;  // without room before the file was opened
+  std::uint64_t dropped_before_open_ = 0;  // without room before the file was opened
   std::uint64_t dropped_lines_ = 0;
   bool has_failed_ = false;  // to write a line
-  bool has_name_ = false;    // no longer the temporary one
+  bool has_final_name_ = false;    // no longer the temporary one
 };
 
 }  // namespace hogwild::daemon

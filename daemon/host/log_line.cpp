@@ -25,29 +25,29 @@ void append_quoted(std::string& line, std::string_view text) {
 
 bool needs_quotes(std::string_view text) {
   return text.empty() || text.find_first_of(" \"=\\") != std::string_view::npos ||
-         http::printable(text) != text;
+         http::to_printable(text) != text;
 }
 
 void append_value(std::string& line, const LogValue& value, bool is_json) {
   std::visit(
-      [&](const auto& any) {
-        using Any = std::decay_t<decltype(any)>;
-        if constexpr (std::same_as<Any, std::string_view>) {
-          is_json || needs_quotes(any) ? append_quoted(line, any) : void(line += any);
-        } else if constexpr (std::same_as<Any, double>) {
-          const auto six_digits = http::parse_number(fmt::format("{:.6g}", any));
-          line += is_json ? http::number_text(any) : http::rounded_text(six_digits);
+      [&](const auto& held) {
+        using Held = std::decay_t<decltype(held)>;
+        if constexpr (std::same_as<Held, std::string_view>) {
+          is_json || needs_quotes(held) ? append_quoted(line, held) : void(line += held);
+        } else if constexpr (std::same_as<Held, double>) {
+          const auto six_digits = http::parse_finite_double(fmt::format("{:.6g}", held));
+          line += is_json ? http::format_shortest(held) : http::format_rounded(six_digits);
         } else {
-          line += fmt::format("{}", any);
+          line += fmt::format("{}", held);
         }
       },
-      value.any());
+      value.variant());
 }
 
 }  // namespace
 
-std::string text_line(const LogRecord& record) {
-  std::string line = fmt::format("{} event={}", http::iso_8601(record.time), record.event);
+std::string format_text_line(const LogRecord& record) {
+  std::string line = fmt::format("{} event={}", http::format_iso_8601(record.time), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(" {}=", field.key);
     append_value(line, field.value, /*is_json=*/false);
@@ -55,9 +55,9 @@ std::string text_line(const LogRecord& record) {
   return line;
 }
 
-std::string json_line(const LogRecord& record) {
+std::string format_json_line(const LogRecord& record) {
   std::string line =
-      fmt::format(R"({{"time":"{}","level":{},"event":"{}")", http::iso_8601(record.time),
+      fmt::format(R"({{"time":"{}","level":{},"event":"{}")", http::format_iso_8601(record.time),
                   static_cast<unsigned>(record.level), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);

@@ -48,21 +48,21 @@ class LogValue {
   LogValue(const std::string& value) : value_(std::string_view(value)) {}
   LogValue(const char* value) : value_(std::string_view(value)) {}
 
-  using Any = std::variant<bool, std::int64_t, std::uint64_t, double, std::string_view>;
-  [[nodiscard]] const Any& any() const { return value_; }
+  using Variant = std::variant<bool, std::int64_t, std::uint64_t, double, std::string_view>;
+  [[nodiscard]] const Variant& variant() const { return value_; }
 
  private:
-  Any value_;
+  Variant value_;
 };
 
 /// Text that may quote a user's data: values, words, labels, names of columns. It is no LogValue,
 /// so that it gets into no file that is uploaded, and not to strangers: see
 /// Logging::show_data_text().
-struct DataText {
+struct SensitiveText {
   std::string text{};
 
-  DataText() = default;
-  DataText(std::string quoting) : text(std::move(quoting)) {}
+  SensitiveText() = default;
+  SensitiveText(std::string value) : text(std::move(value)) {}
   operator std::string_view() const { return text; }
 };
 
@@ -84,10 +84,10 @@ struct LogRecord {
 /// A text value becomes a JSON string if it is empty, is not UTF-8, or contains a space, a quote,
 /// `=`, a backslash or a control character. So no value can forge a line or move the cursor of a
 /// terminal.
-[[nodiscard]] std::string text_line(const LogRecord& record);
+[[nodiscard]] std::string format_text_line(const LogRecord& record);
 
 /// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`, without a newline;
 /// always valid JSON: numbers that are not finite are null, bytes that are not UTF-8 are U+FFFD.
-[[nodiscard]] std::string json_line(const LogRecord& record);
+[[nodiscard]] std::string format_json_line(const LogRecord& record);
 
 }  // namespace hogwild::daemon

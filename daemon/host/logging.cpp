@@ -25,7 +25,7 @@ namespace {
 constexpr auto kWarning = spdlog::level::err;
 
 /// The logger of lines that no file gets.
-constexpr const char* kConsoleAlone = "console";
+constexpr const char* kConsoleOnlyLogger = "console";
 
 constexpr spdlog::level::level_enum to_spdlog(LogLevel level) {
   constexpr std::array kLevels{spdlog::level::warn, spdlog::level::info, spdlog::level::debug,
@@ -47,7 +47,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
   explicit Sink(const LogOptions& options)
       : level(static_cast<LogLevel>(options.level)), console(options) {}
 
-  [[nodiscard]] bool shows(LogLevel line) const {
+  [[nodiscard]] bool is_enabled(LogLevel line) const {
     return line <= level.load(std::memory_order_relaxed);
   }
 
@@ -56,33 +56,33 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
   // With mutex_
   using base_sink::mutex_;
   Console console;
-  LogFile filtered{kMostFileBytes};
-  LogFile all{kMostFileBytes};
+  LogFile filtered{kMaxFileBytes};
+  LogFile all{kMaxFileBytes};
   std::uint64_t handled = 0;
-  std::condition_variable has_handled;
+  std::condition_variable line_handled;
 
   // The lines of /v1/logs. They have a lock of their own, so that readers never wait for a disk.
-  std::mutex latest_mutex;
+  std::mutex recent_mutex;
   std::uint64_t last_sequence = 0;
-  std::array<std::deque<http::LogLine>, kLogLevelCount> latest;
+  std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
 
  private:
   void sink_it_(const spdlog::details::log_msg& message) override {
     const std::string_view text(message.payload.data(), message.payload.size());
     const LogLevel line_level = from_spdlog(message.level);
-    if (shows(line_level))
+    if (is_enabled(line_level))
       console.print(text, line_level, /*is_warning=*/message.level == kWarning);
-    if (message.logger_name != kConsoleAlone) {
-      if (shows(line_level)) filtered.append(line_level, text);
+    if (message.logger_name != kConsoleOnlyLogger) {
+      if (is_enabled(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);
-      const std::scoped_lock lock(latest_mutex);
-      auto& lines = latest[std::to_underlying(line_level)];
+      const std::scoped_lock lock(recent_mutex);
+      auto& lines = recent[std::to_underlying(line_level)];
       if (lines.size() == kRingLinesPerLevel) lines.pop_front();
       lines.push_back({++last_sequence, floor<std::chrono::milliseconds>(message.time),
                        std::to_underlying(line_level), std::string(text)});
     }
     ++handled;
-    has_handled.notify_all();
+    line_handled.notify_all();
   }
   void flush_() override {
     filtered.flush();
@@ -99,16 +99,16 @@ std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOpti
 Logging::Logging(const LogOptions& options)
     : format_(options.format),
       sink_(std::make_shared<Sink>(options)),
-      pool_(std::make_shared<spdlog::details::thread_pool>(kQueueLines, 1)) {
-  const auto logger_named = [this](const char* name) {
+      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, 1)) {
+  const auto make_logger = [this](const char* name) {
     auto logger = std::make_shared<spdlog::async_logger>(
         name, sink_, pool_, spdlog::async_overflow_policy::overrun_oldest);
     logger->set_level(spdlog::level::trace);
     logger->flush_on(spdlog::level::info);
     return logger;
   };
-  everywhere_ = logger_named("hogwild");
-  console_alone_ = logger_named(kConsoleAlone);
+  main_logger_ = make_logger("hogwild");
+  console_logger_ = make_logger(kConsoleOnlyLogger);
 }
 
 Logging::~Logging() {
@@ -116,31 +116,31 @@ Logging::~Logging() {
   pool_.reset();  // Its thread ends before the loggers, which queued lines share.
 }
 
-void Logging::log(spdlog::async_logger& to, LogLevel level, bool is_warning, std::string_view event,
+void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
                   std::span<const LogField> fields) {
-  if (level == LogLevel::kTraffic && pool_->queue_size() > kQueueLines * 3 / 4) {
+  if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
     dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // a counter, orders nothing
     return;
   }
   const LogRecord record{wall_now(), level, event, fields};
-  const auto line = format_ == LogFormat::kJson ? json_line(record) : text_line(record);
+  const auto line = format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
   queued_lines_.fetch_add(1, std::memory_order_relaxed);  // read by the thread that drains
-  to.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
+  logger.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
 }
 
-void Logging::show_data_text(LogLevel level, std::string_view event, std::string_view key,
-                             const DataText& text) {
+void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,
+                             const SensitiveText& text) {
   const LogField field{key, std::string_view(text)};
-  log(*console_alone_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
+  log(*console_logger_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
 }
 
-bool Logging::shows(LogLevel level) const { return sink_->shows(level); }
+bool Logging::is_enabled(LogLevel level) const { return sink_->is_enabled(level); }
 void Logging::set_level(LogLevel level) { sink_->level.store(level, std::memory_order_relaxed); }
 
 std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
   std::vector<http::LogLine> found;
-  const std::scoped_lock lock(sink_->latest_mutex);
-  for (const auto& lines : sink_->latest | std::views::take(query.level + 1)) {
+  const std::scoped_lock lock(sink_->recent_mutex);
+  for (const auto& lines : sink_->recent | std::views::take(query.level + 1)) {
     // The newest `limit` of all levels are among the newest `limit` of each.
     for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
       if (lines[i].sequence > query.since) found.push_back(lines[i]);
@@ -179,7 +179,7 @@ std::expected<void, std::string> Logging::finish_files() {
 bool Logging::drain() {
   const auto queued = queued_lines_.load(std::memory_order_relaxed);
   std::unique_lock lock(sink_->mutex_);
-  const bool is_done = sink_->has_handled.wait_for(lock, std::chrono::seconds(2), [&] {
+  const bool is_done = sink_->line_handled.wait_for(lock, std::chrono::seconds(2), [&] {
     return sink_->handled + pool_->overrun_counter() >= queued;
   });
   lock.unlock();

@@ -43,18 +43,18 @@ class Logging {
     this->event(level, event, std::span(fields));
   }
   void event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
-    log(*everywhere_, level, /*is_warning=*/false, event, fields);
+    log(*main_logger_, level, /*is_warning=*/false, event, fields);
   }
   /// As event() at kMinimal, in the colour of a warning on a terminal.
   void warning(std::string_view event, std::initializer_list<LogField> fields = {}) {
-    log(*everywhere_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
+    log(*main_logger_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
   }
   /// Prints a line that may quote data, on the console alone: files of a run are uploaded, and
   /// strangers may read /v1/logs. At kMinimal it is a warning.
-  void show_data_text(LogLevel level, std::string_view event, std::string_view key,
-                      const DataText& text);
+  void log_sensitive(LogLevel level, std::string_view event, std::string_view key,
+                      const SensitiveText& text);
   /// True if event(level, …) reaches the console: for lines that are costly to make.
-  [[nodiscard]] bool shows(LogLevel level) const;
+  [[nodiscard]] bool is_enabled(LogLevel level) const;
   void set_level(LogLevel level);
 
   /// Opens --log-file again, for tools that move it. If that fails, the old file goes on.
@@ -77,22 +77,22 @@ class Logging {
   /// Counts lines that met a full queue, or a file at its bound.
   [[nodiscard]] std::uint64_t dropped_lines();
 
-  static constexpr std::size_t kQueueLines = 2048;
+  static constexpr std::size_t kMaxQueuedLines = 2048;
   static constexpr std::size_t kRingLinesPerLevel = 1000;
-  static constexpr std::uint64_t kMostFileBytes = 64U << 20U;
+  static constexpr std::uint64_t kMaxFileBytes = 64U << 20U;
 
  private:
   class Sink;
   explicit Logging(const LogOptions& options);
-  void log(spdlog::async_logger& to, LogLevel level, bool is_warning, std::string_view event,
+  void log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
            std::span<const LogField> fields);
 
   // Fixed after construction
   LogFormat format_;
   std::shared_ptr<Sink> sink_;
   std::shared_ptr<spdlog::details::thread_pool> pool_;
-  std::shared_ptr<spdlog::async_logger> everywhere_;
-  std::shared_ptr<spdlog::async_logger> console_alone_;
+  std::shared_ptr<spdlog::async_logger> main_logger_;
+  std::shared_ptr<spdlog::async_logger> console_logger_;
 
   // Any thread, relaxed
   std::atomic<std::uint64_t> queued_lines_{0};

@@ -22,36 +22,36 @@ namespace hogwild::daemon {
 /// away must not end the work. (fmt::print would throw.) If a command prints its result, main()
 /// checks standard output at the end.
 template <typename... Arguments>
-void say(std::FILE* to, fmt::format_string<Arguments...> format, Arguments&&... arguments) {
+void print_to(std::FILE* stream, fmt::format_string<Arguments...> format, Arguments&&... arguments) {
   const std::string text = fmt::format(format, std::forward<Arguments>(arguments)...);
-  static_cast<void>(std::fwrite(text.data(), 1, text.size(), to));
+  static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
 }
 
 /// "1 node", "2 nodes".
-inline std::string plural(std::uint64_t count, std::string_view noun) {
+inline std::string format_count(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 /// "FILE: WHAT: REASON", with the reason from errno.
-inline std::unexpected<std::string> file_failure(const std::filesystem::path& path,
-                                                 std::string_view what) {
-  return std::unexpected(fmt::format("{}: {}: {}", path.string(), what, std::strerror(errno)));
+inline std::unexpected<std::string> file_error(const std::filesystem::path& path,
+                                                 std::string_view action) {
+  return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
 }
 
 /// Prints an event for programs: a JSON object on a line of its own, as nodes log it.
-void say_event(std::FILE* to, LogLevel level, std::string_view event,
+void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
                std::initializer_list<LogField> fields);
 
 /// Whether errors are printed as JSON, for `--log-format json`. main() sets it before a command
 /// runs.
-inline bool prints_json_errors = false;
+inline bool use_json_errors = false;
 
 /// Prints an error of `hogwild COMMAND` on standard error, as a line of text or as a JSON object
 /// with the event `error`. Returns `exit_code`.
-int complain(std::string_view command, std::string_view message, int exit_code);
+int report_error(std::string_view command, std::string_view message, int exit_code);
 
 /// Ends the process without a message, as filters do when their reader is gone (`| head`).
-inline void end_of_pipe() {
+inline void exit_on_broken_pipe() {
   static_cast<void>(std::signal(SIGPIPE, SIG_DFL));
   static_cast<void>(std::raise(SIGPIPE));
 }

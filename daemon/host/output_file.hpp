@@ -27,18 +27,18 @@ namespace hogwild::daemon {
 /// Blocks for as long as the disk takes: not for the network thread. Threads: one at a time.
 class OutputFile {
  public:
-  enum class Form {
-    kPlain,
-    kByName  ///< packed by gzip if the name ends in `.gz`
+  enum class CompressionMode {
+    kNone,
+    kByExtension  ///< packed by gzip if the name ends in `.gz`
   };
 
   /// Fails if `path` cannot be written, so call it before the work starts. An empty path or `-` is
   /// standard output. A new file gets `mode`, less the umask. Every error of this class reads
   /// "FILE: cannot be written: why".
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
-      const std::filesystem::path& path, Form form = Form::kPlain, mode_t mode = 0666);
+      const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone, mode_t mode = 0666);
   /// The same for an optional output: returns null if `path` is empty.
-  [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_if_named(
+  [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_optional(
       const std::filesystem::path& path) {
     return path.empty() ? nullptr : open(path);
   }
@@ -60,14 +60,14 @@ class OutputFile {
  private:
   explicit OutputFile(std::filesystem::path path) : path_(std::move(path)) {}
 
-  [[nodiscard]] std::expected<void, std::string> begin(mode_t mode);
+  [[nodiscard]] std::expected<void, std::string> open_descriptor(mode_t mode);
   [[nodiscard]] bool replace_target() const;
   [[nodiscard]] bool copy_to(const std::filesystem::path& path) const;
-  [[nodiscard]] std::unexpected<std::string> failure() const;
+  [[nodiscard]] std::unexpected<std::string> write_error() const;
 
   std::filesystem::path path_;    ///< as the user named it
   std::filesystem::path target_;  ///< behind all links; empty: `path_` is written directly
-  bool is_replaced_ = true;       ///< false: the target gets the content itself
+  bool can_replace_ = true;       ///< false: the target gets the content itself
   int descriptor_ = -1;
   gzFile_s* gzip_ = nullptr;
 };
@@ -82,10 +82,10 @@ class OutputFile {
 
 /// Follows the symbolic links that this user or root made. Returns an empty path for an open file
 /// of this process, such as /dev/fd/3.
-[[nodiscard]] std::filesystem::path behind_links(std::filesystem::path path);
+[[nodiscard]] std::filesystem::path resolve_trusted_links(std::filesystem::path path);
 
 /// Opens a new file without a name in `directory`. It is gone when its descriptor is closed.
 /// Negative, with errno, if that fails.
-[[nodiscard]] int open_nameless(const std::filesystem::path& directory, mode_t mode);
+[[nodiscard]] int open_anonymous_file(const std::filesystem::path& directory, mode_t mode);
 
 }  // namespace hogwild::daemon

@@ -17,21 +17,21 @@
 
 namespace hogwild::daemon {
 
-void end_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGTERM); }
+void exit_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGTERM); }
 
 pid_t start_child(const std::function<int()>& work) {
   const pid_t parent = ::getpid();
   std::fflush(nullptr);
-  const pid_t id = ::fork();
-  if (id != 0) return id;
-  end_with_parent();
+  const pid_t pid = ::fork();
+  if (pid != 0) return pid;
+  exit_with_parent();
   if (::getppid() != parent) ::_exit(kTerminated);
   ::setpgid(0, 0);  // Ctrl-C is for the parent, which ends its children
   int exit_code = kFailed;
   try {
     exit_code = work();
   } catch (const std::exception& error) {
-    say(stderr, "hogwild: {}\n", error.what());
+    print_to(stderr, "hogwild: {}\n", error.what());
   }
   std::fflush(nullptr);
   ::_exit(exit_code);
@@ -43,7 +43,7 @@ std::string host_name() {
 }
 
 void notify_systemd(std::string_view lines) {
-  const std::string_view name = http::variable("NOTIFY_SOCKET");
+  const std::string_view name = http::get_env("NOTIFY_SOCKET");
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
   if (!name.starts_with('/') && !name.starts_with('@')) return;
   if (name.copy(address.sun_path, sizeof address.sun_path) == sizeof address.sun_path) return;
@@ -56,8 +56,8 @@ void notify_systemd(std::string_view lines) {
 }
 
 std::optional<std::chrono::microseconds> watchdog_interval() {
-  const auto limit = http::parse_whole<std::int64_t>(http::variable("WATCHDOG_USEC"), 1, INT64_MAX);
-  const std::string_view watched = http::variable("WATCHDOG_PID");
+  const auto limit = http::parse_integer<std::int64_t>(http::get_env("WATCHDOG_USEC"), 1, INT64_MAX);
+  const std::string_view watched = http::get_env("WATCHDOG_PID");
   if (!limit || (!watched.empty() && watched != std::to_string(::getpid()))) return std::nullopt;
   return std::chrono::microseconds(*limit / 2);
 }

@@ -17,7 +17,7 @@ namespace hogwild::daemon {
 [[nodiscard]] pid_t start_child(const std::function<int()>& work);
 
 /// Has the kernel send SIGTERM to this process when its parent ends, even if it is killed.
-void end_with_parent();
+void exit_with_parent();
 
 /// The name of this machine. Empty if it has none.
 [[nodiscard]] std::string host_name();

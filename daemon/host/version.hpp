@@ -10,7 +10,7 @@ namespace hogwild::daemon {
 
 /// The commit that the program was built from: "1a2b3c4", or "1a2b3c4-dirty" if tracked files had
 /// changes. Empty if it was built outside a git checkout.
-[[nodiscard]] std::string_view commit();
+[[nodiscard]] std::string_view git_commit();
 
 /// The version of the protocol between nodes in this source tree.
 inline constexpr std::uint8_t kProtocolVersion = 7;

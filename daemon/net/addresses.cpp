@@ -17,15 +17,15 @@ namespace hogwild::daemon {
 
 namespace ip = boost::asio::ip;
 
-IpAddress resolve(const http::HostPort& at, std::string_view flag, bool prefers_v4) {
-  const auto found = http::look_up_now(at);
-  if (!found) throw std::runtime_error(fmt::format("--{} {}: {}", flag, at.text(), found.error()));
+IpAddress resolve(const http::HostPort& host, std::string_view flag, bool prefers_v4) {
+  const auto found = http::resolve_blocking(host);
+  if (!found) throw std::runtime_error(fmt::format("--{} {}: {}", flag, host.text(), found.error()));
   const auto is_v4 = [](const auto& endpoint) { return endpoint.address().is_v4(); };
   const auto v4 = prefers_v4 ? std::ranges::find_if(*found, is_v4) : found->end();
   return (v4 != found->end() ? *v4 : found->front()).address();
 }
 
-std::optional<IpAddress> own_address_toward(const IpAddress& peer, bool is_v6) {
+std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6) {
   if ((peer.is_v6() && !is_v6) || peer.is_loopback()) return std::nullopt;
   boost::asio::io_context context;
   boost::system::error_code error;
@@ -35,20 +35,20 @@ std::optional<IpAddress> own_address_toward(const IpAddress& peer, bool is_v6) {
   return local.is_unspecified() ? std::nullopt : std::optional(local);
 }
 
-IpAddress likely_own_address(bool is_v6) {
-  for (const char* elsewhere : {"192.0.2.1", "2001:db8::1"}) {
-    if (const auto own = own_address_toward(ip::make_address(elsewhere), is_v6)) return *own;
+IpAddress guess_local_address(bool is_v6) {
+  for (const char* remote : {"192.0.2.1", "2001:db8::1"}) {
+    if (const auto local = local_address_toward(ip::make_address(remote), is_v6)) return *local;
   }
   ifaddrs* first = nullptr;
   if (::getifaddrs(&first) != 0) first = nullptr;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(first, &::freeifaddrs);
-  for (const ifaddrs* at = first; at != nullptr; at = at->ifa_next) {
+  for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
     constexpr unsigned kIsUp = IFF_UP | IFF_RUNNING;
-    if (at->ifa_addr == nullptr || (at->ifa_flags & (kIsUp | IFF_LOOPBACK)) != kIsUp) continue;
-    const bool has_v4 = at->ifa_addr->sa_family == AF_INET;
-    if (!has_v4 && (at->ifa_addr->sa_family != AF_INET6 || !is_v6)) continue;
+    if (entry->ifa_addr == nullptr || (entry->ifa_flags & (kIsUp | IFF_LOOPBACK)) != kIsUp) continue;
+    const bool has_v4 = entry->ifa_addr->sa_family == AF_INET;
+    if (!has_v4 && (entry->ifa_addr->sa_family != AF_INET6 || !is_v6)) continue;
     ip::udp::endpoint found;
-    std::memcpy(found.data(), at->ifa_addr, has_v4 ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
+    std::memcpy(found.data(), entry->ifa_addr, has_v4 ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
     if (has_v4 || !found.address().to_v6().is_link_local()) return found.address();
   }
   return ip::address_v4::loopback();

@@ -18,8 +18,8 @@ using IpAddress = boost::asio::ip::address;
   return {address.to_v6().to_bytes(), port};
 }
 /// `at` is an endpoint of TCP or UDP.
-[[nodiscard]] membership::Endpoint to_endpoint(const auto& at) {
-  return to_endpoint(at.address(), at.port());
+[[nodiscard]] membership::Endpoint to_endpoint(const auto& endpoint) {
+  return to_endpoint(endpoint.address(), endpoint.port());
 }
 
 [[nodiscard]] inline IpAddress to_address(const membership::Endpoint& endpoint) {
@@ -30,15 +30,15 @@ using IpAddress = boost::asio::ip::address;
 
 /// The first address of a name, or with `prefers_v4` its first IPv4 address if it has one. Throws
 /// with the flag and the value.
-[[nodiscard]] IpAddress resolve(const http::HostPort& at, std::string_view flag,
+[[nodiscard]] IpAddress resolve(const http::HostPort& host, std::string_view flag,
                                 bool prefers_v4 = false);
 
 // `is_v6`: whether this node's sockets are IPv6. IPv4 sockets receive nothing at an IPv6 address.
 
 /// The address of the interface that leads to `peer`. Nothing without a route, and for loopback,
 /// which other machines cannot use.
-[[nodiscard]] std::optional<IpAddress> own_address_toward(const IpAddress& peer, bool is_v6);
+[[nodiscard]] std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6);
 /// The address of the default route, else of an interface that is up, else 127.0.0.1.
-[[nodiscard]] IpAddress likely_own_address(bool is_v6);
+[[nodiscard]] IpAddress guess_local_address(bool is_v6);
 
 }  // namespace hogwild::daemon

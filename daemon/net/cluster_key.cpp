@@ -21,14 +21,14 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::size_t kTextBytes = 44;  // 32 bytes as base64
-constexpr std::size_t kLongestFile = 64U << 10U;
+constexpr std::size_t kEncodedKeyBytes = 44;  // 32 bytes as base64
+constexpr std::size_t kMaxKeyFileBytes = 64U << 10U;
 
 using Secret = std::array<std::byte, ClusterKey::kBytes>;
 
 /// The bytes of a key, or nothing if the text is no key.
 std::optional<Secret> decode_key(std::string_view text) {
-  if (text.size() != kTextBytes || text.back() != '=' || text[kTextBytes - 2] == '=') {
+  if (text.size() != kEncodedKeyBytes || text.back() != '=' || text[kEncodedKeyBytes - 2] == '=') {
     return std::nullopt;
   }
   std::array<unsigned char, 33> decoded;  // OpenSSL counts the padding as a byte
@@ -42,7 +42,7 @@ std::optional<Secret> decode_key(std::string_view text) {
   return secret;
 }
 
-ClusterKey to_key(const Secret& secret) {
+ClusterKey derive_cluster_key(const Secret& secret) {
   constexpr std::string_view kSalt = "hogwild cluster key";
   constexpr std::string_view kIdLabel = "hogwild key id";
   ClusterKey key;
@@ -52,23 +52,23 @@ ClusterKey to_key(const Secret& secret) {
   return key;
 }
 
-bool has_key(std::string_view line) {
-  return !http::trimmed(line).empty() && !http::trimmed(line).starts_with('#');
+bool is_key_line(std::string_view line) {
+  return !http::trim_ascii(line).empty() && !http::trim_ascii(line).starts_with('#');
 }
 
 /// Each key with the comments before it. The last element has only comments, or is empty.
-std::vector<KeyText> blocks_of(std::string_view text) {
-  std::vector<KeyText> blocks(1);
+std::vector<KeyText> split_key_entries(std::string_view text) {
+  std::vector<KeyText> entries(1);
   while (!text.empty()) {
     const std::string_view line = http::take_until(text, '\n');
-    blocks.back().append(line) += '\n';
-    if (has_key(line)) blocks.emplace_back();
+    entries.back().append(line) += '\n';
+    if (is_key_line(line)) entries.emplace_back();
   }
-  return blocks;
+  return entries;
 }
 
 /// The content of a file that only its owner and group can read.
-std::expected<KeyText, std::string> read_key_text(const std::filesystem::path& path) {
+std::expected<KeyText, std::string> read_private_file(const std::filesystem::path& path) {
   const auto unreadable = [] {
     return std::unexpected(fmt::format("cannot be read: {}", std::strerror(errno)));
   };
@@ -84,10 +84,10 @@ std::expected<KeyText, std::string> read_key_text(const std::filesystem::path& p
                     "0640): chmod 600 {}",
                     static_cast<unsigned>(status.st_mode & 07777U), path.string()));
   }
-  KeyText text(kLongestFile + 1, '\0');
+  KeyText text(kMaxKeyFileBytes + 1, '\0');
   if (in.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) return unreadable();
   text.resize(static_cast<std::size_t>(in.gcount()));
-  if (text.size() <= kLongestFile) return text;
+  if (text.size() <= kMaxKeyFileBytes) return text;
   return std::unexpected("longer than 64 KiB, expected a few keys");
 }
 
@@ -106,19 +106,19 @@ std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
 
 void wipe(std::span<std::byte> bytes) { ::OPENSSL_cleanse(bytes.data(), bytes.size()); }
 
-std::string key_id_text(std::uint16_t id) { return fmt::format("{:04x}", id); }
+std::string format_key_id(std::uint16_t id) { return fmt::format("{:04x}", id); }
 
-std::string ids_text(const KeyRing& keys, std::string_view separator) {
+std::string format_key_ids(const KeyRing& keys, std::string_view separator) {
   std::vector<std::string> ids;
-  for (const ClusterKey& key : keys) ids.push_back(key_id_text(key.id));
+  for (const ClusterKey& key : keys) ids.push_back(format_key_id(key.id));
   return fmt::to_string(fmt::join(ids, separator));
 }
 
 std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
   KeyRing ring;
   for (std::size_t number = 1; !text.empty(); ++number) {
-    const std::string_view line = http::trimmed(http::take_until(text, '\n'));
-    if (!has_key(line)) continue;
+    const std::string_view line = http::trim_ascii(http::take_until(text, '\n'));
+    if (!is_key_line(line)) continue;
     auto secret = decode_key(line);
     if (!secret) {
       return std::unexpected(
@@ -126,16 +126,16 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
                       "base64, got {}",
                       number, line.size()));
     }
-    const ClusterKey key = to_key(*secret);
+    const ClusterKey key = derive_cluster_key(*secret);
     wipe(*secret);
     if (std::ranges::find(ring, key.id, &ClusterKey::id) != ring.end()) {
       return std::unexpected(
           fmt::format("line {}: the key with the id {} appears twice; expected different keys",
-                      number, key_id_text(key.id)));
+                      number, format_key_id(key.id)));
     }
-    if (ring.size() == kMostKeys) {
+    if (ring.size() == kMaxKeys) {
       return std::unexpected(
-          fmt::format("line {}: expected at most {} keys: retire old ones", number, kMostKeys));
+          fmt::format("line {}: expected at most {} keys: retire old ones", number, kMaxKeys));
     }
     ring.push_back(key);
   }
@@ -145,60 +145,60 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
 }
 
 std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path) {
-  const auto text = read_key_text(path);
+  const auto text = read_private_file(path);
   auto keys = text ? parse_keys(*text) : std::unexpected(text.error());
   if (keys) return keys;
   return std::unexpected(fmt::format("--key-file {}: {}", path.string(), keys.error()));
 }
 
-KeyText new_key_text() {
+KeyText generate_key_file() {
   std::array<unsigned char, ClusterKey::kBytes> secret;
   if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
     throw std::runtime_error("cannot get random bytes for a key");
   }
-  KeyText text(kTextBytes, '\0');
+  KeyText text(kEncodedKeyBytes, '\0');
   ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), secret.data(),
                     static_cast<int>(secret.size()));
   wipe(std::as_writable_bytes(std::span(secret)));
   const std::string comment = fmt::format(
       "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n",
-      key_id_text(parse_keys(text).value().front().id));
+      format_key_id(parse_keys(text).value().front().id));
   return text.insert(0, comment) += '\n';
 }
 
 std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
                                                         RotationStep step) {
-  const auto complain = [&](std::string_view why) {
-    return std::unexpected(fmt::format("{}: {}", path.string(), why));
+  const auto fail = [&](std::string_view reason) {
+    return std::unexpected(fmt::format("{}: {}", path.string(), reason));
   };
-  std::vector<KeyText> blocks(1);
+  std::vector<KeyText> entries(1);
   if (step != RotationStep::kAdd || std::filesystem::exists(path)) {
-    const auto old = read_key_text(path);
-    if (!old) return complain(old.error());
-    if (const auto keys = parse_keys(*old); !keys) return complain(keys.error());
-    blocks = blocks_of(*old);
+    const auto old = read_private_file(path);
+    if (!old) return fail(old.error());
+    if (const auto keys = parse_keys(*old); !keys) return fail(keys.error());
+    entries = split_key_entries(*old);
   }
-  const auto keys_end = blocks.end() - 1;
+  const auto keys_end = entries.end() - 1;
   if (step == RotationStep::kAdd) {
-    blocks.push_back(new_key_text());
-  } else if (keys_end - blocks.begin() < 2) {
-    return complain(step == RotationStep::kPromote
+    entries.push_back(generate_key_file());
+  } else if (keys_end - entries.begin() < 2) {
+    return fail(step == RotationStep::kPromote
                         ? "it has only one key, which encrypts already; add one first"
                         : "it has only one key; without it, nothing would be encrypted");
   } else if (step == RotationStep::kPromote) {
-    std::rotate(blocks.begin(), keys_end - 1, keys_end);
+    std::rotate(entries.begin(), keys_end - 1, keys_end);
   } else {
-    blocks.erase(blocks.begin() + 1, keys_end);
+    entries.erase(entries.begin() + 1, keys_end);
   }
   KeyText text;
-  for (const KeyText& block : blocks) text += block;
+  for (const KeyText& entry : entries) text += entry;
   const auto keys = parse_keys(text);
-  if (!keys) return complain(keys.error());
+  if (!keys) return fail(keys.error());
   if (const auto written = write_file(path, text, 0600); !written) {
     return std::unexpected(written.error());
   }
   return fmt::format("{} encrypts with {} and decrypts with {}", path.string(),
-                     key_id_text(keys->front().id), ids_text(*keys, ", "));
+                     format_key_id(keys->front().id), format_key_ids(*keys, ", "));
 }
 
 }  // namespace hogwild::daemon

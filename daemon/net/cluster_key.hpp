@@ -51,11 +51,11 @@ struct ClusterKey {
 using KeyRing = std::vector<ClusterKey>;
 
 /// The most keys in a file, because members exchange the ids of all their keys.
-inline constexpr std::size_t kMostKeys = 6;
+inline constexpr std::size_t kMaxKeys = 6;
 
 /// Four hex digits.
-[[nodiscard]] std::string key_id_text(std::uint16_t id);
-[[nodiscard]] std::string ids_text(const KeyRing& keys, std::string_view separator);
+[[nodiscard]] std::string format_key_id(std::uint16_t id);
+[[nodiscard]] std::string format_key_ids(const KeyRing& keys, std::string_view separator);
 
 /// Reads one key per line (base64 of 32 bytes). Skips empty lines and comment lines (#).
 /// Error: a sentence with the line, never with the key.
@@ -66,7 +66,7 @@ inline constexpr std::size_t kMostKeys = 6;
 [[nodiscard]] std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path);
 
 /// The text of a key file with a new random key. Throws if the system has no random bytes.
-[[nodiscard]] KeyText new_key_text();
+[[nodiscard]] KeyText generate_key_file();
 
 /// The three steps that change the key of a running cluster. Finish each step on all nodes before
 /// the next one; /v1/members shows the keys of each node. No message is refused meanwhile.

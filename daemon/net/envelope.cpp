@@ -7,37 +7,37 @@ namespace hogwild::daemon {
 namespace {
 
 constexpr std::array<char, 2> kMagic{'h', 'w'};
-constexpr std::uint8_t kSealedBit = 0x80;
+constexpr std::uint8_t kEncryptedBit = 0x80;
 constexpr std::uint8_t kHintChannel = 3;
 
 /// An envelope as it is sent. A hint is its first 16 bytes, with the reason in place of the
 /// cluster.
-struct WireHead {
+struct WireEnvelope {
   std::array<char, 2> magic;
   std::uint8_t version;
   std::uint8_t channel;
   std::uint32_t cluster;
   std::uint64_t sender;
-  std::uint64_t addressee;
+  std::uint64_t recipient;
 };
 
 /// Bytes that `message` lacks are 0.
-WireHead wire_head_of(std::span<const std::byte> message) {
+WireEnvelope read_wire_envelope(std::span<const std::byte> message) {
   EnvelopeBytes bytes{};
   std::copy_n(message.begin(), std::min(message.size(), bytes.size()), bytes.begin());
-  return std::bit_cast<WireHead>(bytes);
+  return std::bit_cast<WireEnvelope>(bytes);
 }
 
 }  // namespace
 
-std::string_view to_string(Refusal refusal) {
-  constexpr std::array<std::string_view, kRefusalCount> kNames = {
+std::string_view to_string(RefusalReason refusal) {
+  constexpr std::array<std::string_view, kRefusalReasonCount> kNames = {
       "truncated", "not_ours",  "other_version", "other_cluster", "bad_channel",  "not_sealed",
       "sealed",    "other_key", "forged",        "replayed",      "other_process"};
   return kNames[static_cast<std::size_t>(refusal)];
 }
 
-std::uint32_t cluster_tag(std::string_view cluster_name) {
+std::uint32_t hash_cluster_name(std::string_view cluster_name) {
   std::uint64_t hash = 0xcbf29ce484222325U;
   for (const char c : cluster_name) {
     hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
@@ -47,52 +47,52 @@ std::uint32_t cluster_tag(std::string_view cluster_name) {
 
 EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
   auto channel = static_cast<std::uint8_t>(envelope.channel);
-  if (envelope.is_sealed) channel |= kSealedBit;
+  if (envelope.is_encrypted) channel |= kEncryptedBit;
   return std::bit_cast<EnvelopeBytes>(
-      WireHead{kMagic, protocol_version(), channel, cluster, envelope.sender, envelope.addressee});
+      WireEnvelope{kMagic, protocol_version(), channel, cluster, envelope.sender, envelope.recipient});
 }
 
-std::expected<Envelope, Refusal> decode_envelope(std::span<const std::byte> message,
+std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
                                                  std::uint32_t cluster, std::uint64_t self) {
-  const WireHead head = wire_head_of(message);
-  const int channel = head.channel & ~kSealedBit;
-  if (message.size() < sizeof(HintBytes)) return std::unexpected(Refusal::kTruncated);
-  if (head.magic != kMagic) return std::unexpected(Refusal::kNotOurs);
-  if (head.version != protocol_version()) return std::unexpected(Refusal::kOtherVersion);
-  if (message.size() < Envelope::kBytes) return std::unexpected(Refusal::kTruncated);
-  if (channel < 1 || channel > 2) return std::unexpected(Refusal::kBadChannel);
-  if (head.cluster != cluster) return std::unexpected(Refusal::kOtherCluster);
-  if (head.sender == 0) return std::unexpected(Refusal::kNotOurs);
-  if (head.addressee != 0 && head.addressee != self) return std::unexpected(Refusal::kOtherProcess);
-  return Envelope{static_cast<Channel>(channel), channel != head.channel, head.sender,
-                  head.addressee};
+  const WireEnvelope header = read_wire_envelope(message);
+  const int channel = header.channel & ~kEncryptedBit;
+  if (message.size() < sizeof(HintBytes)) return std::unexpected(RefusalReason::kTruncated);
+  if (header.magic != kMagic) return std::unexpected(RefusalReason::kWrongProtocol);
+  if (header.version != protocol_version()) return std::unexpected(RefusalReason::kOtherVersion);
+  if (message.size() < Envelope::kBytes) return std::unexpected(RefusalReason::kTruncated);
+  if (channel < 1 || channel > 2) return std::unexpected(RefusalReason::kBadChannel);
+  if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
+  if (header.sender == 0) return std::unexpected(RefusalReason::kWrongProtocol);
+  if (header.recipient != 0 && header.recipient != self) return std::unexpected(RefusalReason::kOtherProcess);
+  return Envelope{static_cast<Channel>(channel), channel != header.channel, header.sender,
+                  header.recipient};
 }
 
-HintBytes encode(const Hint& hint) {
-  const WireHead head{
-      kMagic, hint.version, kHintChannel, static_cast<std::uint32_t>(hint.reason), hint.about, 0};
+HintBytes encode(const RefusalHint& hint) {
+  const WireEnvelope header{
+      kMagic, hint.version, kHintChannel, static_cast<std::uint32_t>(hint.reason), hint.requester, 0};
   HintBytes bytes;
-  std::copy_n(std::bit_cast<EnvelopeBytes>(head).begin(), bytes.size(), bytes.begin());
+  std::copy_n(std::bit_cast<EnvelopeBytes>(header).begin(), bytes.size(), bytes.begin());
   return bytes;
 }
 
-std::optional<Hint> decode_hint(std::span<const std::byte> message) {
-  const WireHead head = wire_head_of(message);
-  const auto reason = static_cast<std::uint8_t>(head.cluster);
-  const bool is_hint = message.size() == sizeof(HintBytes) && head.magic == kMagic &&
-                       head.channel == kHintChannel && reason < kRefusalCount;
+std::optional<RefusalHint> decode_hint(std::span<const std::byte> message) {
+  const WireEnvelope header = read_wire_envelope(message);
+  const auto reason = static_cast<std::uint8_t>(header.cluster);
+  const bool is_hint = message.size() == sizeof(HintBytes) && header.magic == kMagic &&
+                       header.channel == kHintChannel && reason < kRefusalReasonCount;
   if (!is_hint) return std::nullopt;
-  return Hint{head.version, static_cast<Refusal>(reason), head.sender};
+  return RefusalHint{header.version, static_cast<RefusalReason>(reason), header.sender};
 }
 
-std::optional<Hint> hint_about(std::span<const std::byte> request, Refusal refusal) {
-  using enum Refusal;
-  constexpr std::array kCanBeMended{kOtherVersion, kOtherCluster, kNotSealed, kSealed, kUnknownKey};
-  const WireHead head = wire_head_of(request);
+std::optional<RefusalHint> make_hint(std::span<const std::byte> request, RefusalReason refusal) {
+  using enum RefusalReason;
+  constexpr std::array kMisconfigurations{kOtherVersion, kOtherCluster, kNotEncrypted, kEncrypted, kUnknownKey};
+  const WireEnvelope header = read_wire_envelope(request);
   // Never longer than the request, and never about another hint.
-  if (request.size() < sizeof(HintBytes) || head.channel == kHintChannel) return std::nullopt;
-  if (std::ranges::count(kCanBeMended, refusal) == 0) return std::nullopt;
-  return Hint{.reason = refusal, .about = head.sender};
+  if (request.size() < sizeof(HintBytes) || header.channel == kHintChannel) return std::nullopt;
+  if (std::ranges::count(kMisconfigurations, refusal) == 0) return std::nullopt;
+  return RefusalHint{.reason = refusal, .requester = header.sender};
 }
 
 }  // namespace hogwild::daemon

@@ -16,23 +16,23 @@ namespace hogwild::daemon {
 enum class Channel : std::uint8_t { kMembership = 1, kReplication = 2 };
 
 /// Why a message was dropped. No state changes but a counter. The numbers are those of hints.
-enum class Refusal : std::uint8_t {
+enum class RefusalReason : std::uint8_t {
   kTruncated = 0,
-  kNotOurs = 1,
+  kWrongProtocol = 1,
   kOtherVersion = 2,
   kOtherCluster = 3,
   kBadChannel = 4,
-  kNotSealed = 5,      ///< this node has a key, the sender has none
-  kSealed = 6,         ///< the sender has a key, this node has none
+  kNotEncrypted = 5,      ///< this node has a key, the sender has none
+  kEncrypted = 6,         ///< the sender has a key, this node has none
   kUnknownKey = 7,     ///< sealed with a key that this node does not have
   kForged = 8,         ///< the seal does not fit: changed under way, or made without the key
   kReplayed = 9,       ///< a repeated message, or one too old to check
   kOtherProcess = 10,  ///< for another process, such as the one that had this address before
 };
-inline constexpr std::size_t kRefusalCount = 11;
+inline constexpr std::size_t kRefusalReasonCount = 11;
 
 /// "truncated", "not_ours", ...: a label of metrics and log lines.
-[[nodiscard]] std::string_view to_string(Refusal refusal);
+[[nodiscard]] std::string_view to_string(RefusalReason refusal);
 
 /// What stands before every datagram and every stream message between nodes, 24 bytes:
 ///
@@ -48,19 +48,19 @@ struct Envelope {
   static constexpr std::size_t kBytes = 24;
 
   Channel channel = Channel::kMembership;
-  bool is_sealed = false;
+  bool is_encrypted = false;
   std::uint64_t sender = 0;
-  std::uint64_t addressee = 0;
+  std::uint64_t recipient = 0;
 };
 
 using EnvelopeBytes = std::array<std::byte, Envelope::kBytes>;
 
 /// FNV-1a of the name, folded to 32 bits.
-[[nodiscard]] std::uint32_t cluster_tag(std::string_view cluster_name);
+[[nodiscard]] std::uint32_t hash_cluster_name(std::string_view cluster_name);
 
 [[nodiscard]] EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster);
 /// The envelope of `message`, or why it is none of this cluster or not for the process `self`.
-[[nodiscard]] std::expected<Envelope, Refusal> decode_envelope(std::span<const std::byte> message,
+[[nodiscard]] std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
                                                                std::uint32_t cluster,
                                                                std::uint64_t self);
 
@@ -70,18 +70,18 @@ using EnvelopeBytes = std::array<std::byte, Envelope::kBytes>;
 ///     0  'h' 'w'  u8 version of the speaker  u8 3
 ///     4  u8 reason  3 bytes of zero
 ///     8  u64  the sender of the request, as it gave itself
-struct Hint {
+struct RefusalHint {
   std::uint8_t version = protocol_version();
-  Refusal reason = Refusal::kNotOurs;
-  std::uint64_t about = 0;
+  RefusalReason reason = RefusalReason::kWrongProtocol;
+  std::uint64_t requester = 0;
 };
 
 using HintBytes = std::array<std::byte, 16>;
 
-[[nodiscard]] HintBytes encode(const Hint& hint);
-[[nodiscard]] std::optional<Hint> decode_hint(std::span<const std::byte> message);
+[[nodiscard]] HintBytes encode(const RefusalHint& hint);
+[[nodiscard]] std::optional<RefusalHint> decode_hint(std::span<const std::byte> message);
 /// The hint that a refused request should be answered with; nothing if its sender could not use
 /// it.
-[[nodiscard]] std::optional<Hint> hint_about(std::span<const std::byte> request, Refusal refusal);
+[[nodiscard]] std::optional<RefusalHint> make_hint(std::span<const std::byte> request, RefusalReason refusal);
 
 }  // namespace hogwild::daemon

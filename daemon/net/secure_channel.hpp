@@ -32,7 +32,7 @@ class ReplayWindow {
   }
 
   /// REQUIRES: is_new(number), and the message is genuine. Cost: one step per skipped number.
-  void mark(std::uint64_t number) {
+  void mark_seen(std::uint64_t number) {
     if (number >= next_ + kWidth) {
       seen_.reset();
       next_ = number;
@@ -47,7 +47,7 @@ class ReplayWindow {
 };
 
 /// A message that may be believed.
-struct Opened {
+struct DecryptedMessage {
   Envelope envelope;
   std::span<const std::byte> payload;  ///< until the channel's next call
 };
@@ -79,15 +79,15 @@ struct Opened {
 class SecureChannel {
  public:
   using Bytes = std::vector<std::byte>;
-  using View = std::span<const std::byte>;
+  using ByteView = std::span<const std::byte>;
 
-  static constexpr std::size_t kSealedHeadBytes = Envelope::kBytes + 8;
+  static constexpr std::size_t kEncryptedHeaderBytes = Envelope::kBytes + 8;
   static constexpr std::size_t kTagBytes = 16;
   /// After this many messages, a socket sends no more. 2^48 takes years at any speed.
-  static constexpr std::uint64_t kMostMessages = std::uint64_t{1} << 48U;
-  static constexpr std::uint64_t kMessagesAKey = std::uint64_t{1} << 24U;
+  static constexpr std::uint64_t kMaxMessages = std::uint64_t{1} << 48U;
+  static constexpr std::uint64_t kMessagesPerKey = std::uint64_t{1} << 24U;
   /// What a reply is bound to: the first bytes of its request.
-  using RequestMark = std::array<std::byte, kSealedHeadBytes>;
+  using RequestHeader = std::array<std::byte, kEncryptedHeaderBytes>;
 
   /// REQUIRES: self != 0. `first_number` is for tests.
   SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
@@ -96,65 +96,65 @@ class SecureChannel {
   /// From now on other keys. What was seen stays seen.
   void set_keys(KeyRing keys);
   [[nodiscard]] const KeyRing& keys() const { return keys_; }
-  [[nodiscard]] bool is_sealed() const { return !keys_.empty(); }
+  [[nodiscard]] bool is_encrypted() const { return !keys_.empty(); }
   /// Bytes that a message has more than its payload.
   [[nodiscard]] std::size_t overhead() const {
-    return is_sealed() ? kSealedHeadBytes + kTagBytes : Envelope::kBytes;
+    return is_encrypted() ? kEncryptedHeaderBytes + kTagBytes : Envelope::kBytes;
   }
 
   /// Appends the message for the process `addressee`, or for all if that is 0, to `out`. False:
   /// this process has sent kMostMessages, nothing is appended.
-  [[nodiscard]] bool seal_datagram(Channel channel, std::uint64_t addressee, View payload,
+  [[nodiscard]] bool encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
                                    Bytes& out) {
-    return seal(datagram_lane(channel), channel, addressee, payload, {}, out);
+    return encrypt(datagram_lane(channel), channel, recipient, payload, {}, out);
   }
-  [[nodiscard]] bool seal_request(Channel channel, std::uint64_t addressee, View payload,
+  [[nodiscard]] bool encrypt_request(Channel channel, std::uint64_t recipient, ByteView payload,
                                   Bytes& out) {
-    return seal(kStreamLane, channel, addressee, payload, {}, out);
+    return encrypt(kTcpLane, channel, recipient, payload, {}, out);
   }
   /// The answer to the request with that mark.
-  [[nodiscard]] bool seal_reply(const RequestMark& request, Channel channel,
-                                std::uint64_t addressee, View payload, Bytes& out) {
-    return seal(kStreamLane, channel, addressee, payload, request, out);
+  [[nodiscard]] bool encrypt_response(const RequestHeader& request, Channel channel,
+                                std::uint64_t recipient, ByteView payload, Bytes& out) {
+    return encrypt(kTcpLane, channel, recipient, payload, request, out);
   }
   /// Error: the message is dropped whole, and nothing has changed.
-  [[nodiscard]] std::expected<Opened, Refusal> open_datagram(View message) {
-    return open(/*is_stream=*/false, message, {});
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_datagram(ByteView message) {
+    return decrypt(/*is_stream=*/false, message, {});
   }
-  [[nodiscard]] std::expected<Opened, Refusal> open_request(View message) {
-    return open(/*is_stream=*/true, message, {});
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_request(ByteView message) {
+    return decrypt(/*is_stream=*/true, message, {});
   }
-  [[nodiscard]] std::expected<Opened, Refusal> open_reply(const RequestMark& request,
-                                                          View message) {
-    return open(/*is_stream=*/true, message, request);
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_response(const RequestHeader& request,
+                                                          ByteView message) {
+    return decrypt(/*is_stream=*/true, message, request);
   }
   /// The mark of a request on the wire. Zeros if it is not encrypted.
-  [[nodiscard]] static RequestMark mark_of(View request);
+  [[nodiscard]] static RequestHeader request_header(ByteView request);
 
  private:
   /// The sockets of a node. Each counts its messages by itself and has keys of its own.
-  enum Lane : std::uint8_t { kGossipLane, kDataLane, kStreamLane, kLaneCount };
+  enum Lane : std::uint8_t { kGossipLane, kDataLane, kTcpLane, kLaneCount };
   [[nodiscard]] static Lane datagram_lane(Channel channel) {
     return channel == Channel::kMembership ? kGossipLane : kDataLane;
   }
 
   /// Also wipes the key of the context.
-  struct Free {
+  struct ContextDeleter {
     void operator()(evp_cipher_ctx_st* context) const;
   };
-  using Context = std::unique_ptr<evp_cipher_ctx_st, Free>;
-  struct SealingKey {
+  using CipherContext = std::unique_ptr<evp_cipher_ctx_st, ContextDeleter>;
+  struct DerivedKey {
     std::uint16_t cluster_key_id;
     std::uint32_t generation;  ///< the upper bits of a message's number
     std::array<std::byte, 32> bytes;
-    ~SealingKey() { wipe(bytes); }
+    ~DerivedKey() { wipe(bytes); }
   };
   struct SendLane {
     std::uint64_t next_number = 0;
-    Context context;  ///< has the key of the last message; null before the first one
+    CipherContext context;  ///< has the key of the last message; null before the first one
   };
   struct ReceiveLane {
-    std::optional<SealingKey> key;  ///< of the last message
+    std::optional<DerivedKey> key;  ///< of the last message
     ReplayWindow window;
   };
   struct Sender {
@@ -162,25 +162,25 @@ class SecureChannel {
     std::uint64_t last_used = 0;  ///< in opened_, to find the one that was silent longest
   };
 
-  [[nodiscard]] static Context new_context(bool seals, const SealingKey* key);
+  [[nodiscard]] static CipherContext new_context(bool encrypts, const DerivedKey* key);
   // `request` is the mark that a reply is bound to. It is empty for other messages.
-  [[nodiscard]] bool seal(Lane lane, Channel channel, std::uint64_t addressee, View payload,
-                          View request, Bytes& out);
-  [[nodiscard]] std::expected<Opened, Refusal> open(bool is_stream, View message, View request);
-  [[nodiscard]] SealingKey derive(const ClusterKey& key, std::uint64_t sender, Lane lane,
+  [[nodiscard]] bool encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
+                          ByteView request, Bytes& out);
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt(bool is_tcp, ByteView message, ByteView request);
+  [[nodiscard]] DerivedKey derive_key(const ClusterKey& key, std::uint64_t sender, Lane lane,
                                   std::uint32_t generation) const;
 
   // Fixed after construction.
   std::string cluster_;
-  std::uint32_t tag_;
+  std::uint32_t cluster_hash_;
   std::uint64_t self_;
   // One owner.
   KeyRing keys_;
   std::array<SendLane, kLaneCount> sending_;
-  Context opening_;
+  CipherContext decrypt_context_;
   std::unordered_map<std::uint64_t, Sender> senders_;
-  std::uint64_t opened_ = 0;
-  Bytes plain_;
+  std::uint64_t decrypted_count_ = 0;
+  Bytes plaintext_;
 };
 
 }  // namespace hogwild::daemon

@@ -9,13 +9,13 @@ namespace hogwild::daemon {
 
 /// Of the first `sent` datagrams from one node to another, `arrived` have arrived. Both wrap
 /// around.
-struct Receipt {
+struct DeliveryReceipt {
   std::uint32_t sent = 0;
   std::uint32_t arrived = 0;
 };
 
 /// How many datagrams arrive at a peer, by its receipts.
-class Arrivals {
+class DeliveryTracker {
  public:
   /// Counts from the newest receipt on.
   void restart() {
@@ -23,13 +23,13 @@ class Arrivals {
   }
   /// Counts only what is sent after the first `sent` datagrams.
   void restart_after(std::uint32_t sent);
-  void heard(Receipt receipt);
+  void on_receipt(DeliveryReceipt receipt);
   /// What was sent, and what of it arrived, between the first and the newest receipt that count.
-  [[nodiscard]] Receipt counted() const;
+  [[nodiscard]] DeliveryReceipt sample() const;
 
  private:
-  std::optional<Receipt> first_;
-  Receipt newest_;
+  std::optional<DeliveryReceipt> first_;
+  DeliveryReceipt newest_;
 };
 
 /// How fast this node sends: as fast as its links take it, and never faster than a ceiling.
@@ -38,63 +38,63 @@ class Arrivals {
 /// a tenth is lost it slows down to less than what arrived. If as much is lost then, the loss is
 /// none of its making (radio, a broken cable), and it goes on as before: repair copes with that.
 /// Source: token bucket; slow start and congestion avoidance of Jacobson 1988. Time is passed in.
-class SendRate {
+class CongestionControl {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
   /// REQUIRES: most_bytes_per_second > 0.
-  SendRate(double most_bytes_per_second, Instant now);
+  CongestionControl(double max_bytes_per_second, Instant now);
 
   /// Counts deltas that were sent, new ones or repeated ones.
-  void sent(std::size_t bytes);
+  void on_deltas_sent(std::size_t bytes);
   /// Counts other messages. They take at most half of the rate away from deltas: they are never
   /// held back, so on a slow link they could otherwise stop the training forever.
-  void sent_control(std::size_t bytes, Instant now);
+  void on_control_sent(std::size_t bytes, Instant now);
   /// Whether new data may be sent now. All earlier data must be within the rate, and peers must
   /// lack no more `bytes` than they receive in `seconds`. Otherwise repair would never end.
-  [[nodiscard]] bool may_send(Instant now, double bytes, double seconds);
+  [[nodiscard]] bool can_send(Instant now, double unacked_bytes, double window_seconds);
   /// Bytes that may be sent again now. Repairs do not wait for new data, but the next new data wait
   /// for repairs.
-  [[nodiscard]] std::size_t room_for_repairs(Instant now);
+  [[nodiscard]] std::size_t repair_budget(Instant now);
   /// Counts what was sent again, besides sent().
-  void repaired(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
+  void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
 
   enum class Change : std::uint8_t { kNone, kFaster, kSlower };
   /// Adapts the rate to what all peers received since the last change. kNone: too little is known
   /// yet. After kSlower, only data sent from now on count.
-  [[nodiscard]] Change adapt(Instant now, Receipt counted);
+  [[nodiscard]] Change adapt(Instant now, DeliveryReceipt sample);
 
   [[nodiscard]] double bytes_per_second() const { return rate_; }
 
  private:
-  [[nodiscard]] bool is_beginning(Instant now) const;
+  [[nodiscard]] bool is_slow_start(Instant now) const;
   /// Bytes that may be sent at once; negative: sent beyond the rate.
-  struct Allowance {
-    double kept_seconds;  ///< that were not used
+  struct SendCredit {
+    double burst_seconds;  ///< that were not used
     double bytes = 0;
-    Instant at;
+    Instant refilled_at;
     void refill(double rate, Instant now);
   };
 
-  double most_;
+  double max_rate_;
   double rate_;
-  Allowance news_;
-  Allowance repairs_;
-  Allowance control_;           ///< what other messages may still take from news_
+  SendCredit new_data_;
+  SendCredit repairs_;
+  SendCredit control_;           ///< what other messages may still take from news_
   double used_bytes_ = 0;       ///< since adapted_at_
-  bool has_held_back_ = false;  ///< new data, since then
+  bool was_throttled_ = false;  ///< new data, since then
   Instant adapted_at_;
-  std::optional<Instant> first_news_;
+  std::optional<Instant> first_send_at_;
   double capacity_;         ///< what arrived when too much was sent the last time
-  double unavoidable_ = 0;  ///< share that is lost at any rate
+  double background_loss_ = 0;  ///< share that is lost at any rate
   /// Slowed down the last time: how it was before.
-  struct Before {
+  struct BackoffState {
     double rate;
     double capacity;
-    double lost;
-    int cuts;
+    double loss;
+    int count;
   };
-  std::optional<Before> before_;
+  std::optional<BackoffState> backoff_;
 };
 
 }  // namespace hogwild::daemon

@@ -23,32 +23,32 @@ namespace hogwild::daemon {
 /// Threads: network thread only; never blocks it. Bounds: connections served at once, length of a
 /// request, time for each side; memory for a reply grows with what has arrived, not with what was
 /// announced.
-class StreamPort {
+class TcpRpc {
  public:
   using Bytes = std::vector<std::byte>;
-  using Serve = std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
-  using Reply =
-      std::function<void(std::expected<std::span<const std::byte>, membership::StreamFailure>)>;
+  using RequestHandler = std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
+  using ResponseCallback =
+      std::function<void(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;
 
   /// Listens; throws boost::system::system_error if that fails.
-  StreamPort(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind);
-  ~StreamPort();
-  StreamPort(const StreamPort&) = delete;
-  StreamPort& operator=(const StreamPort&) = delete;
+  TcpRpc(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind);
+  ~TcpRpc();
+  TcpRpc(const TcpRpc&) = delete;
+  TcpRpc& operator=(const TcpRpc&) = delete;
 
   [[nodiscard]] std::uint16_t port() const;
   /// Answers each request with what `serve` returns; an empty one closes without an answer.
-  void start(Serve serve);
+  void start(RequestHandler handler);
   /// Sends `message` to `to` and calls `reply` exactly once, later, unless the port is destroyed.
   /// A reply of more than `reply_bytes_max` counts as a failure.
   void request(const membership::Endpoint& to, Bytes message, std::chrono::nanoseconds timeout,
-               std::uint32_t reply_bytes_max, Reply reply);
+               std::uint32_t max_response_bytes, ResponseCallback callback);
   /// Stops listening; requests under way end as they would.
   void close();
 
  private:
-  struct Shared;
-  std::shared_ptr<Shared> shared_;  // The coroutines may outlive the port.
+  struct SharedState;
+  std::shared_ptr<SharedState> shared_;  // The coroutines may outlive the port.
 };
 
 }  // namespace hogwild::daemon

@@ -20,21 +20,21 @@ namespace {
 
 namespace ip = boost::asio::ip;
 
-constexpr std::size_t kBatch = 64;
+constexpr std::size_t kReceiveBatchSize = 64;
 /// A turn reads no further batch after so many datagrams. Until the turn ends, the node sends
 /// nothing and answers no probe or HTTP request, which takes seconds if it gets only a small share
 /// of a CPU.
-constexpr std::size_t kDatagramsATurn = 64;
+constexpr std::size_t kMaxDatagramsPerWakeup = 64;
 /// Larger than any datagram of ours: what is longer is cut, and then refused by its decoder.
 constexpr std::size_t kSlotBytes = 2048;
 /// What the kernel may put together of one sender's datagrams.
 constexpr std::size_t kCoalescedBytes = 65'535;
-constexpr std::size_t kCoalescedBatch = 8;
+constexpr std::size_t kCoalescedBatchSize = 8;
 /// In one call, by the kernel's limits: segments, and bytes of an IPv4 datagram.
-constexpr std::size_t kMostSegments = 64;
-constexpr std::size_t kMostSegmentedBytes = 65'507;
+constexpr std::size_t kMaxSegmentsPerSend = 64;
+constexpr std::size_t kMaxBytesPerSend = 65'507;
 /// While the socket takes none: a flush of a large model to some peers.
-constexpr std::size_t kMostUnsentBytes = 8U << 20U;
+constexpr std::size_t kMaxBacklogBytes = 8U << 20U;
 
 /// The control message of this level and type that came with a datagram.
 template <typename Value>
@@ -50,7 +50,7 @@ std::optional<Value> control_value(msghdr& message, int level, int type) {
 }
 
 /// The other side, the bytes and the control messages of one datagram.
-struct Slot {
+struct MessageSlot {
   ip::udp::endpoint peer{};
   iovec bytes{};
   alignas(cmsghdr) std::array<char, 128> control{};
@@ -69,74 +69,74 @@ struct Slot {
 
 /// Sends datagrams of `segment` bytes each in one call. False, with errno, if that fails.
 bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byte> bytes,
-               std::size_t segment) {
-  Slot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};  // They are only read.
+               std::size_t segment_bytes) {
+  MessageSlot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};  // They are only read.
   msghdr message = slot.header();
-  const auto size = static_cast<std::uint16_t>(segment);
+  const auto size = static_cast<std::uint16_t>(segment_bytes);
   cmsghdr* const control = CMSG_FIRSTHDR(&message);
   control->cmsg_level = SOL_UDP;
   control->cmsg_type = UDP_SEGMENT;
   control->cmsg_len = CMSG_LEN(sizeof size);
   std::memcpy(CMSG_DATA(control), &size, sizeof size);
-  message.msg_controllen = bytes.size() > segment ? CMSG_SPACE(sizeof size) : 0;
+  message.msg_controllen = bytes.size() > segment_bytes ? CMSG_SPACE(sizeof size) : 0;
   return ::sendmsg(socket, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }
 
 /// Drops, duplicates and delays incoming datagrams, for --fault.
 struct FaultInjector {
-  struct Held {
+  struct DelayedDatagram {
     membership::Endpoint from;
     std::vector<std::byte> bytes;
-    int behind = 0;  ///< datagrams that will overtake it
+    int delay = 0;  ///< datagrams that will overtake it
   };
   FaultSpec spec;
-  UdpPort::Receive deliver;
+  UdpSocket::ReceiveHandler deliver;
   std::mt19937_64 random{spec.seed};
-  std::deque<Held> held{};
+  std::deque<DelayedDatagram> delayed{};
 
-  bool chance(double share) { return share > 0 && std::bernoulli_distribution(share)(random); }
+  bool chance(double probability) { return probability > 0 && std::bernoulli_distribution(probability)(random); }
 
   void operator()(const membership::Endpoint& from, std::span<const std::byte> datagram) {
     if (!chance(spec.drop)) {
       if (chance(spec.reorder)) {
-        const int behind = std::uniform_int_distribution<int>(1, 8)(random);
-        held.push_back({from, {datagram.begin(), datagram.end()}, behind});
+        const int delay = std::uniform_int_distribution<int>(1, 8)(random);
+        delayed.push_back({from, {datagram.begin(), datagram.end()}, delay});
       } else {
         deliver(from, datagram);
       }
       if (chance(spec.duplicate)) deliver(from, datagram);
     }
-    for (Held& each : held) --each.behind;
-    for (; !held.empty() && held.front().behind <= 0; held.pop_front()) {
-      deliver(held.front().from, held.front().bytes);
+    for (DelayedDatagram& each : delayed) --each.delay;
+    for (; !delayed.empty() && delayed.front().delay <= 0; delayed.pop_front()) {
+      deliver(delayed.front().from, delayed.front().bytes);
     }
   }
 };
 
 }  // namespace
 
-struct UdpPort::Batch {
-  Batch(std::size_t count, std::size_t size) : bytes(count * size), slots(count), messages(count) {
+struct UdpSocket::ReceiveBatch {
+  ReceiveBatch(std::size_t count, std::size_t size) : bytes(count * size), slots(count), messages(count) {
     for (std::size_t i = 0; i < count; ++i) slots[i].bytes = {&bytes[i * size], size};
   }
 
   std::vector<std::byte> bytes;
-  std::vector<Slot> slots;
+  std::vector<MessageSlot> slots;
   std::vector<mmsghdr> messages;
 };
 
-UdpPort::UdpPort(boost::asio::io_context& context, const ip::udp::endpoint& bind, int buffer_bytes,
-                 bool coalesces)
+UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& bind, int buffer_bytes,
+                 bool use_gro)
     : socket_(context), is_v6_(bind.address().is_v6()) {
   socket_.open(bind.protocol());
   socket_.bind(bind);
   socket_.non_blocking(true);
   const int handle = socket_.native_handle();
   const int on = 1;
-  for (const auto& [beyond_limit, within] :
+  for (const auto& [privileged, unprivileged] :
        {std::pair(SO_RCVBUFFORCE, SO_RCVBUF), std::pair(SO_SNDBUFFORCE, SO_SNDBUF)}) {
-    if (::setsockopt(handle, SOL_SOCKET, beyond_limit, &buffer_bytes, sizeof(int)) != 0) {
-      static_cast<void>(::setsockopt(handle, SOL_SOCKET, within, &buffer_bytes, sizeof(int)));
+    if (::setsockopt(handle, SOL_SOCKET, privileged, &buffer_bytes, sizeof(int)) != 0) {
+      static_cast<void>(::setsockopt(handle, SOL_SOCKET, unprivileged, &buffer_bytes, sizeof(int)));
     }
   }
   static_cast<void>(::setsockopt(handle, SOL_SOCKET, SO_RXQ_OVFL, &on, sizeof on));
@@ -146,31 +146,31 @@ UdpPort::UdpPort(boost::asio::io_context& context, const ip::udp::endpoint& bind
   const int none = 0;
   has_segmentation_ = ::setsockopt(handle, SOL_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
   const bool is_coalesced =
-      coalesces && ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
-  batch_ = is_coalesced ? std::make_unique<Batch>(kCoalescedBatch, kCoalescedBytes)
-                        : std::make_unique<Batch>(kBatch, kSlotBytes);
+      use_gro && ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
+  batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
+                        : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
 }
 
-UdpPort::~UdpPort() = default;
+UdpSocket::~UdpSocket() = default;
 
-void UdpPort::start(const FaultSpec& fault, Receive receive, Unreachable unreachable) {
-  receive_ = fault.harms() ? FaultInjector{fault, std::move(receive)} : std::move(receive);
+void UdpSocket::start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable) {
+  receive_ = fault.is_enabled() ? FaultInjector{fault, std::move(receive)} : std::move(receive);
   unreachable_ = std::move(unreachable);
-  wait();
+  wait_readable();
 }
 
-void UdpPort::wait() {
+void UdpSocket::wait_readable() {
   socket_.async_wait(ip::udp::socket::wait_read, [this](const boost::system::error_code& error) {
     if (error) return;  // closed
     receive_errors();
     receive_some();
-    wait();
+    wait_readable();
   });
 }
 
-void UdpPort::receive_some() {
+void UdpSocket::receive_some() {
   auto& [bytes, slots, messages] = *batch_;
-  for (std::size_t taken = 0; taken < kDatagramsATurn;) {
+  for (std::size_t received = 0; received < kMaxDatagramsPerWakeup;) {
     for (std::size_t i = 0; i < slots.size(); ++i) messages[i] = {slots[i].header(), 0};
     const int count = ::recvmmsg(socket_.native_handle(), messages.data(),
                                  static_cast<unsigned>(slots.size()), MSG_DONTWAIT, nullptr);
@@ -183,83 +183,83 @@ void UdpPort::receive_some() {
       }
       if ((header.msg_flags & MSG_TRUNC) != 0) continue;
       // The kernel may have put several datagrams of one size together.
-      const unsigned joined = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
+      const unsigned gro_size = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
       const membership::Endpoint from = to_endpoint(slots[i].peer);
       std::span left(static_cast<const std::byte*>(slots[i].bytes.iov_base), size);
       do {  // An empty datagram counts, too.
-        const auto datagram = joined > 0 && joined < left.size() ? left.first(joined) : left;
+        const auto datagram = gro_size > 0 && gro_size < left.size() ? left.first(gro_size) : left;
         receive_(from, datagram);
         left = left.subspan(datagram.size());
-        ++taken;
+        ++received;
       } while (!left.empty());
     }
     if (std::cmp_less(count, slots.size())) return;
   }
 }
 
-void UdpPort::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
-                   std::size_t segment) {
+void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
+                   std::size_t segment_bytes) {
   if (!socket_.is_open()) return;
   if (!is_v6_ && !to.is_v4()) {  // the end of its address is that of another host
-    counters_.send_failures_total += (datagrams.size() + segment - 1) / segment;
+    counters_.send_failures_total += (datagrams.size() + segment_bytes - 1) / segment_bytes;
     return;
   }
-  const auto rest = is_waiting() ? datagrams : send_some(to, datagrams, segment);
+  const auto rest = has_backlog() ? datagrams : send_some(to, datagrams, segment_bytes);
   if (rest.empty()) return;
-  if (unsent_bytes_ + rest.size() > kMostUnsentBytes) {
-    counters_.send_failures_total += (rest.size() + segment - 1) / segment;
+  if (backlog_bytes_ + rest.size() > kMaxBacklogBytes) {
+    counters_.send_failures_total += (rest.size() + segment_bytes - 1) / segment_bytes;
     return;
   }
-  unsent_bytes_ += rest.size();
-  unsent_.push_back({to, {rest.begin(), rest.end()}, segment});
-  if (unsent_.size() == 1) send_rest();
+  backlog_bytes_ += rest.size();
+  backlog_.push_back({to, {rest.begin(), rest.end()}, segment_bytes});
+  if (backlog_.size() == 1) flush_backlog();
 }
 
-void UdpPort::send_rest() {
+void UdpSocket::flush_backlog() {
   socket_.async_wait(ip::udp::socket::wait_write, [this](const boost::system::error_code& error) {
     if (error) return;  // closed
-    while (!unsent_.empty()) {
-      Unsent& first = unsent_.front();
-      const auto rest = send_some(first.to, first.datagrams, first.segment);
-      unsent_bytes_ -= first.datagrams.size() - rest.size();
+    while (!backlog_.empty()) {
+      BacklogEntry& first = backlog_.front();
+      const auto rest = send_some(first.to, first.datagrams, first.segment_bytes);
+      backlog_bytes_ -= first.datagrams.size() - rest.size();
       if (!rest.empty()) {
         first.datagrams = {rest.begin(), rest.end()};
-        return send_rest();
+        return flush_backlog();
       }
-      unsent_.pop_front();
+      backlog_.pop_front();
     }
   });
 }
 
-std::span<const std::byte> UdpPort::send_some(const membership::Endpoint& to,
+std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
                                               std::span<const std::byte> datagrams,
-                                              std::size_t segment) {
-  const ip::udp::endpoint there(is_v6_ ? ip::address_v6(to.address) : to_address(to), to.port);
-  const std::size_t most =
-      std::min(kMostSegments, std::max<std::size_t>(kMostSegmentedBytes / segment, 1)) * segment;
+                                              std::size_t segment_bytes) {
+  const ip::udp::endpoint destination(is_v6_ ? ip::address_v6(to.address) : to_address(to), to.port);
+  const std::size_t max_bytes =
+      std::min(kMaxSegmentsPerSend, std::max<std::size_t>(kMaxBytesPerSend / segment_bytes, 1)) * segment_bytes;
   while (!datagrams.empty()) {
-    const auto part =
-        datagrams.first(std::min(datagrams.size(), has_segmentation_ ? most : segment));
-    bool is_sent = send_once(socket_.native_handle(), there, part, segment);
+    const auto batch =
+        datagrams.first(std::min(datagrams.size(), has_segmentation_ ? max_bytes : segment_bytes));
+    bool is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
     // The error may be that of an earlier datagram, to any peer. This one was not sent then.
     if (!is_sent && errno != EAGAIN)
-      is_sent = send_once(socket_.native_handle(), there, part, segment);
+      is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
     if (!is_sent && errno == EAGAIN) return datagrams;
-    if (!is_sent && part.size() > segment &&
+    if (!is_sent && batch.size() > segment_bytes &&
         (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
       has_segmentation_ = false;  // not on this way out: one by one from now on
       continue;
     }
-    if (!is_sent) counters_.send_failures_total += (part.size() + segment - 1) / segment;
-    datagrams = datagrams.subspan(part.size());
+    if (!is_sent) counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;
+    datagrams = datagrams.subspan(batch.size());
   }
   return datagrams;
 }
 
-bool UdpPort::receive_errors() {
-  std::size_t taken = 0;
-  for (; taken < kBatch; ++taken) {
-    Slot slot;
+bool UdpSocket::receive_errors() {
+  std::size_t received = 0;
+  for (; received < kReceiveBatchSize; ++received) {
+    MessageSlot slot;
     msghdr message = slot.header();
     if (::recvmsg(socket_.native_handle(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) break;
     const auto error = is_v6_ ? control_value<sock_extended_err>(message, SOL_IPV6, IPV6_RECVERR)
@@ -268,13 +268,13 @@ bool UdpPort::receive_errors() {
         error && error->ee_errno == ECONNREFUSED && error->ee_origin != SO_EE_ORIGIN_LOCAL;
     if (is_closed && message.msg_namelen > 0) unreachable_(to_endpoint(slot.peer));
   }
-  return taken > 0;
+  return received > 0;
 }
 
-void UdpPort::close() {
+void UdpSocket::close() {
   boost::system::error_code ignored;
   socket_.close(ignored);
-  unsent_.clear();
+  backlog_.clear();
 }
 
 }  // namespace hogwild::daemon

@@ -27,28 +27,28 @@ struct UdpCounters {
 /// UDP_GRO).
 /// Datagrams that the socket does not accept at once are kept, up to a limit. Others are dropped
 /// and counted, as a network would do; the protocols repair that. Threads: network thread only.
-class UdpPort {
+class UdpSocket {
  public:
-  using Receive = std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
-  using Unreachable = std::function<void(const membership::Endpoint& to)>;
+  using ReceiveHandler = std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
+  using UnreachableHandler = std::function<void(const membership::Endpoint& to)>;
 
   /// Binds; throws boost::system::system_error if that fails. `buffer_bytes`, for each
   /// direction, are asked of the kernel, beyond its limit for ordinary users if the process may.
   /// `coalesces`: many datagrams of one size come from one sender, so the kernel may put them
   /// together, which takes half a megabyte here.
-  UdpPort(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
-          int buffer_bytes, bool coalesces);
-  ~UdpPort();
+  UdpSocket(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
+          int buffer_bytes, bool use_gro);
+  ~UdpSocket();
 
   /// Starts to call `receive` for each datagram, many in one handler. `fault` is applied first.
   /// `unreachable` is called if a host reports by ICMP that a port is closed.
-  void start(const FaultSpec& fault, Receive receive, Unreachable unreachable);
+  void start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable);
   /// Sends datagrams that lie one after the other, each of `segment` bytes, the last perhaps
   /// shorter.
   void send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
-            std::size_t segment);
+            std::size_t segment_bytes);
   /// Whether datagrams are kept until the socket takes them.
-  [[nodiscard]] bool is_waiting() const { return !unsent_.empty(); }
+  [[nodiscard]] bool has_backlog() const { return !backlog_.empty(); }
   void close();
 
   [[nodiscard]] std::uint16_t port() const { return socket_.local_endpoint().port(); }
@@ -58,14 +58,14 @@ class UdpPort {
   [[nodiscard]] const UdpCounters& counters() const { return counters_; }
 
  private:
-  struct Batch;
+  struct ReceiveBatch;
 
-  void wait();
+  void wait_readable();
   /// Sends as much as the socket takes; returns the rest.
   [[nodiscard]] std::span<const std::byte> send_some(const membership::Endpoint& to,
                                                      std::span<const std::byte> datagrams,
-                                                     std::size_t segment);
-  void send_rest();
+                                                     std::size_t segment_bytes);
+  void flush_backlog();
   /// Receives a bounded number of batches.
   void receive_some();
   /// Reads ICMP errors about earlier datagrams. Returns whether there were any.
@@ -74,16 +74,16 @@ class UdpPort {
   boost::asio::ip::udp::socket socket_;
   bool is_v6_;
   bool has_segmentation_ = false;
-  std::unique_ptr<Batch> batch_;
-  struct Unsent {
+  std::unique_ptr<ReceiveBatch> batch_;
+  struct BacklogEntry {
     membership::Endpoint to;
     std::vector<std::byte> datagrams;
-    std::size_t segment;
+    std::size_t segment_bytes;
   };
-  std::deque<Unsent> unsent_;
-  std::size_t unsent_bytes_ = 0;
-  Receive receive_;
-  Unreachable unreachable_;
+  std::deque<BacklogEntry> backlog_;
+  std::size_t backlog_bytes_ = 0;
+  ReceiveHandler receive_;
+  UnreachableHandler unreachable_;
   UdpCounters counters_;
 };
 

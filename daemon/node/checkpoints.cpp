@@ -9,85 +9,85 @@ namespace hogwild::daemon {
 namespace {
 
 /// A state that takes long to write is written less often: this part of the time goes into it.
-constexpr double kMostShare = 0.02;
+constexpr double kMaxWriteTimeShare = 0.02;
 /// The time after which the same failure is logged again.
-constexpr std::chrono::minutes kFailureLoggedAgain{1};
+constexpr std::chrono::minutes kFailureLogInterval{1};
 
 }  // namespace
 
-void Checkpoints::begin() {
-  if (node_.options.state.empty()) return;
+void Checkpointer::start() {
+  if (context_.options.state.empty()) return;
   save();
-  const std::chrono::duration<double> slow(counters_.write_seconds / kMostShare);
-  node_.after(
-      std::max(node_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(slow)),
-      [this] { begin(); });
+  const std::chrono::duration<double> min_interval(counters_.write_seconds / kMaxWriteTimeShare);
+  context_.schedule(
+      std::max(context_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(min_interval)),
+      [this] { start(); });
 }
 
 // Returns false if there is nothing new to save.
-bool Checkpoints::save() {
-  const sgd::Run& run = node_.run();
-  const bool is_wanted = !node_.options.state.empty() && run.replica() != nullptr &&
-                         !is_forgotten_ && !node_.has_failed;
-  if (!is_wanted || is_saving_) return false;
-  const std::uint64_t updates = run.replica()->sums().examples();
-  const std::pair saved(run.info()->id, run.replica()->digest());
-  if (saved == newest_) return false;
-  if (!info_ || info_->id != run.info()->id) {
-    info_ = std::make_shared<const sgd::RunInfo>(*run.info());
+bool Checkpointer::save() {
+  const sgd::Run& run = context_.run();
+  const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
+                         !is_discarded_ && !context_.has_failed;
+  if (!is_enabled || is_saving_) return false;
+  const std::uint64_t updates = run.replica()->sums().updates();
+  const std::pair saved(run.spec()->id, run.replica()->digest());
+  if (saved == last_saved_) return false;
+  if (!info_ || info_->id != run.spec()->id) {
+    info_ = std::make_shared<const sgd::RunSpec>(*run.spec());
   }
   is_saving_ = true;
-  node_.in_background(
-      [info = info_, state = run.state(NodeBase::Clock::now()),
-       path = checkpoint_path(node_.options.state), cluster = node_.options.cluster] {
-        const Instant begin = NodeBase::Clock::now();
+  context_.run_in_background(
+      [info = info_, state = run.state(NodeContext::Clock::now()),
+       path = checkpoint_path(context_.options.state), cluster = context_.options.cluster] {
+        const Instant started_at = NodeContext::Clock::now();
         auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*info, state));
-        return std::pair(std::move(bytes), sgd::seconds_between(begin, NodeBase::Clock::now()));
+        return std::pair(std::move(bytes), sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
       [this, saved, updates](const auto& result) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
         counters_.write_seconds = seconds;
-        if (!bytes) return failed(bytes.error());
-        newest_ = saved;
+        if (!bytes) return on_write_failed(bytes.error());
+        last_saved_ = saved;
         ++counters_.written_total;
         counters_.updates = updates;
         counters_.bytes = *bytes;
-        written_at_ = NodeBase::Clock::now();
-        node_.log.event(LogLevel::kTraffic, "checkpoint_written",
+        written_at_ = NodeContext::Clock::now();
+        context_.log.event(LogLevel::kTraffic, "checkpoint_written",
                         {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
       });
   return true;
 }
 
 // The run goes on, but a restart of all nodes would lose more work.
-void Checkpoints::failed(const std::string& reason) {
+void Checkpointer::on_write_failed(const std::string& reason) {
   ++counters_.failed_total;
-  const Instant now = NodeBase::Clock::now();
-  if (reason == logged_reason_ && now - logged_at_ < kFailureLoggedAgain) return;
+  const Instant now = NodeContext::Clock::now();
+  if (reason == logged_reason_ && now - logged_at_ < kFailureLogInterval) return;
   logged_reason_ = reason;
   logged_at_ = now;
-  node_.log.warning("checkpoint_failed",
+  context_.log.warning("checkpoint_failed",
                     {{"reason", reason}, {"updates_saved", counters_.updates.value_or(0)}});
 }
 
-std::optional<http::CheckpointInfo> Checkpoints::info() const {
-  if (node_.options.state.empty()) return std::nullopt;
+std::optional<http::CheckpointInfo> Checkpointer::info() const {
+  if (context_.options.state.empty()) return std::nullopt;
   http::CheckpointInfo info = counters_;
-  if (info.updates) info.age_seconds = sgd::seconds_between(written_at_, NodeBase::Clock::now());
+  if (info.updates) info.age_seconds = sgd::seconds_between(written_at_, NodeContext::Clock::now());
   return info;
 }
 
-bool Checkpoints::saves_last() {
+bool Checkpointer::flush_before_exit() {
   if (is_saving_ || is_removing_) return true;
-  return !std::exchange(is_last_begun_, true) && save();
+  return !std::exchange(has_started_final_save_, true) && save();
 }
 
-void Checkpoints::forget() {
-  if (node_.options.state.empty()) return;
-  is_forgotten_ = is_removing_ = true;
-  node_.in_background(
-      [path = checkpoint_path(node_.options.state)] {
+void Checkpointer::discard() {
+  if (context_.options.state.empty()) return;
+  is_discarded_ = is_removing_ = true;
+  context_.run_in_background(
+      [path = checkpoint_path(context_.options.state)] {
         std::error_code error;
         std::filesystem::remove(path, error);
         return error;
@@ -95,9 +95,9 @@ void Checkpoints::forget() {
       [this](std::error_code error) {
         is_removing_ = false;
         if (!error) return;
-        node_.log.warning(
+        context_.log.warning(
             "checkpoint_stays",
-            {{"file", checkpoint_path(node_.options.state).string()}, {"reason", error.message()}});
+            {{"file", checkpoint_path(context_.options.state).string()}, {"reason", error.message()}});
       });
 }
 

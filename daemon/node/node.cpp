@@ -24,16 +24,16 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// A host that was suspended for longer has missed messages.
-constexpr seconds kSleep{1};
+constexpr seconds kMinSuspendTime{1};
 
-std::uint64_t random_word() {
+std::uint64_t random_uint64() {
   static std::random_device device;
   return std::uint64_t{device()} << 32U | device();
 }
 
 /// How long this host was suspended since it started: what the boot clock counts and the monotonic
 /// clock does not.
-std::chrono::nanoseconds time_asleep() {
+std::chrono::nanoseconds total_suspended_time() {
   const auto read = [](clockid_t clock) {
     timespec time{};
     ::clock_gettime(clock, &time);
@@ -57,47 +57,47 @@ int find_terminal() {
 // ── Start ──
 
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-           std::shared_ptr<const InitialModel> initial)
-    : base_(std::move(options), log, membership::NodeId::from_words(random_word(), random_word())),
-      data_(base_, initial),
-      results_(base_, checkpoints_, [this] { backend_->publish_result(); }),
-      backend_(std::make_unique<NodeBackend>(base_, ports_, seeds_, data_, waiting_, training_,
-                                             checkpoints_, results_)),
+           std::shared_ptr<const WarmStartModel> initial_model)
+    : context_(std::move(options), log, membership::NodeId::from_words(random_uint64(), random_uint64())),
+      loader_(context_, initial_model),
+      results_(context_, checkpointer_, [this] { backend_->publish_result(); }),
+      backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_, trainer_,
+                                             checkpointer_, results_)),
       terminal_(find_terminal()),
-      asleep_(time_asleep()) {
+      suspended_time_(total_suspended_time()) {
   open_ports();
-  claim_places();
-  create_core(std::move(keys), initial ? initial->start : "");
-  if (checkpoint) base_.run().offer_checkpoint(std::move(*checkpoint));
+  init_name_and_directories();
+  create_core(std::move(keys), initial_model ? initial_model->id : "");
+  if (checkpoint) context_.run().set_checkpoint(std::move(*checkpoint));
 }
 
 // The two ports follow each other. If another process has a port that the user did not name, the
 // next two are tried.
 void Node::open_ports() {
-  NodeOptions& options = base_.options;
-  const auto first = options.http.port;
+  NodeOptions& options = context_.options;
+  const auto requested_http_port = options.http.port;
   // A node without data leaves the port that it joins to the node that may start a moment later.
   const auto is_own_seed = [&](const HostPort& seed) {
     return seed.is_loopback() && seed.port == options.gossip.port &&
            !options.given.contains("gossip") && options.learn.train.empty() &&
            options.mode != NodeMode::kIdle;
   };
-  for (int left = kMostPortsTried;; --left) {
+  for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
     try {
       if (std::ranges::any_of(options.join, is_own_seed))
         throw PortInUse("gossip", "no port is free");
-      ports_.open();
+      transport_.open();
       backend_->listen();
       break;
     } catch (const PortInUse& failure) {
-      if (left == 1 || options.given.contains(failure.option)) throw;
+      if (attempts_left == 1 || options.given.contains(failure.option)) throw;
     }
     for (const auto& [option, address] :
          {std::pair("gossip", &options.gossip), std::pair("http", &options.http)}) {
       if (!options.given.contains(option)) address->port += 2;
     }
   }
-  if (first != 0 && first != options.http.port) {
+  if (requested_http_port != 0 && requested_http_port != options.http.port) {
     options.notices.push_back(
         fmt::format("the usual ports are in use; this node uses {} for other nodes and {} for HTTP",
                     options.gossip.port, options.http.port));
@@ -105,142 +105,142 @@ void Node::open_ports() {
 }
 
 // Sets the node's name and directories, whose defaults follow from its ports.
-void Node::claim_places() {
-  NodeOptions& options = base_.options;
+void Node::init_name_and_directories() {
+  NodeOptions& options = context_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
   if (options.out.empty()) options.out = "hogwild-out/" + options.name;
   if (!options.state.empty()) {
-    const auto claimed = claim_directory(options.state);
-    if (!claimed) throw std::runtime_error("--state " + claimed.error().message);
+    const auto lock = lock_directory(options.state);
+    if (!lock) throw std::runtime_error("--state " + lock.error().message);
   }
-  backend_->set_access();
+  backend_->configure_access();
 }
 
 Node::~Node() = default;
 
-void Node::create_core(KeyRing keys, const std::string& initial) {
+void Node::create_core(KeyRing keys, const std::string& init_fingerprint) {
   NodeCoreOptions core;
-  core.self.id = base_.id;
-  core.self.name = base_.options.name;
-  core.self.gossip = ports_.address();
+  core.self.id = context_.id;
+  core.self.name = context_.options.name;
+  core.self.gossip = transport_.address();
   core.self.start_time_unix_ms = static_cast<std::uint64_t>(wall_now().time_since_epoch().count());
-  core.self.meta = ports_.meta(keys);
-  core.cluster = base_.options.cluster;
+  core.self.meta = transport_.member_meta(keys);
+  core.cluster = context_.options.cluster;
   core.keys = std::move(keys);
-  core.most_bytes_per_second = static_cast<double>(base_.options.bandwidth_bits_per_second) / 8;
-  core.random_seed = random_word();
-  core.run = run_options(base_.options, initial, random_word());
+  core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
+  core.random_seed = random_uint64();
+  core.run = make_run_options(context_.options, init_fingerprint, random_uint64());
   // Giving data and states leaves the other half of the link to training.
-  core.run.donor_bytes_per_second = core.most_bytes_per_second / 2;
-  base_.core = std::make_unique<NodeCore>(std::move(core), base_.started_at);
+  core.run.donor_bytes_per_second = core.max_bytes_per_second / 2;
+  context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
 }
 
 int Node::run() {
   log_start();
-  ports_.start();
-  seeds_.begin();
-  waiting_.begin();
+  transport_.start();
+  seeds_.start();
+  wait_monitor_.start();
   wait_for_signal();
-  data_.load(base_.run().options().settings);
-  notify_systemd("READY=1\nSTATUS=" + base_.options.http_url());
+  loader_.load(context_.run().options().settings);
+  notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog();
-  checkpoints_.begin();
+  checkpointer_.start();
   // A turn follows each handler, so that no change of the core can be forgotten.
   do {
-    take_turn();
-  } while (base_.context.run_one() > 0);
-  if (data_.is_loading()) {  // loading cannot be interrupted
-    base_.log.drain();
+    run_turn();
+  } while (context_.io.run_one() > 0);
+  if (loader_.is_loading()) {  // loading cannot be interrupted
+    context_.log.drain();
     std::fflush(nullptr);
-    ::_exit(base_.exit_code);
+    ::_exit(context_.exit_code);
   }
-  return base_.exit_code == kFailed && results_.has_diverged() ? kDiverged : base_.exit_code;
+  return context_.exit_code == kFailed && results_.has_diverged() ? kDiverged : context_.exit_code;
 }
 
 void Node::log_start() {
-  if (base_.options.on_start) base_.options.on_start(base_.options);
-  const auto& self = base_.members().self().profile;
-  base_.log.event(LogLevel::kMinimal, "started",
-                  {{"name", base_.options.name},
-                   {"id", membership::to_string(base_.id)},
+  if (context_.options.on_start) context_.options.on_start(context_.options);
+  const auto& self = context_.members().self().profile;
+  context_.log.event(LogLevel::kMinimal, "started",
+                  {{"name", context_.options.name},
+                   {"id", membership::to_string(context_.id)},
                    {"gossip", membership::to_string(self.gossip)},
-                   {"http", base_.options.http_url()},
-                   {"cluster", base_.options.cluster},
+                   {"http", context_.options.http_url()},
+                   {"cluster", context_.options.cluster},
                    {"version", version()},
                    {"process", ::getpid()},
-                   {"sealed_with", base_.core->channel().is_sealed()
-                                       ? key_id_text(base_.core->channel().keys().front().id)
+                   {"sealed_with", context_.core->channel().is_encrypted()
+                                       ? format_key_id(context_.core->channel().keys().front().id)
                                        : "nothing"}});
-  if (!backend_->own_token_file().empty()) {
-    base_.log.event(LogLevel::kEvaluations, "token_made",
-                    {{"file", backend_->own_token_file().string()}});
-  } else if (base_.options.http_token_file.empty()) {
-    base_.log.warning("changes_refused",
+  if (!backend_->generated_token_file().empty()) {
+    context_.log.event(LogLevel::kEvaluations, "token_made",
+                    {{"file", backend_->generated_token_file().string()}});
+  } else if (context_.options.http_token_file.empty()) {
+    context_.log.warning("changes_refused",
                       {{"reason", "no private directory for a token"},
                        {"hint", "--http-token-file FILE allows stop and leave"}});
   }
-  for (const std::string& notice : base_.options.notices)
-    base_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
+  for (const std::string& notice : context_.options.notices)
+    context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
 }
 
 // ── Turns ──
 
-void Node::take_turn() {
-  if (base_.is_over) return;
+void Node::run_turn() {
+  if (context_.is_closed) return;
   const Instant now = Clock::now();
-  const auto asleep = time_asleep();
-  if (asleep - asleep_ > kSleep) {
-    base_.log.event(LogLevel::kMembership, "host_slept",
-                    {{"seconds", std::chrono::duration<double>(asleep - asleep_).count()}});
-    base_.core->woke(now, base_.outbox);
-    asleep_ = asleep;
+  const auto suspended = total_suspended_time();
+  if (suspended - suspended_time_ > kMinSuspendTime) {
+    context_.log.event(LogLevel::kMembership, "host_slept",
+                    {{"seconds", std::chrono::duration<double>(suspended - suspended_time_).count()}});
+    context_.core->on_host_resumed(now, context_.outbox);
+    suspended_time_ = suspended;
   }
-  const bool is_tick_due = now >= base_.run().next_deadline();
-  base_.core->on_tick(now, base_.outbox);
-  training_.step(now);
-  carry_out();
-  check_end(now);
+  const bool is_tick_due = now >= context_.run().next_deadline();
+  context_.core->on_tick(now, context_.outbox);
+  trainer_.step(now);
+  drain_outbox();
+  check_shutdown(now);
   if (is_tick_due) backend_->publish_leaders();  // it looks at all members
-  ports_.log_traffic(now);
+  transport_.log_traffic(now);
   arm_timer();
 }
 
 void Node::arm_timer() {
-  if (base_.is_over) return;
-  Instant next = std::min(base_.core->next_deadline(), training_.next_deadline());
-  if (base_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
-  if (armed_for_ && *armed_for_ <= next) return;  // it is set anew when it rings
-  armed_for_ = next;
+  if (context_.is_closed) return;
+  Instant next = std::min(context_.core->next_deadline(), trainer_.next_deadline());
+  if (context_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
+  if (timer_deadline_ && *timer_deadline_ <= next) return;  // it is set anew when it rings
+  timer_deadline_ = next;
   timer_.expires_at(next);
   timer_.async_wait([this](const boost::system::error_code& error) {
-    if (!error) armed_for_.reset();
+    if (!error) timer_deadline_.reset();
   });
 }
 
 // Handling an event may fill the outbox again.
-void Node::carry_out() {
-  while (!base_.outbox.empty()) {
-    std::swap(base_.outbox, spare_box_);
-    NodeOutbox& wanted = spare_box_;
-    ports_.send(wanted);
-    for (const membership::MemberEvent& event : wanted.member_events) on_member_event(event);
-    for (sgd::RunEvent& event : wanted.run_events) on_run_event(event);
-    for (const RefusalEvent& refusal : wanted.refusals) on_refusal(refusal);
-    for (sgd::Arrival& piece : wanted.pieces) data_.store(std::move(piece));
-    wanted.clear();
+void Node::drain_outbox() {
+  while (!context_.outbox.empty()) {
+    std::swap(context_.outbox, spare_outbox_);
+    NodeOutbox& outbox = spare_outbox_;
+    transport_.send(outbox);
+    for (const membership::MemberEvent& event : outbox.member_events) on_member_event(event);
+    for (sgd::RunEvent& event : outbox.run_events) on_run_event(event);
+    for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
+    for (sgd::FetchResult& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
+    outbox.clear();
   }
 }
 
 // ── End ──
 
-void Node::reload() {
-  if (const auto opened = base_.log.reopen(); !opened) {
-    base_.log.warning("log_file_kept", {{"reason", opened.error()}});
+void Node::reload_files() {
+  if (const auto opened = context_.log.reopen(); !opened) {
+    context_.log.warning("log_file_kept", {{"reason", opened.error()}});
   }
   if (const auto loaded = backend_->server().load_certificate(); !loaded) {
-    base_.log.warning("certificate_kept", {{"reason", loaded.error()}});
+    context_.log.warning("certificate_kept", {{"reason", loaded.error()}});
   }
-  ports_.reload_keys();
+  transport_.reload_keys();
 }
 
 // SIGHUP reloads, unless the terminal is gone. A second SIGINT ends the process at once.
@@ -249,57 +249,57 @@ void Node::wait_for_signal(bool is_interrupted) {
     if (error) return;
     if (signal == SIGINT && is_interrupted) ::_exit(kInterrupted);
     const bool has_hung_up = ::isatty(terminal_) == 0 && errno == EIO;
-    signal == SIGHUP && !has_hung_up ? reload() : end_on(signal);
+    signal == SIGHUP && !has_hung_up ? reload_files() : handle_exit_signal(signal);
     wait_for_signal(is_interrupted || signal == SIGINT);
   });
 }
 
-void Node::end_on(int signal) {
+void Node::handle_exit_signal(int signal) {
   // The others continue without this node, or it continues later with --state. Otherwise the model
   // so far is the result.
-  const sgd::Replica* const replica = base_.run().replica();
-  if (signal == SIGINT && base_.options.state.empty() && base_.is_alone() && replica != nullptr &&
-      replica->sums().examples() > 0 && backend_->request_stop("interrupted")) {
-    base_.exit_code = kInterrupted;
-    base_.options.on_finish = OnFinish::kExit;
+  const sgd::Replica* const replica = context_.run().replica();
+  if (signal == SIGINT && context_.options.state.empty() && context_.is_alone() && replica != nullptr &&
+      replica->sums().updates() > 0 && backend_->request_stop("interrupted")) {
+    context_.exit_code = kInterrupted;
+    context_.options.on_finish = OnFinish::kExit;
     return;
   }
   const std::string_view name = signal == SIGINT   ? "SIGINT"
                                 : signal == SIGHUP ? "SIGHUP"
                                                    : "SIGTERM";
-  base_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
+  context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
   // Exit code 143 marks the work of a Kubernetes Job as not done.
-  const bool is_done = base_.is_leaving || base_.options.mode == NodeMode::kIdle ||
-                       base_.run().phase() == sgd::Phase::kDone;
-  base_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
+  const bool is_done = context_.is_leaving || context_.options.mode == NodeMode::kIdle ||
+                       context_.run().phase() == sgd::Phase::kDone;
+  context_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
 }
 
-void Node::check_end(Instant now) {
-  const sgd::Run& run = base_.run();
-  if (run.phase() == sgd::Phase::kDone && !base_.is_leaving) {
+void Node::check_shutdown(Instant now) {
+  const sgd::Run& run = context_.run();
+  if (run.phase() == sgd::Phase::kDone && !context_.is_leaving) {
     results_.step(now);
-    const bool is_served = base_.options.on_finish == OnFinish::kServe;
-    if (results_.is_reported() && run.may_exit(now) && !is_served) base_.leave(kDone, "finished");
+    const bool keeps_serving = context_.options.on_finish == OnFinish::kServe;
+    if (results_.is_reported() && run.can_exit(now) && !keeps_serving) context_.leave(kDone, "finished");
   }
-  if (base_.is_leaving && base_.core->has_left(now) && !results_.is_exporting() &&
-      !checkpoints_.saves_last()) {
-    close_all();
+  if (context_.is_leaving && context_.core->has_left(now) && !results_.is_exporting() &&
+      !checkpointer_.flush_before_exit()) {
+    shut_down();
   }
 }
 
-void Node::close_all() {
-  if (base_.is_over) return;
-  base_.is_over = true;
-  training_.drop();
+void Node::shut_down() {
+  if (context_.is_closed) return;
+  context_.is_closed = true;
+  trainer_.abort();
   results_.close();
-  base_.log.event(LogLevel::kMinimal, "left", {{"exit_code", base_.exit_code}});
+  context_.log.event(LogLevel::kMinimal, "left", {{"exit_code", context_.exit_code}});
   if (results_.directory()) {
-    if (const auto finished = base_.log.finish_files(); !finished) {
-      base_.log.warning("log_files_unfinished", {{"reason", finished.error()}});
+    if (const auto finished = context_.log.finish_files(); !finished) {
+      context_.log.warning("log_files_unfinished", {{"reason", finished.error()}});
     }
   }
   signals_.cancel();
-  ports_.close();
+  transport_.close();
   backend_->close();
 }
 
@@ -308,7 +308,7 @@ void Node::feed_watchdog() {
   const auto interval = watchdog_interval();
   if (!interval) return;
   notify_systemd("WATCHDOG=1");
-  base_.after(*interval, [this] { feed_watchdog(); });
+  context_.schedule(*interval, [this] { feed_watchdog(); });
 }
 
 }  // namespace hogwild::daemon

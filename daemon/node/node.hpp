@@ -33,7 +33,7 @@ class Node {
   /// Opens the sockets; throws std::exception with a sentence for the user if that fails.
   /// `checkpoint`: what --state has of a run. `initial`: what --init names, or null.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-       std::shared_ptr<const InitialModel> initial);
+       std::shared_ptr<const WarmStartModel> initial_model);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
@@ -42,49 +42,49 @@ class Node {
   int run();
 
  private:
-  using Clock = NodeBase::Clock;
+  using Clock = NodeContext::Clock;
 
   // node.cpp: start, turns, end
   void open_ports();
-  void claim_places();
-  void create_core(KeyRing keys, const std::string& initial);
+  void init_name_and_directories();
+  void create_core(KeyRing keys, const std::string& init_fingerprint);
   void log_start();
-  void take_turn();
+  void run_turn();
   void arm_timer();
-  void carry_out();
-  void reload();
+  void drain_outbox();
+  void reload_files();
   void wait_for_signal(bool is_interrupted = false);
-  void end_on(int signal);
-  void check_end(Instant now);
-  void close_all();
+  void handle_exit_signal(int signal);
+  void check_shutdown(Instant now);
+  void shut_down();
   void feed_watchdog();
 
   // node_events.cpp: what the cores report
   void on_member_event(const membership::MemberEvent& event);
   void on_run_event(sgd::RunEvent& event);
   void on_refusal(const RefusalEvent& refusal);
-  void run_joined();
+  void on_run_joined();
   void evaluate(sgd::EvaluationRequest request);
-  void log_point();
+  void log_evaluation();
 
-  NodeBase base_;
+  NodeContext context_;
   // Parts
-  NodePorts ports_{base_};
-  Seeds seeds_{base_, ports_};
-  RunData data_;
-  Waiting waiting_{base_, seeds_, data_};
-  NodeTraining training_{base_, ports_};
-  Checkpoints checkpoints_{base_};
+  Transport transport_{context_};
+  SeedJoiner seeds_{context_, transport_};
+  DataLoader loader_;
+  WaitMonitor wait_monitor_{context_, seeds_, loader_};
+  Trainer trainer_{context_, transport_};
+  Checkpointer checkpointer_{context_};
   RunResults results_;
   std::unique_ptr<NodeBackend> backend_;
   // Signals
   int terminal_;  ///< found before signals_ replaces the handler of SIGHUP
-  boost::asio::signal_set signals_{base_.context, SIGTERM, SIGINT, SIGHUP};
+  boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
   // Turns
-  boost::asio::steady_timer timer_{base_.context};
-  std::optional<Instant> armed_for_;  ///< when timer_ ends, while it runs
-  std::chrono::nanoseconds asleep_;   ///< how long the host had slept by the last turn
-  NodeOutbox spare_box_;  ///< empty, with its memory, unless what was in it is being carried out
+  boost::asio::steady_timer timer_{context_.io};
+  std::optional<Instant> timer_deadline_;  ///< when timer_ ends, while it runs
+  std::chrono::nanoseconds suspended_time_;   ///< how long the host had slept by the last turn
+  NodeOutbox spare_outbox_;  ///< empty, with its memory, unless what was in it is being carried out
   std::uint64_t logged_updates_ = 0;
 };
 

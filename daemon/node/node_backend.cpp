@@ -21,53 +21,53 @@
 namespace hogwild::daemon {
 namespace {
 
-using http::Problem;
+using http::ApiError;
 using sgd::hex;
 
 /// The longest age of a model that predicts during training.
-constexpr std::chrono::seconds kFreshModel{1};
+constexpr std::chrono::seconds kMaxCachedModelAge{1};
 // Each holds a copy of the state, a model, or rows; beyond, clients are asked to come again.
-constexpr long kMostExports = 8;
-constexpr long kMostPredictions = 32;
-const Problem kTooMany{Problem::kUnavailable, "too many requests are waiting; try again"};
-const Problem kNoModel{Problem::kUnavailable, "there is no model yet: the run has not begun"};
+constexpr long kMaxPendingExports = 8;
+constexpr long kMaxPendingPredictions = 32;
+const ApiError kTooManyRequests{ApiError::kUnavailable, "too many requests are waiting; try again"};
+const ApiError kNoModel{ApiError::kUnavailable, "there is no model yet: the run has not begun"};
 
-std::unexpected<Problem> refused(Problem::Code status, std::string reason) {
-  return std::unexpected(Problem{status, std::move(reason)});
+std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
+  return std::unexpected(ApiError{status, std::move(reason)});
 }
 
 /// Those of the model as it is now.
-sgd::Sigmoids sigmoids_of(const sgd::Run& run) {
+sgd::Sigmoids final_sigmoids(const sgd::Run& run) {
   return run.phase() >= sgd::Phase::kConfirmed ? run.final_record()->result.sigmoids
                                                : sgd::Sigmoids();
 }
 
 /// The fewest digits of a member's id in a request.
-constexpr std::size_t kFewestIdDigits = 8;
+constexpr std::size_t kMinIdDigits = 8;
 
 }  // namespace
 
-NodeBackend::NodeBackend(NodeBase& base, const NodePorts& ports, Seeds& seeds,
-                         const RunData& loader, const Waiting& waiting,
-                         const NodeTraining& trainer, const Checkpoints& checkpoints,
+NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
+                         const DataLoader& loader, const WaitMonitor& wait_monitor,
+                         const Trainer& trainer, const Checkpointer& checkpointer,
                          const RunResults& results)
-    : base_(base),
-      ports_(ports),
+    : context_(context),
+      transport_(transport),
       seeds_(seeds),
-      data_(loader),
-      waiting_(waiting),
-      training_(trainer),
-      checkpoints_(checkpoints),
+      loader_(loader),
+      wait_monitor_(wait_monitor),
+      trainer_(trainer),
+      checkpointer_(checkpointer),
       results_(results),
-      server_(base_.context, kClocks,
-              {base_.options.http_cert, base_.options.http_key, membership::to_string(base_.id)},
+      server_(context_.io, kClocks,
+              {context_.options.http_cert, context_.options.http_key, membership::to_string(context_.id)},
               *this) {}
 
 void NodeBackend::listen() {
-  HostPort& address = base_.options.http;
+  HostPort& address = context_.options.http;
   const auto bound = server_.listen(address);
   if (!bound) {
-    const auto text = "--http " + address.text() + ": " + bound.error().text;
+    const auto text = "--http " + address.text() + ": " + bound.error().message;
     if (bound.error().is_port_in_use) throw PortInUse("http", text);
     throw std::runtime_error(text);
   }
@@ -76,20 +76,20 @@ void NodeBackend::listen() {
 
 void NodeBackend::close() {
   std::error_code ignored;
-  if (!own_token_file_.empty()) std::filesystem::remove(own_token_file_, ignored);
-  server_.drain(std::chrono::seconds(1), [this] { base_.context.stop(); });
+  if (!generated_token_file_.empty()) std::filesystem::remove(generated_token_file_, ignored);
+  server_.drain(std::chrono::seconds(1), [this] { context_.io.stop(); });
 }
 
-void NodeBackend::set_access() {
-  NodeOptions& options = base_.options;
+void NodeBackend::configure_access() {
+  NodeOptions& options = context_.options;
   if (options.http_token_file.empty()) {
-    if (auto made = make_token_file(options.state, options.http.port)) {
-      options.http_token_file = *made;
-      own_token_file_ = std::move(*made);
+    if (auto token_file = create_token_file(options.state, options.http.port)) {
+      options.http_token_file = *token_file;
+      generated_token_file_ = std::move(*token_file);
     }
   }
 
-  http::Access access{.token = {}, .hosts = options.http_hosts};
+  http::AccessPolicy access{.token = {}, .hosts = options.http_hosts};
   access.hosts.push_back(options.name);
   access.hosts.push_back(options.http.host);
   if (options.advertise) access.hosts.push_back(options.advertise->host);
@@ -104,99 +104,99 @@ void NodeBackend::set_access() {
 
 // ── What is shown (status, members, metrics: node_status.cpp) ──
 
-http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {base_.log.lines(query)}; }
+http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {context_.log.lines(query)}; }
 
 http::Config NodeBackend::config() const {
-  const sgd::Run& run = base_.run();
-  const bool has_run = run.info() != nullptr;
-  return config_of(base_.options,
-                   run_settings(has_run ? run.info()->settings : run.options().settings), has_run);
+  const sgd::Run& run = context_.run();
+  const bool has_run = run.spec() != nullptr;
+  return make_config_response(context_.options,
+                   settings_to_json(has_run ? run.spec()->settings : run.options().settings), has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {
   http::ReportStatus report;
   report.complete = results_.has_all_files();
-  for (const sgd::MainEffect& effect : results_.effects()) {
+  for (const sgd::FeatureImportance& effect : results_.effects()) {
     report.effects.push_back({effect.name, effect.label, effect.effect});
   }
   report.upload = results_.upload_status();
   if (!results_.directory()) return report;
   report.directory = results_.directory()->string();
-  report.files = present_files(*report.directory);
+  report.files = list_run_files(*report.directory);
   const auto& errors = results_.upload_errors();
   for (http::ReportFile& file : report.files) {
-    file.link = link_of(base_.run().links(), file.name);
+    file.link = find_link(context_.run().links(), file.name);
     if (errors.contains(file.name)) file.error = errors.at(file.name);
   }
   return report;
 }
 
-std::function<sgd::LinearModel()> NodeBackend::model_maker() const {
-  const sgd::Run& run = base_.run();
-  if (run.info() != nullptr && base_.rule) {
-    return [image = run.model_image(), info = *run.info(), rule = base_.rule,
-            sigmoids = sigmoids_of(run)] {
-      return linear_model(sgd::weights_of(image, *rule), info, sigmoids);
+std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
+  const sgd::Run& run = context_.run();
+  if (run.spec() != nullptr && context_.rule) {
+    return [snapshot = run.model_snapshot(), info = *run.spec(), rule = context_.rule,
+            sigmoids = final_sigmoids(run)] {
+      return to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
     };
   }
-  if (data_.initial() == nullptr) return nullptr;
-  return [initial = data_.initial()] { return initial->model; };
+  if (loader_.initial_model() == nullptr) return nullptr;
+  return [initial = loader_.initial_model()] { return initial->model; };
 }
 
 void NodeBackend::export_model(http::ModelFormat format,
-                               std::move_only_function<void(http::ModelBytes)> completion) {
+                               std::move_only_function<void(http::ExportResult)> completion) {
   // First, because model_maker() copies the whole state on the network thread.
-  if (exports_.use_count() > kMostExports) return completion(std::unexpected(kTooMany));
-  auto make = model_maker();
-  if (!make) return completion(std::unexpected(kNoModel));
-  const sgd::RunInfo* run = base_.run().info();
+  if (export_jobs_.use_count() > kMaxPendingExports) return completion(std::unexpected(kTooManyRequests));
+  auto build = model_builder();
+  if (!build) return completion(std::unexpected(kNoModel));
+  const sgd::RunSpec* run = context_.run().spec();
   boost::asio::post(
-      base_.background, [make = std::move(make), info = run != nullptr ? *run : sgd::RunInfo(),
-                         format, place = exports_, completion = std::move(completion)]() mutable {
-        const sgd::LinearModel model = make();
+      context_.background, [build = std::move(build), info = run != nullptr ? *run : sgd::RunSpec(),
+                         format, token = export_jobs_, completion = std::move(completion)]() mutable {
+        const sgd::LinearModel model = build();
         using enum http::ModelFormat;
-        const auto complaint = sgd::liblinear_complaint(model.feature_count, model.column_count());
-        if (format == kLiblinear && !complaint.empty()) {
-          return completion(refused(Problem::kConflict, complaint + ": /v1/model.bin"));
+        const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
+        if (format == kLiblinear && !valid) {
+          return completion(api_error(ApiError::kConflict, valid.error() + ": /v1/model.bin"));
         }
         std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
                             : format == kBinary
                                 ? sgd::to_binary(model)
-                                : sgd::to_weights_csv(model, feature_notes(model, info));
+                                : sgd::to_weights_csv(model, make_feature_notes(model, info));
         // The place is given back with the bytes: clients that are slow to take them cannot pile up
         // models.
         const auto held =
-            std::make_shared<std::pair<std::string, Ticket>>(std::move(bytes), std::move(place));
+            std::make_shared<std::pair<std::string, JobToken>>(std::move(bytes), std::move(token));
         completion(http::SharedBytes(held, &held->first));
       });
 }
 
 std::string NodeBackend::model_tag() const {
-  const sgd::Run& run = base_.run();
-  if (run.info() == nullptr || !base_.rule) {
-    return data_.initial() == nullptr ? "" : data_.initial()->start;
+  const sgd::Run& run = context_.run();
+  if (run.spec() == nullptr || !context_.rule) {
+    return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
   }
-  const bool is_kept = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->kept_row;
+  const bool uses_best_model = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
   // Sigmoids are fitted to a state when it turns out to be the last one.
-  return hex(is_kept ? run.final_record()->kept_digest : run.replica()->digest()) +
-         (sigmoids_of(run).empty() ? "" : "-p");
+  return hex(uses_best_model ? run.final_record()->best_digest : run.replica()->digest()) +
+         (final_sigmoids(run).empty() ? "" : "-p");
 }
 
 void NodeBackend::predict(http::PredictionQuery query,
-                          std::move_only_function<void(http::Predictions)> completion) {
+                          std::move_only_function<void(http::PredictResult)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(kNoModel));
-  if (predictions_.use_count() > kMostPredictions) return completion(std::unexpected(kTooMany));
-  const Instant now = NodeBase::Clock::now();
-  const bool is_final = base_.run().phase() >= sgd::Phase::kConfirmed;
-  if (!ready_model_ ||
-      (ready_model_->tag != tag && (is_final || now - ready_model_->made_at >= kFreshModel))) {
-    ready_model_ = std::make_shared<ReadyModel>(ReadyModel{tag, now, model_maker()});
+  if (prediction_jobs_.use_count() > kMaxPendingPredictions) return completion(std::unexpected(kTooManyRequests));
+  const Instant now = NodeContext::Clock::now();
+  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
+  if (!cached_model_ ||
+      (cached_model_->tag != tag && (is_final || now - cached_model_->created_at >= kMaxCachedModelAge))) {
+    cached_model_ = std::make_shared<CachedModel>(CachedModel{tag, now, model_builder()});
   }
   boost::asio::post(
-      base_.background,
-      [ready = ready_model_, query = std::move(query), place = predictions_,
-       completion = std::move(completion)]() mutable { completion(ready->predict(query)); });
+      context_.background,
+      [cached = cached_model_, query = std::move(query), token = prediction_jobs_,
+       completion = std::move(completion)]() mutable { completion(cached->predict(query)); });
 }
 
 // ── What happens ──
@@ -206,87 +206,87 @@ void NodeBackend::publish_member(const membership::MemberEvent& event, std::stri
   if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
   const std::uint64_t id = event.member.short_id();
   if (event.type == membership::MemberEventType::kReaped) {
-    changes_.erase(id);
+    last_transitions_.erase(id);
   } else if (event.type != membership::MemberEventType::kMetaChanged) {
-    changes_[id] = {std::string(name), event.evidence};
+    last_transitions_[id] = {std::string(name), event.evidence};
   }
-  http::MemberStatus row = row_of(event.member);
+  http::MemberStatus row = to_member_status(event.member);
   row.change = name;
-  server_.publish("member", json_of(row));
+  server_.publish("member", format_json(row));
 }
 
 void NodeBackend::publish_evaluations() {
-  const auto& history = base_.run().history();
+  const auto& history = context_.run().history();
   if (history.size() < published_points_) published_points_ = 0;  // that of another run
   for (; published_points_ < history.size(); ++published_points_) {
-    server_.publish("evaluation", json_of(row_of(history[published_points_])));
+    server_.publish("evaluation", format_json(to_history_row(history[published_points_])));
   }
 }
 
 void NodeBackend::publish_result() {
   publish_evaluations();
-  const http::Finished end{status(), report()};
-  server_.publish(end.report.complete ? "finished" : "uploading", json_of(end));
+  const http::FinishedEvent end{status(), report()};
+  server_.publish(end.report.complete ? "finished" : "uploading", format_json(end));
 }
 
 void NodeBackend::publish_leaders() {
-  const sgd::Run& run = base_.run();
-  const std::pair leaders(run.nominee(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
+  const sgd::Run& run = context_.run();
+  const std::pair leaders(run.leader(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
   if (leaders == std::exchange(published_leaders_, leaders)) return;
   const http::ClusterInfo now = cluster();
-  server_.publish("coordinator", json_of(http::Leaders{now.coordinator, now.evaluator}));
+  server_.publish("coordinator", format_json(http::LeaderEvent{now.coordinator, now.evaluator}));
 }
 
 // ── What is done ──
 
-http::Done NodeBackend::request_stop(std::string_view reason) {
-  const sgd::Run& run = base_.run();
-  if (run.info() == nullptr) {
-    return refused(Problem::kConflict, "no run is under way");
+http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
+  const sgd::Run& run = context_.run();
+  if (run.spec() == nullptr) {
+    return api_error(ApiError::kConflict, "no run is under way");
   }
   if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
-    return refused(Problem::kConflict,
+    return api_error(ApiError::kConflict,
                    "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
-  base_.call_run(&sgd::Run::request_stop, std::string(reason));
+  context_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
 }
 
-http::Done NodeBackend::request_leave() {
-  base_.leave(kDone, "asked to");
+http::ApiResult<void> NodeBackend::request_leave() {
+  context_.leave(kDone, "asked to");
   return {};
 }
 
-http::Done NodeBackend::request_join(const HostPort& peer) {
+http::ApiResult<void> NodeBackend::request_join(const HostPort& peer) {
   if (seeds_.add(peer)) return {};
-  return refused(Problem::kConflict, "too many addresses to join are waiting already");
+  return api_error(ApiError::kConflict, "too many addresses to join are waiting already");
 }
 
-http::Done NodeBackend::set_log_level(int level) {
-  base_.options.log.level = level;
-  base_.log.set_level(static_cast<LogLevel>(level));
+http::ApiResult<void> NodeBackend::set_log_level(int level) {
+  context_.options.log.level = level;
+  context_.log.set_level(static_cast<LogLevel>(level));
   return {};
 }
 
-http::Done NodeBackend::remove_member(std::string_view id) {
-  if (id.size() < kFewestIdDigits) {
-    return refused(Problem::kNotFound, "expected 8 or more digits of an id; see /v1/members");
+http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
+  if (id.size() < kMinIdDigits) {
+    return api_error(ApiError::kNotFound, "expected 8 or more digits of an id; see /v1/members");
   }
-  const auto& members = base_.members().all();
-  const auto is_meant = [&](const membership::Member& candidate) {
+  const auto& members = context_.members().all();
+  const auto matches_id = [&](const membership::Member& candidate) {
     return membership::to_string(candidate.profile.id).starts_with(id);
   };
-  const auto member = std::ranges::find_if(members, is_meant);
+  const auto member = std::ranges::find_if(members, matches_id);
   if (member == members.end()) {
-    return refused(Problem::kNotFound,
+    return api_error(ApiError::kNotFound,
                    fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
-  if (std::ranges::count_if(members, is_meant) > 1) {
-    return refused(Problem::kConflict, "several ids begin like this; give more digits");
+  if (std::ranges::count_if(members, matches_id) > 1) {
+    return api_error(ApiError::kConflict, "several ids begin like this; give more digits");
   }
-  if (!base_.core->remove(member->short_id(), NodeBase::Clock::now(), base_.outbox)) {
+  if (!context_.core->remove(member->short_id(), NodeContext::Clock::now(), context_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;
-    return refused(Problem::kConflict,
+    return api_error(ApiError::kConflict,
                    fmt::format("{} {}", member->profile.name,
                                has_left ? "has left already, and is listed for 10 minutes"
                                         : "is alive; send POST /v1/leave to that member"));

@@ -24,30 +24,30 @@ namespace hogwild::daemon {
 ///
 /// Threads: the network thread, but for jobs, which run on one thread of low urgency and hand their
 /// results back by posting.
-struct NodeBase {
+struct NodeContext {
   using Clock = std::chrono::steady_clock;
 
-  NodeBase(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
+  NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
       : options(std::move(node_options)), log(node_log), id(node_id) {}
-  ~NodeBase() {
+  ~NodeContext() {
     background.stop();
     background.join();
   }
-  NodeBase(const NodeBase&) = delete;
-  NodeBase& operator=(const NodeBase&) = delete;
+  NodeContext(const NodeContext&) = delete;
+  NodeContext& operator=(const NodeContext&) = delete;
 
   NodeOptions options;
   Logging& log;
   const membership::NodeId id;
   const Instant started_at = Clock::now();
-  boost::asio::io_context context{1};
+  boost::asio::io_context io{1};
   std::unique_ptr<NodeCore> core;         ///< there once the sockets are open
   NodeOutbox outbox;                      ///< what the core wants done
-  std::shared_ptr<const sgd::Rule> rule;  ///< of the run; null before the first one
+  std::shared_ptr<const sgd::UpdateRule> rule;  ///< of the run; null before the first one
   int exit_code = 0;                      ///< of the process, as far as is known
   bool has_failed = false;                ///< this node found that it cannot go on
   bool is_leaving = false;
-  bool is_over = false;  ///< nothing more is begun
+  bool is_closed = false;  ///< nothing more is begun
   boost::asio::thread_pool background{1};
 
   [[nodiscard]] sgd::Run& run() const { return core->run(); }
@@ -61,11 +61,11 @@ struct NodeBase {
   }
 
   /// Begins to leave the cluster. The process then exits with `code`.
-  void leave(int code, std::string_view why) {
+  void leave(int code, std::string_view reason) {
     // An earlier failure matters more than a later signal.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (std::exchange(is_leaving, true)) return;
-    log.event(LogLevel::kMembership, "leave_begins", {{"why", why}});
+    log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
     notify_systemd("STOPPING=1");
     core->leave(Clock::now(), outbox);
   }
@@ -82,29 +82,29 @@ struct NodeBase {
     core->call_run(Clock::now(), outbox, step, std::forward<Arguments>(arguments)...);
   }
   /// Calls `action` after `pause`, unless this node has ended by then.
-  void after(Duration pause, std::function<void()> action) {
-    const auto timer = std::make_shared<boost::asio::steady_timer>(context, pause);
+  void schedule(Duration delay, std::function<void()> action) {
+    const auto timer = std::make_shared<boost::asio::steady_timer>(io, delay);
     timer->async_wait(
         [this, timer, action = std::move(action)](const boost::system::error_code& error) {
-          if (!error && !is_over) action();
+          if (!error && !is_closed) action();
         });
   }
   /// Runs `job` on the background thread and `then(result)` back here.
-  template <typename Job, typename Then>
-  void in_background(Job job, Then then) {
-    boost::asio::post(background, [this, job = std::move(job), then = std::move(then)]() mutable {
-      give_result(job, std::move(then));
+  template <typename Job, typename OnDone>
+  void run_in_background(Job job, OnDone on_done) {
+    boost::asio::post(background, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
+      run_and_post_result(job, std::move(on_done));
     });
   }
   /// Runs `job` on this thread and gives its result to `then` on the network thread. If `job`
   /// throws, the network thread throws the same exception.
-  template <typename Job, typename Then>
-  void give_result(Job& job, Then then) {
+  template <typename Job, typename OnDone>
+  void run_and_post_result(Job& job, OnDone on_done) {
     try {
       boost::asio::post(
-          context, [result = job(), then = std::move(then)]() mutable { then(std::move(result)); });
+          io, [result = job(), on_done = std::move(on_done)]() mutable { on_done(std::move(result)); });
     } catch (...) {
-      boost::asio::post(context,
+      boost::asio::post(io,
                         [error = std::current_exception()] { std::rethrow_exception(error); });
     }
   }

@@ -30,50 +30,50 @@ void Node::on_member_event(const membership::MemberEvent& event) {
   const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
   // At the default level, the cluster logs one line per join and death.
-  const bool is_news =
+  const bool is_join_or_failure =
       event.type == Type::kJoined || event.type == Type::kFailed || event.type == Type::kReturned;
-  const bool is_shown = is_news && is_oldest(base_.members());
-  base_.log.event(is_shown ? LogLevel::kEvaluations : LogLevel::kMembership, name,
+  const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
+  context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
                   {{"name", member},
                    {"id", membership::to_string(event.member.profile.id)},
                    {"incarnation", event.member.incarnation},
                    {"gossip", membership::to_string(event.member.profile.gossip)},
                    {"evidence", event.evidence}});
-  results_.note_change({http::iso_8601(wall_now()), member, std::string(name), event.evidence});
+  results_.record_member_change({http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->publish_member(event, name);
   seeds_.save_members();
   if (event.type == Type::kNameConflict) {
-    base_.log.warning(
+    context_.log.warning(
         "name_in_use",
-        {{"name", base_.options.name},
+        {{"name", context_.options.name},
          {"holder", membership::to_string(event.member.profile.gossip)},
          {"hint", "give this node another --name, or end that one with hogwild leave"}});
-    base_.leave(kRefused, "name in use");
+    context_.leave(kRefused, "name in use");
   } else if (event.type == Type::kExpelled) {
-    base_.fail("the other members consider this process gone; start it again");
+    context_.fail("the other members consider this process gone; start it again");
   }
 }
 
 void Node::on_refusal(const RefusalEvent& refusal) {
   const auto from = membership::to_string(refusal.from);
-  if (refusal.by_other) {
-    base_.log.warning("refused_by_peer",
+  if (refusal.is_remote) {
+    context_.log.warning("refused_by_peer",
                       {{"peer", from},
                        {"reason", to_string(refusal.reason)},
-                       {"means", refusal_text(refusal.reason, refusal.version)}});
+                       {"means", describe_refusal(refusal.reason, refusal.version)}});
     return;
   }
   const auto index = static_cast<std::size_t>(refusal.reason);
-  base_.log.warning("traffic_refused", {{"peer", from},
+  context_.log.warning("traffic_refused", {{"peer", from},
                                         {"reason", to_string(refusal.reason)},
-                                        {"total", base_.core->traffic().refused_total[index]}});
+                                        {"total", context_.core->traffic().refused_total[index]}});
 }
 
 void Node::on_run_event(sgd::RunEvent& event) {
   using Type = sgd::RunEventType;
-  Logging& log = base_.log;
-  const sgd::Run& run = base_.run();
-  const std::string peer = base_.core->name_of(event.peer);
+  Logging& log = context_.log;
+  const sgd::Run& run = context_.run();
+  const std::string peer = context_.core->member_name(event.peer);
   switch (event.type) {
     case Type::kCreated:
       log.event(LogLevel::kMembership, "run_created", {{"run", event.detail}});
@@ -81,38 +81,38 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kResumed:
       log.event(LogLevel::kMinimal, "run_resumed",
                 {{"from", event.detail},
-                 {"run", sgd::hex(run.info()->id)},
-                 {"updates", run.replica()->sums().examples()},
+                 {"run", sgd::hex(run.spec()->id)},
+                 {"updates", run.replica()->sums().updates()},
                  {"digest", sgd::hex(run.replica()->digest())}});
       break;
     case Type::kJoined:
-      run_joined();
+      on_run_joined();
       break;
     case Type::kDataMissing:
-      if (event.detail.empty() && waiting_.is_joining()) break;  // join_fails has the reason
+      if (event.detail.empty() && wait_monitor_.is_joining()) break;  // join_fails has the reason
       log.warning(
           "data_missing",
           {{"reason", event.detail.empty() ? "no member has training data"
                                            : "no member has the data of run " + event.detail},
            {"hint", "start a member that has them, with --train and --join"}});
       break;
-    case Type::kPartGone:
+    case Type::kShardLost:
       log.warning("part_gone", {{"name", peer}, {"rows", event.detail}});
       break;
-    case Type::kSurvey:
-      data_.survey();
+    case Type::kComputeStatistics:
+      loader_.run_statistics_pass();
       break;
     case Type::kStartTraining:
-      training_.start(data_.of_run()->train->rows);
+      trainer_.start(loader_.run_data()->train->rows);
       break;
     case Type::kStopTraining:
-      training_.stop();
+      trainer_.stop();
       break;
     case Type::kEvaluate:
       evaluate(std::move(*event.evaluation));
       break;
-    case Type::kPoint:
-      log_point();
+    case Type::kHistoryChanged:
+      log_evaluation();
       backend_->publish_evaluations();
       break;
     case Type::kStopping:
@@ -126,29 +126,29 @@ void Node::on_run_event(sgd::RunEvent& event) {
       results_.export_model();
       break;
     case Type::kUpload:
-      results_.begin_upload();
+      results_.request_upload();
       break;
-    case Type::kLinks:
+    case Type::kLinksKnown:
       log.event(LogLevel::kMembership, "links_known");
       break;
     case Type::kRefused:
       // --class-weight has names of classes.
-      log.show_data_text(
+      log.log_sensitive(
           LogLevel::kMinimal, "refused_by_run", "reason",
           event.detail + "; start it with what the run has, or with another --cluster or --state");
-      base_.leave(kRefused, "refused");
+      context_.leave(kRefused, "refused");
       break;
-    case Type::kAdopted:
+    case Type::kSwitchedRun:
       log.warning("run_given_up", {{"for", event.detail}, {"reason", "two separate runs met"}});
       break;
     case Type::kFellBehind:
       log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
       break;
-    case Type::kCrowded:
+    case Type::kOriginLimitReached:
       log.warning("run_is_crowded", {{"reason", "too many processes have taken part in this run"},
                                      {"hint", "this node follows without training"}});
       break;
-    case Type::kPassedOver:
+    case Type::kLeaderBypassed:
       log.warning(
           "nominee_passed_over",
           {{"node", peer},
@@ -163,21 +163,21 @@ void Node::on_run_event(sgd::RunEvent& event) {
                   {{"with", peer},
                    {"hint", "equal datagrams gave different sums: a bug or a broken machine"}});
       break;
-    case Type::kRound: {
-      const sgd::RoundSummary& round = run.round_work().last();
-      backend_->time_round(round.seconds);
+    case Type::kRoundCommitted: {
+      const sgd::RoundSummary& round = run.round_driver().last_round();
+      backend_->observe_round_duration(round.seconds);
       log.event(LogLevel::kTraffic, "round",
                 {{"number", round.round},
                  {"contributors", round.contributors},
-                 {"updates", round.examples},
+                 {"updates", round.updates},
                  {"seconds", round.seconds}});
       break;
     }
-    case Type::kCoordinator:
+    case Type::kCoordinatorChanged:
       log.event(LogLevel::kMembership, "coordinator",
-                {{"name", peer}, {"term", run.rounds()->border().term}, {"why", event.detail}});
+                {{"name", peer}, {"term", run.rounds()->last_commit().term}, {"why", event.detail}});
       break;
-    case Type::kLeaderless:
+    case Type::kCoordinatorLost:
       log.event(LogLevel::kMembership, "coordinator_lost", {{"name", peer}, {"why", event.detail}});
       break;
     case Type::kOverflow:
@@ -186,30 +186,30 @@ void Node::on_run_event(sgd::RunEvent& event) {
   }
 }
 
-void Node::run_joined() {
-  const sgd::RunInfo& info = *base_.run().info();
-  base_.rule = std::make_shared<const sgd::Rule>(info.rule());
-  base_.log.event(LogLevel::kMembership, "run_joined",
+void Node::on_run_joined() {
+  const sgd::RunSpec& info = *context_.run().spec();
+  context_.rule = std::make_shared<const sgd::UpdateRule>(info.rule());
+  context_.log.event(LogLevel::kMembership, "run_joined",
                   {{"run", sgd::hex(info.id)},
                    {"rows", info.constants.rows},
-                   {"features", info.constants.metric.size()},
-                   {"updates", base_.run().replica()->sums().examples()},
+                   {"features", info.constants.preconditioner.size()},
+                   {"updates", context_.run().replica()->sums().updates()},
                    {"seed", info.settings.seed}});
-  if (base_.options.mode == NodeMode::kIdle) return;
+  if (context_.options.mode == NodeMode::kIdle) return;
   if (const auto opened = results_.open(); !opened) {
-    base_.log.warning("out_unusable",
+    context_.log.warning("out_unusable",
                       {{"reason", opened.error()}, {"hint", "give this node another --out"}});
-    return base_.leave(kFailed, "out");
+    return context_.leave(kFailed, "out");
   }
-  data_.enter_run();
+  loader_.on_run_joined();
 }
 
 void Node::evaluate(sgd::EvaluationRequest request) {
-  const auto& run = *base_.run().joined();
-  base_.in_background(
-      [request = std::move(request), info = run.info, rule = base_.rule,
-       data = run.has_rows_in_order() ? data_.of_run() : nullptr,
-       all_threads = base_.options.learn.threads] {
+  const auto& run = *context_.run().joined();
+  context_.run_in_background(
+      [request = std::move(request), info = run.spec, rule = context_.rule,
+       data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
+       all_threads = context_.options.learn.threads] {
         // An evaluation may wait, unlike training and gossip. This affects one thread, on Linux.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
@@ -217,34 +217,34 @@ void Node::evaluate(sgd::EvaluationRequest request) {
         auto report = evaluate_state(request, info, *rule, data.get(), threads);
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
-      [this](const auto& measured) {
-        const auto& [report, seconds] = measured;
-        backend_->time_evaluation(seconds);
-        base_.call_run(&sgd::Run::evaluated, report);
+      [this](const auto& result) {
+        const auto& [report, seconds] = result;
+        backend_->observe_evaluation_duration(seconds);
+        context_.call_run(&sgd::Run::on_evaluated, report);
       });
 }
 
-void Node::log_point() {
-  const auto& history = base_.run().history();
+void Node::log_evaluation() {
+  const auto& history = context_.run().history();
   if (history.empty() || history.back().updates == logged_updates_) return;
   const sgd::HistoryPoint& point = history.back();
   logged_updates_ = point.updates;
-  const auto rows = static_cast<double>(base_.run().info()->trained_rows());
-  const auto& resumed = base_.run().joined()->resumed;
+  const auto rows = static_cast<double>(context_.run().spec()->trained_rows());
+  const auto& resumed = context_.run().joined()->resumed;
   const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
-  const sgd::HistoryPoint& before = history.size() > 1 ? history.end()[-2] : first;
-  const double seconds = point.t_seconds - before.t_seconds;
-  const double updates = static_cast<double>(point.updates) - static_cast<double>(before.updates);
-  const bool is_numeric = sgd::is_numeric(base_.run().info()->settings.loss);
-  base_.log.event(LogLevel::kEvaluations, "evaluation",
+  const sgd::HistoryPoint& previous = history.size() > 1 ? history.end()[-2] : first;
+  const double seconds = point.t_seconds - previous.t_seconds;
+  const double updates = static_cast<double>(point.updates) - static_cast<double>(previous.updates);
+  const bool is_regression = sgd::is_regression(context_.run().spec()->settings.loss);
+  context_.log.event(LogLevel::kEvaluations, "evaluation",
                   {{"t_seconds", point.t_seconds},
                    {"epoch", static_cast<double>(point.updates) / rows},
                    {"updates", point.updates},
                    {"train_loss", point.train_loss},
                    {"test_loss", point.test_loss},
-                   {is_numeric ? "test_rmse" : "test_accuracy",
-                    is_numeric ? point.test_rmse : point.test_accuracy},
-                   {"lambda", base_.run().info()->settings.lambda},
+                   {is_regression ? "test_rmse" : "test_accuracy",
+                    is_regression ? point.test_rmse : point.test_accuracy},
+                   {"lambda", context_.run().spec()->settings.lambda},
                    {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
 }
 

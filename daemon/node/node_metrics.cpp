@@ -5,8 +5,8 @@
 
 namespace hogwild::daemon {
 
-void NodeBackend::add_membership(http::Exposition& out) const {
-  const membership::SwimCounters& swim = base_.core->swim().counters();
+void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
+  const membership::SwimCounters& swim = context_.core->swim().counters();
   const http::MemberCounts members = cluster().members;
   out.gauge("hogwild_members", "Members by state, as this node sees them, including itself.")
       .samples("state", {{"alive", members.alive},
@@ -23,7 +23,7 @@ void NodeBackend::add_membership(http::Exposition& out) const {
   out.counter("hogwild_probes_total", "Probes sent, by result.")
       .samples("result", {{"acked", swim.probes_acked_total},
                           {"relayed", swim.probes_relayed_total},
-                          {"stream", swim.probes_stream_total},
+                          {"stream", swim.probes_tcp_total},
                           {"refused", swim.probes_refused_total},
                           {"failed", swim.probes_failed_total},
                           {"late", swim.probes_late_total}});
@@ -38,53 +38,53 @@ void NodeBackend::add_membership(http::Exposition& out) const {
       .sample(swim.bytes_sent_total);
   out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
       .sample(swim.bytes_received_total);
-  const NodeTraffic& traffic = base_.core->traffic();
+  const NodeTraffic& traffic = context_.core->traffic();
   out.counter("hogwild_messages_refused_total",
               "Messages from other nodes that were not accepted, by reason.")
-      .samples("reason", by_reason<Refusal>(traffic.refused_total));
+      .samples("reason", label_by_reason<RefusalReason>(traffic.refused_total));
   out.counter("hogwild_messages_refused_by_peers_total",
               "Requests of this node that other nodes did not accept, by reason.")
-      .samples("reason", by_reason<Refusal>(traffic.hints_total));
+      .samples("reason", label_by_reason<RefusalReason>(traffic.hints_total));
   out.counter("hogwild_messages_unsealable_total",
               "Messages not sent, because all message numbers are used.")
-      .sample(traffic.unsealable_total);
+      .sample(traffic.encrypt_failures_total);
 }
 
 // All are 0 without rounds, so that queries need not know the mode.
-void NodeBackend::add_rounds(http::Exposition& out) const {
-  const sgd::Run& run = base_.run();
+void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
   const sgd::Rounds* rounds = run.rounds();
   const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(rounds && rounds->is_coordinator() && !base_.lacks_coordinator());
+      .sample(rounds && rounds->is_coordinator() && !context_.lacks_coordinator());
   out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
-      .sample(rounds ? rounds->border().term : 0);
+      .sample(rounds ? rounds->last_commit().term : 0);
   out.counter("hogwild_elections_total", "Elections seen.").sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
-      .samples("outcome", {{"complete", rounds ? run.round_work().complete_total() : 0},
-                           {"partial", rounds ? run.round_work().partial_total() : 0}});
+      .samples("outcome", {{"complete", rounds ? run.round_driver().complete_total() : 0},
+                           {"partial", rounds ? run.round_driver().partial_total() : 0}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
                 round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
       .sample(counters.stragglers_total);
 }
 
-void NodeBackend::add_training(http::Exposition& out) const {
-  const sgd::Run& run = base_.run();
+void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
   const sgd::Replica* replica = run.replica();
   const http::TrainingInfo info = training();
   out.gauge("hogwild_training_state", "1 for the current state.");
   for (const std::string_view name : http::kNodeStates) {
-    out.sample(name == name_of(state()), {{"state", name}});
+    out.sample(name == enum_name(state()), {{"state", name}});
   }
   out.counter("hogwild_updates_total",
               "Rows processed by this node (local) and by others (remote).")
       .sample(info.node_updates_total, {{"source", "local"}});
   if (replica != nullptr) {
-    out.sample(replica->counters().remote_examples_total, {{"source", "remote"}});
+    out.sample(replica->counters().remote_updates_total, {{"source", "remote"}});
   }
   out.counter("hogwild_nonzeros_total", "Feature values processed by this node.")
-      .sample(training_.nonzeros());
+      .sample(trainer_.nonzeros());
   out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
       .sample(info.epoch);
   out.gauge("hogwild_rows_missing", "Rows of private parts whose nodes are gone.")
@@ -109,17 +109,17 @@ void NodeBackend::add_training(http::Exposition& out) const {
                 evaluation_duration_);
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
-      .sample(training_.pending_updates());
+      .sample(trainer_.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
-      .sample(base_.core->lookahead(NodeBase::Clock::now()));
+      .sample(context_.core->lookahead(NodeContext::Clock::now()));
   out.gauge("hogwild_replica_divergence",
             "Datagrams that a live member has and this node has not applied.")
       .sample(run.joined()->divergence());
 }
 
-void NodeBackend::add_deltas(http::Exposition& out) const {
-  const sgd::Run& run = base_.run();
-  const NodeTraffic& traffic = base_.core->traffic();
+void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
+  const NodeTraffic& traffic = context_.core->traffic();
   out.counter("hogwild_delta_datagrams_total", "Delta datagrams, by direction.")
       .samples("direction", {{"sent", traffic.delta_datagrams_sent_total},
                              {"received", traffic.delta_datagrams_received_total}});
@@ -135,23 +135,23 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
       .sample(counters.duplicate_total);
   out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
-      .sample(replica ? replica->retained_ring().bytes() : 0);
+      .sample(replica ? replica->delta_log().bytes() : 0);
   out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
-      .samples("reason", by_reason<sgd::Rejection>(run.peers().rejections()));
+      .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {
     out.gauge("hogwild_delta_staleness_seconds", "Longest time since a live member was heard.")
-        .sample(staleness());
+        .sample(max_staleness_s());
   }
   out.counter("hogwild_udp_receive_drops_total",
               "Datagrams that the kernel dropped, because this process was slow.")
-      .sample(ports_.gossip().counters().receive_drops_total +
-              ports_.data().counters().receive_drops_total);
+      .sample(transport_.gossip_socket().counters().receive_drops_total +
+              transport_.data_socket().counters().receive_drops_total);
   out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
-      .sample(ports_.gossip().counters().send_failures_total +
-              ports_.data().counters().send_failures_total);
+      .sample(transport_.gossip_socket().counters().send_failures_total +
+              transport_.data_socket().counters().send_failures_total);
   out.gauge("hogwild_send_rate_limit_bytes",
             "Bytes per second that this node sends at most, as measured.")
-      .sample(base_.core->send_rate().bytes_per_second());
+      .sample(context_.core->congestion_control().bytes_per_second());
   const sgd::SnapshotCounters& snapshots = run.snapshots();
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
       .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
@@ -159,7 +159,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
       .sample(snapshots.sent_total, {{"direction", "out"}, {"result", "success"}});
   out.counter("hogwild_snapshot_bytes_total", "Bytes of snapshots transferred.")
       .sample(snapshots.bytes_total);
-  if (const auto saved = checkpoints_.info()) {
+  if (const auto saved = checkpointer_.info()) {
     out.counter("hogwild_checkpoints_total", "Checkpoints written to --state, by result.")
         .samples("result", {{"success", saved->written_total}, {"failure", saved->failed_total}});
     out.gauge("hogwild_checkpoint_age_seconds", "Time since the last checkpoint.")
@@ -167,7 +167,7 @@ void NodeBackend::add_deltas(http::Exposition& out) const {
   }
 }
 
-void NodeBackend::add_peers(http::Exposition& out) const {
+void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
   const std::vector<http::DeltaPeer> peers = deltas().peers;
   using Total = std::uint64_t http::DeltaPeer::*;
   const auto add = [&](std::string_view name, std::string_view help, Total sent, Total received) {
@@ -195,18 +195,18 @@ void NodeBackend::add_peers(http::Exposition& out) const {
   add_one(&http::DeltaPeer::staleness_seconds);
 }
 
-void NodeBackend::metrics(http::Exposition& out) const {
+void NodeBackend::metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
       .sample(1, {{"version", version()}});
   out.gauge("hogwild_start_time_seconds", "Start of the node, Unix time.")
-      .sample(static_cast<double>(base_.members().self().profile.start_time_unix_ms) / 1000.0);
+      .sample(static_cast<double>(context_.members().self().profile.start_time_unix_ms) / 1000.0);
   http::add_process_metrics(out);
-  add_membership(out);
-  add_rounds(out);
-  add_training(out);
-  add_deltas(out);
-  if (base_.options.metrics_per_peer) add_peers(out);
-  server_.metrics().add_to(out);
+  add_membership_metrics(out);
+  add_round_metrics(out);
+  add_training_metrics(out);
+  add_delta_metrics(out);
+  if (context_.options.metrics_per_peer) add_peer_metrics(out);
+  server_.metrics().write_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result", results_.uploads_total());
 }

@@ -18,155 +18,155 @@ namespace ip = asio::ip;
 constexpr int kReceiveBufferBytes = 8 << 20;
 // A line about traffic costs 10 us. A user who watches wants detail, but all_logs.txt alone must
 // not slow down twenty nodes on one machine.
-constexpr std::chrono::milliseconds kShownTrafficPause{1};
-constexpr std::chrono::milliseconds kHiddenTrafficPause{20};
+constexpr std::chrono::milliseconds kConsoleTrafficLogInterval{1};
+constexpr std::chrono::milliseconds kFileTrafficLogInterval{20};
 
 }  // namespace
 
 // TCP and UDP at one port. A port that the system chose for the one may be taken for the other:
 // then another is tried.
-void NodePorts::open() {
-  HostPort& address = node_.options.gossip;
+void Transport::open() {
+  HostPort& address = context_.options.gossip;
   const ip::address bind = resolve(address, "gossip");
-  for (int left = address.port == 0 ? kMostPortsTried : 1; left > 0; --left) {
+  for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0; --attempts_left) {
     try {
-      streams_.emplace(node_.context, ip::tcp::endpoint(bind, address.port));
-      gossip_port_.emplace(node_.context, ip::udp::endpoint(bind, streams_->port()),
+      tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
+      gossip_socket_.emplace(context_.io, ip::udp::endpoint(bind, tcp_->port()),
                            kReceiveBufferBytes / 8, /*coalesces=*/false);
-      data_port_.emplace(node_.context, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
+      data_socket_.emplace(context_.io, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
                          /*coalesces=*/true);
       break;
     } catch (const boost::system::system_error& error) {
-      if (left > 1) continue;
+      if (attempts_left > 1) continue;
       const auto text = fmt::format("--gossip {}: cannot listen there: {}", address.text(),
                                     error.code().message());
       if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
       throw std::runtime_error(text);
     }
   }
-  address.port = streams_->port();
-  find_address();
+  address.port = tcp_->port();
+  find_advertised_address();
 }
 
 // A node that is bound to every interface takes the one that leads to a seed. The names of seeds
 // are looked up later, so that nothing waits here.
-void NodePorts::find_address() {
-  const NodeOptions& options = node_.options;
-  const bool is_v6 = gossip_port_->is_v6();
-  if (const auto& named = options.advertise) {
-    const std::uint16_t port = named->port == 0 ? options.gossip.port : named->port;
-    address_ = to_endpoint(resolve(*named, "advertise", !is_v6), port);
+void Transport::find_advertised_address() {
+  const NodeOptions& options = context_.options;
+  const bool is_v6 = gossip_socket_->is_v6();
+  if (const auto& advertised = options.advertise) {
+    const std::uint16_t port = advertised->port == 0 ? options.gossip.port : advertised->port;
+    address_ = to_endpoint(resolve(*advertised, "advertise", !is_v6), port);
     return;
   }
-  IpAddress own = resolve(options.gossip, "gossip");
+  IpAddress local = resolve(options.gossip, "gossip");
   for (const HostPort& seed : options.join) {
-    if (!own.is_unspecified() || !seed.is_address()) continue;
-    own = own_address_toward(ip::make_address(seed.host), is_v6).value_or(own);
+    if (!local.is_unspecified() || !seed.is_address()) continue;
+    local = local_address_toward(ip::make_address(seed.host), is_v6).value_or(local);
   }
-  is_address_guessed_ = own.is_unspecified();
+  is_address_guessed_ = local.is_unspecified();
   address_ =
-      to_endpoint(is_address_guessed_ ? likely_own_address(is_v6) : own, options.gossip.port);
+      to_endpoint(is_address_guessed_ ? guess_local_address(is_v6) : local, options.gossip.port);
 }
 
-Bytes NodePorts::meta(const KeyRing& keys) const {
+Bytes Transport::member_meta(const KeyRing& keys) const {
   // Behind a router that maps the gossip port to another one, no other port can be reached. Deltas
   // then come to the gossip socket.
-  const bool is_mapped = address_.port != streams_->port();
-  MemberMeta meta{is_mapped ? address_.port : data_port_->port(), node_.options.http.text(),
+  const bool is_mapped = address_.port != tcp_->port();
+  MemberMeta meta{is_mapped ? address_.port : data_socket_->port(), context_.options.http.text(),
                   std::string(version())};
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   return encode_meta(meta);
 }
 
-void NodePorts::start() {
+void Transport::start() {
   const auto receive = [this](const Endpoint& from, std::span<const std::byte> bytes) {
     received_.add(from, 1, bytes.size());
-    node_.core->on_datagram(from, bytes, NodeBase::Clock::now(), node_.outbox);
+    context_.core->on_datagram(from, bytes, NodeContext::Clock::now(), context_.outbox);
   };
   const auto unreachable = [this](const Endpoint& to) {
-    node_.core->on_port_unreachable(to, NodeBase::Clock::now(), node_.outbox);
+    context_.core->on_port_unreachable(to, NodeContext::Clock::now(), context_.outbox);
   };
-  gossip_port_->start(node_.options.fault, receive, unreachable);
-  FaultSpec data_fault = node_.options.fault;
+  gossip_socket_->start(context_.options.fault, receive, unreachable);
+  FaultSpec data_fault = context_.options.fault;
   data_fault.seed ^= 0x9e3779b9U;  // another sequence of draws
-  data_port_->start(data_fault, receive, unreachable);
-  streams_->start([this](const Endpoint& from, std::span<const std::byte> request) {
-    return node_.core->on_stream_request(from, request, NodeBase::Clock::now(), node_.outbox);
+  data_socket_->start(data_fault, receive, unreachable);
+  tcp_->start([this](const Endpoint& from, std::span<const std::byte> request) {
+    return context_.core->on_tcp_request(from, request, NodeContext::Clock::now(), context_.outbox);
   });
-  if (!node_.options.key_file.empty()) watch_keys();
+  if (!context_.options.key_file.empty()) watch_key_file();
 }
 
-void NodePorts::join(const Endpoint& seed) {
-  if (node_.is_leaving) return;
-  const auto own = is_address_guessed_ ? own_address_toward(to_address(seed), gossip_port_->is_v6())
+void Transport::join(const Endpoint& seed) {
+  if (context_.is_leaving) return;
+  const auto local = is_address_guessed_ ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
                                        : std::nullopt;
-  if (own) {
+  if (local) {
     is_address_guessed_ = false;
-    node_.core->set_address(to_endpoint(*own, address_.port), NodeBase::Clock::now(), node_.outbox);
+    context_.core->set_address(to_endpoint(*local, address_.port), NodeContext::Clock::now(), context_.outbox);
   }
-  node_.core->join(seed, NodeBase::Clock::now(), node_.outbox);
+  context_.core->join(seed, NodeContext::Clock::now(), context_.outbox);
 }
 
-void NodePorts::send(NodeOutbox& wanted) {
-  for (const OutDatagrams& datagrams : wanted.datagrams) {
-    const auto bytes = wanted.bytes_of(datagrams);
-    sent_.add(datagrams.to, (bytes.size() + datagrams.segment - 1) / datagrams.segment,
+void Transport::send(NodeOutbox& outbox) {
+  for (const OutgoingDatagrams& datagrams : outbox.datagrams) {
+    const auto bytes = outbox.datagram_bytes(datagrams);
+    sent_.add(datagrams.to, (bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes,
               bytes.size());
-    (datagrams.is_data ? data_port_ : gossip_port_)->send(datagrams.to, bytes, datagrams.segment);
+    (datagrams.is_data ? data_socket_ : gossip_socket_)->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
-  for (OutStream& stream : wanted.streams) {
-    streams_->request(stream.to, std::move(stream.bytes), stream.timeout, stream.reply_bytes_max,
-                      [this, token = stream.token](auto reply) {
-                        node_.core->on_stream_reply(token, reply, NodeBase::Clock::now(),
-                                                    node_.outbox);
+  for (OutgoingRequest& request : outbox.tcp_requests) {
+    tcp_->request(request.to, std::move(request.bytes), request.timeout, request.max_response_bytes,
+                      [this, token = request.token](auto reply) {
+                        context_.core->on_tcp_response(token, reply, NodeContext::Clock::now(),
+                                                    context_.outbox);
                       });
   }
 }
 
-void NodePorts::log_traffic(Instant now) {
-  if (now < next_traffic_line_) return;
-  for (const auto& [event, burst] : {std::pair("received", &received_), {"sent", &sent_}}) {
-    const auto [datagrams, bytes, peer] = std::exchange(*burst, {});
+void Transport::log_traffic(Instant now) {
+  if (now < next_traffic_log_at_) return;
+  for (const auto& [event, totals] : {std::pair("received", &received_), {"sent", &sent_}}) {
+    const auto [datagrams, bytes, peer] = std::exchange(*totals, {});
     if (datagrams == 0) continue;
-    node_.log.event(LogLevel::kTraffic, event,
+    context_.log.event(LogLevel::kTraffic, event,
                     {{"datagrams", datagrams},
                      {"bytes", bytes},
                      {"peer", peer ? membership::to_string(*peer) : "several"}});
-    const bool is_shown = node_.log.shows(LogLevel::kTraffic);
-    next_traffic_line_ = now + (is_shown ? kShownTrafficPause : kHiddenTrafficPause);
+    const bool is_shown = context_.log.is_enabled(LogLevel::kTraffic);
+    next_traffic_log_at_ = now + (is_shown ? kConsoleTrafficLogInterval : kFileTrafficLogInterval);
   }
 }
 
 // A mounted secret changes without a signal.
-void NodePorts::watch_keys() {
-  std::error_code unreadable;
-  const auto time = last_write_time(node_.options.key_file, unreadable);
-  if (keys_written_at_ == std::filesystem::file_time_type()) keys_written_at_ = time;
-  if (!unreadable && time != keys_written_at_) reload_keys();
-  node_.after(std::chrono::seconds(5), [this] { watch_keys(); });
+void Transport::watch_key_file() {
+  std::error_code error;
+  const auto time = last_write_time(context_.options.key_file, error);
+  if (key_file_mtime_ == std::filesystem::file_time_type()) key_file_mtime_ = time;
+  if (!error && time != key_file_mtime_) reload_keys();
+  context_.schedule(std::chrono::seconds(5), [this] { watch_key_file(); });
 }
 
-void NodePorts::reload_keys() {
-  const std::filesystem::path& file = node_.options.key_file;
+void Transport::reload_keys() {
+  const std::filesystem::path& file = context_.options.key_file;
   if (file.empty()) return;
-  std::error_code unreadable;
-  keys_written_at_ = last_write_time(file, unreadable);
+  std::error_code error;
+  key_file_mtime_ = last_write_time(file, error);
   // Waiting for a pipe would stop the node.
   const auto keys =
-      is_fifo(file, unreadable)
+      is_fifo(file, error)
           ? std::unexpected("--key-file is a pipe now, which is read at the start alone")
           : read_key_file(file);
-  if (!keys) return node_.log.warning("keys_kept", {{"reason", keys.error()}});
-  node_.log.event(
+  if (!keys) return context_.log.warning("keys_kept", {{"reason", keys.error()}});
+  context_.log.event(
       LogLevel::kMinimal, "keys_loaded",
-      {{"seals_with", key_id_text(keys->front().id)}, {"accepts", ids_text(*keys, ",")}});
-  node_.core->set_keys(*keys, meta(*keys), NodeBase::Clock::now(), node_.outbox);
+      {{"seals_with", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
+  context_.core->set_keys(*keys, member_meta(*keys), NodeContext::Clock::now(), context_.outbox);
 }
 
-void NodePorts::close() {
-  gossip_port_->close();
-  data_port_->close();
-  streams_->close();
+void Transport::close() {
+  gossip_socket_->close();
+  data_socket_->close();
+  tcp_->close();
 }
 
 }  // namespace hogwild::daemon

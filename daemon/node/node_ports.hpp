@@ -11,20 +11,20 @@
 
 namespace hogwild::daemon {
 
-inline constexpr int kMostPortsTried = 1000;
+inline constexpr int kMaxPortAttempts = 1000;
 
 /// Another process has a port that this node should listen at.
 struct PortInUse : std::runtime_error {
-  PortInUse(std::string_view named_by, const std::string& text)
-      : std::runtime_error(text), option(named_by) {}
+  PortInUse(std::string_view option_name, const std::string& text)
+      : std::runtime_error(text), option(option_name) {}
   std::string_view option;
 };
 
 /// How other nodes reach this one: its sockets, its address and its keys.
 /// Threads: network thread only.
-class NodePorts {
+class Transport {
  public:
-  explicit NodePorts(NodeBase& node) : node_(node) {}
+  explicit Transport(NodeContext& context) : context_(context) {}
 
   /// Binds to --gossip. Throws PortInUse, or another exception with a sentence for the user.
   void open();
@@ -32,7 +32,7 @@ class NodePorts {
   void start();
   /// Asks the node at `seed` for its members.
   void join(const Endpoint& seed);
-  void send(NodeOutbox& wanted);
+  void send(NodeOutbox& outbox);
   /// Logs what was sent and received, unless that has just been done.
   void log_traffic(Instant now);
   /// Reads --key-file again. If it is unusable, the keys stay: a typo must not cut a node off.
@@ -42,37 +42,37 @@ class NodePorts {
   /// The address for other nodes, as far as open() could find it.
   [[nodiscard]] const Endpoint& address() const { return address_; }
   /// The MemberMeta of this node with these keys.
-  [[nodiscard]] Bytes meta(const KeyRing& keys) const;
-  [[nodiscard]] const UdpPort& gossip() const { return *gossip_port_; }
-  [[nodiscard]] const UdpPort& data() const { return *data_port_; }
+  [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
+  [[nodiscard]] const UdpSocket& gossip_socket() const { return *gossip_socket_; }
+  [[nodiscard]] const UdpSocket& data_socket() const { return *data_socket_; }
 
  private:
   /// The datagrams of one direction since the last line of the log. A line for each one would cost
   /// more than the datagram.
-  struct Burst {
+  struct TrafficTotals {
     std::uint64_t datagrams = 0;
     std::uint64_t bytes = 0;
     std::optional<Endpoint> peer;  ///< Empty if there were several.
 
-    void add(const Endpoint& with, std::size_t count, std::size_t size) {
-      peer = datagrams == 0 || peer == with ? std::optional(with) : std::nullopt;
+    void add(const Endpoint& endpoint, std::size_t count, std::size_t size) {
+      peer = datagrams == 0 || peer == endpoint ? std::optional(endpoint) : std::nullopt;
       datagrams += count;
       bytes += size;
     }
   };
-  void find_address();
-  void watch_keys();
+  void find_advertised_address();
+  void watch_key_file();
 
-  NodeBase& node_;
-  std::optional<StreamPort> streams_;
-  std::optional<UdpPort> gossip_port_;
-  std::optional<UdpPort> data_port_;
+  NodeContext& context_;
+  std::optional<TcpRpc> tcp_;
+  std::optional<UdpSocket> gossip_socket_;
+  std::optional<UdpSocket> data_socket_;
   Endpoint address_;
   bool is_address_guessed_ = false;  ///< until there is a route to a seed
-  std::filesystem::file_time_type keys_written_at_;
-  Burst sent_;
-  Burst received_;
-  Instant next_traffic_line_{};
+  std::filesystem::file_time_type key_file_mtime_;
+  TrafficTotals sent_;
+  TrafficTotals received_;
+  Instant next_traffic_log_at_{};
 };
 
 }  // namespace hogwild::daemon

@@ -10,157 +10,157 @@ namespace {
 using std::chrono::milliseconds;
 
 /// The interval at which a limited rate releases rows.
-constexpr milliseconds kShortSupply{20};
+constexpr milliseconds kRateLimitedFeedInterval{20};
 /// The seconds over which the share of waiting is measured, and the share above which it is
 /// reported.
-constexpr double kSmoothed = 3;
-constexpr double kMostWaiting = 0.2;
+constexpr double kWaitingTimeConstantS = 3;
+constexpr double kWaitingRatioThreshold = 0.2;
 
 }  // namespace
 
-NodeTraining::NodeTraining(NodeBase& node, const NodePorts& ports)
-    : node_(node), ports_(ports), wake_(node.context) {
+Trainer::Trainer(NodeContext& context, const Transport& transport)
+    : context_(context), transport_(transport), wake_(context.io) {
   wake_.start([this] {
-    if (session_ && !session_->pool.has_running()) workers_left();
+    if (session_ && !session_->pool.is_running()) on_workers_exited();
   });
 }
 
-void NodeTraining::start(const sgd::TrainingRows& rows) {
-  const LearnOptions& learn = node_.options.learn;
-  sgd::Run& run = node_.run();
-  const unsigned workers = workers_for(rows, learn.threads);
-  rule_ = node_.rule;
+void Trainer::start(const sgd::TrainingRows& rows) {
+  const LearnOptions& learn = context_.options.learn;
+  sgd::Run& run = context_.run();
+  const unsigned workers = choose_worker_count(rows, learn.threads);
+  rule_ = context_.rule;
   session_ = std::make_unique<TrainingSession>(
-      rows, *rule_, run.replica()->sums(), sgd::kernels_of(learn.instructions), workers, learn.pin,
+      rows, *rule_, run.replica()->sums(), sgd::get_kernels(learn.instructions), workers, learn.pin,
       run.rounds() != nullptr, [this] { wake_.raise(); });
-  const Instant now = NodeBase::Clock::now();
-  set_pace(now);
-  if (!session_->rounds) feed(now);
+  const Instant now = NodeContext::Clock::now();
+  update_worker_control(now);
+  if (!session_->barrier) feed(now);
   next_flush_ = now;
   stepped_at_ = now;
   waiting_ratio_ = 0;
   is_waiting_ = false;
   session_->pool.start();
-  node_.log.event(LogLevel::kMembership, "training_started",
+  context_.log.event(LogLevel::kMembership, "training_started",
                   {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
-  if (const std::size_t most = run.info()->most_trainers(); most < run.info()->founders.size()) {
-    node_.log.event(
+  if (const std::size_t max_trainers = run.spec()->max_trainers(); max_trainers < run.spec()->initial_members.size()) {
+    context_.log.event(
         LogLevel::kEvaluations, "run_is_short",
-        {{"trainers", most}, {"hint", "the other nodes stand by; more --epochs use more nodes"}});
+        {{"trainers", max_trainers}, {"hint", "the other nodes stand by; more --epochs use more nodes"}});
   }
 }
 
-void NodeTraining::stop() {
+void Trainer::stop() {
   if (!session_ || session_->is_stopping) return;
   session_->is_stopping = true;
   session_->pool.stop();  // the last worker wakes this thread
 }
 
-bool NodeTraining::may_publish() const {
-  return !ports_.data().is_waiting() && node_.core->may_send(NodeBase::Clock::now());
+bool Trainer::can_publish() const {
+  return !transport_.data_socket().has_backlog() && context_.core->can_send(NodeContext::Clock::now());
 }
 
-void NodeTraining::step(Instant now) {
+void Trainer::step(Instant now) {
   if (!session_) return;
-  if (session_->rounds) return work_round(now);
-  note_waiting(now);
-  const bool wants_rows = session_->pace.wants_rows.load(std::memory_order_relaxed);
-  if (now >= next_flush_ || (is_held_back_ && wants_rows)) {
+  if (session_->barrier) return step_round(now);
+  update_waiting_ratio(now);
+  const bool wants_rows = session_->control.wants_rows.load(std::memory_order_relaxed);
+  if (now >= next_flush_ || (is_throttled_ && wants_rows)) {
     flush(now);
-  } else if (now >= next_feed_ || is_held_back_ || wants_rows) {
+  } else if (now >= next_feed_ || is_throttled_ || wants_rows) {
     feed(now);
   }
   const bool has_no_rows = session_->queue.popped() == session_->queue.pushed();
   const bool awaits_acks = has_no_rows && pending_updates() == 0;
-  is_waiting_ = is_held_back_ && (awaits_acks || !may_publish());
+  is_waiting_ = is_throttled_ && (awaits_acks || !can_publish());
 }
 
 // Workers wait for the network if they get no rows until their work is sent or acknowledged.
-void NodeTraining::note_waiting(Instant now) {
+void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = std::chrono::duration<double>(now - stepped_at_).count();
   stepped_at_ = now;
-  waiting_ratio_ += ((is_waiting_ ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kSmoothed));
-  if (waiting_ratio_ < kMostWaiting || std::exchange(has_told_, true)) return;
-  node_.log.event(LogLevel::kEvaluations, "network_is_full",
+  waiting_ratio_ += ((is_waiting_ ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kWaitingTimeConstantS));
+  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true)) return;
+  context_.log.event(LogLevel::kEvaluations, "network_is_full",
                   {{"waiting_ratio", waiting_ratio_},
                    {"hint", "workers wait for the network: more nodes will not help"}});
 }
 
-Instant NodeTraining::next_deadline() const {
-  if (!session_ || session_->rounds) return Instant::max();
+Instant Trainer::next_deadline() const {
+  if (!session_ || session_->barrier) return Instant::max();
   return std::min(next_flush_, next_feed_);
 }
 
 // Workers ask for more when they have taken half of a full queue, because fast ones empty it
 // several times between two flushes. With a rate limit, the queue is filled every kShortSupply.
-void NodeTraining::feed(Instant now) {
-  session_->pace.wants_rows.store(false, std::memory_order_relaxed);
-  const sgd::Supply supply = node_.run().feed(session_->queue, now);
-  is_held_back_ = supply == sgd::Supply::kHeldBack;
-  next_feed_ = supply == sgd::Supply::kShort ? now + kShortSupply : Instant::max();
+void Trainer::feed(Instant now) {
+  session_->control.wants_rows.store(false, std::memory_order_relaxed);
+  const sgd::FeedResult supply = context_.run().feed(session_->queue, now);
+  is_throttled_ = supply == sgd::FeedResult::kBlocked;
+  next_feed_ = supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t popped = session_->queue.popped();
-  session_->pace.refill_at.store(supply == sgd::Supply::kFull
+  session_->control.refill_at.store(supply == sgd::FeedResult::kFull
                                      ? popped + (session_->queue.pushed() - popped) / 2
-                                     : sgd::Pace::kNever,
+                                     : sgd::WorkerControl::kNever,
                                  std::memory_order_relaxed);
 }
 
 // Relaxed: see Pace.
-void NodeTraining::set_pace(Instant now) {
-  session_->pace.lookahead.store(static_cast<float>(node_.core->lookahead(now)),
+void Trainer::update_worker_control(Instant now) {
+  session_->control.lookahead.store(static_cast<float>(context_.core->lookahead(now)),
                                  std::memory_order_relaxed);
-  session_->pace.row_weight.store(static_cast<float>(node_.run().row_weight(now)),
+  session_->control.row_weight.store(static_cast<float>(context_.run().row_weight(now)),
                                   std::memory_order_relaxed);
 }
 
 // The look-ahead of a round is fixed before its workers begin.
-void NodeTraining::work_round(Instant now) {
-  sgd::RoundBoard& board = *session_->rounds;
-  if (!board.is_running() && !node_.run().round_work().awaits_border()) set_pace(now);
-  node_.core->call_run(now, node_.outbox, &sgd::Run::work_round, session_->own, board,
-                       may_publish());
+void Trainer::step_round(Instant now) {
+  sgd::RoundBarrier& barrier = *session_->barrier;
+  if (!barrier.is_running() && !context_.run().round_driver().is_waiting_for_commit()) update_worker_control(now);
+  context_.core->call_run(now, context_.outbox, &sgd::Run::drive_round, session_->pending, barrier,
+                       can_publish());
 }
 
-void NodeTraining::flush(Instant now) {
-  const sgd::RunInfo* info = node_.run().info();
+void Trainer::flush(Instant now) {
+  const sgd::RunSpec* info = context_.run().spec();
   if (info == nullptr) return;
   const sgd::Interval& interval = info->settings.broadcast_interval;
-  next_flush_ = now + node_.run().broadcast_interval();
-  const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_held_back_;
-  const bool publishes = is_due && may_publish();
-  node_.core->with_run(now, node_.outbox, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-    if (publishes) run.flush(session_->own, now, wanted);
+  next_flush_ = now + context_.run().broadcast_interval();
+  const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_throttled_;
+  const bool should_publish = is_due && can_publish();
+  context_.core->with_run(now, context_.outbox, [&](sgd::Run& run, sgd::RunOutbox& outbox) {
+    if (should_publish) run.flush(session_->pending, now, outbox);
     feed(now);  // before the deltas are sealed, so that the workers go on meanwhile
   });
-  set_pace(now);
+  update_worker_control(now);
 }
 
-void NodeTraining::workers_left() {
+void Trainer::on_workers_exited() {
   session_->pool.join();
-  const bool has_overflowed = session_->pace.has_overflowed.load();
-  nonzeros_before_ += session_->pool.nonzeros();
-  updates_before_ += session_->own.examples_made();
-  node_.log.event(LogLevel::kMembership, "training_stopped", {{"node_updates", updates_before_}});
+  const bool has_overflowed = session_->control.has_overflowed.load();
+  past_nonzeros_ += session_->pool.nonzeros();
+  past_updates_ += session_->pending.merged_updates();
+  context_.log.event(LogLevel::kMembership, "training_stopped", {{"node_updates", past_updates_}});
   // The session ends with the call: what its workers left is published in it.
   const auto session = std::move(session_);
-  node_.call_run(&sgd::Run::workers_stopped, &session->own);
+  context_.call_run(&sgd::Run::on_workers_stopped, &session->pending);
   // After an overflow nothing more is published, and this node leaves.
   if (has_overflowed) {
-    node_.fail("training left the range of its numbers: values of the rows are too large");
+    context_.fail("training left the range of its numbers: values of the rows are too large");
   }
 }
 
-std::uint64_t NodeTraining::nonzeros() const {
-  return nonzeros_before_ + (session_ ? session_->pool.nonzeros() : 0);
+std::uint64_t Trainer::nonzeros() const {
+  return past_nonzeros_ + (session_ ? session_->pool.nonzeros() : 0);
 }
 
-std::uint64_t NodeTraining::updates() const {
-  return updates_before_ + (session_ ? session_->own.examples_made() : 0);
+std::uint64_t Trainer::updates() const {
+  return past_updates_ + (session_ ? session_->pending.merged_updates() : 0);
 }
 
-std::uint64_t NodeTraining::pending_updates() const {
+std::uint64_t Trainer::pending_updates() const {
   if (!session_) return 0;
-  const std::int64_t unsent = session_->own.unsent_scalar(sgd::SumsLayout::kExamples);
+  const std::int64_t unsent = session_->pending.unsent_scalar(sgd::SumsLayout::kUpdatesCell);
   return static_cast<std::uint64_t>(std::max<std::int64_t>(0, unsent));
 }
 

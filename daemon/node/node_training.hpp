@@ -11,16 +11,16 @@
 namespace hogwild::daemon {
 
 /// This node's workers: gives them rows, and their work to the run. Threads: network thread only.
-class NodeTraining {
+class Trainer {
  public:
-  NodeTraining(NodeBase& node, const NodePorts& ports);
+  Trainer(NodeContext& context, const Transport& transport);
 
   /// Starts the workers on these rows, which must outlive them.
   void start(const sgd::TrainingRows& rows);
   /// They end soon.
   void stop();
   /// Ends them at once; what they have not published is lost.
-  void drop() {
+  void abort() {
     session_.reset();
     wake_.close();
   }
@@ -38,28 +38,28 @@ class NodeTraining {
 
  private:
   /// Whether the socket and the other members can take more now.
-  [[nodiscard]] bool may_publish() const;
+  [[nodiscard]] bool can_publish() const;
   void feed(Instant now);
   void flush(Instant now);
-  void work_round(Instant now);
-  void set_pace(Instant now);
-  void workers_left();
-  void note_waiting(Instant now);
+  void step_round(Instant now);
+  void update_worker_control(Instant now);
+  void on_workers_exited();
+  void update_waiting_ratio(Instant now);
 
-  NodeBase& node_;
-  const NodePorts& ports_;
+  NodeContext& context_;
+  const Transport& transport_;
   WakeSignal wake_;  ///< workers want rows, or the last one has left
-  std::shared_ptr<const sgd::Rule> rule_;
+  std::shared_ptr<const sgd::UpdateRule> rule_;
   std::unique_ptr<TrainingSession> session_;
   Instant next_flush_{};
   Instant next_feed_ = Instant::max();  ///< where the queue could not be filled
-  bool is_held_back_ = false;           ///< see Supply::kHeldBack
-  std::uint64_t nonzeros_before_ = 0;   ///< of sessions that ended
-  std::uint64_t updates_before_ = 0;
+  bool is_throttled_ = false;           ///< see Supply::kHeldBack
+  std::uint64_t past_nonzeros_ = 0;   ///< of sessions that ended
+  std::uint64_t past_updates_ = 0;
   double waiting_ratio_ = 0;
   bool is_waiting_ = false;  ///< workers, since stepped_at_
   Instant stepped_at_{};
-  bool has_told_ = false;  ///< that more nodes will not help
+  bool has_logged_saturation_ = false;  ///< that more nodes will not help
 };
 
 }  // namespace hogwild::daemon

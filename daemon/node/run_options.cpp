@@ -6,7 +6,7 @@
 
 namespace hogwild::daemon {
 
-sgd::RunOptions run_options(const NodeOptions& options, const std::string& initial,
+sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& init_fingerprint,
                             std::uint64_t seed) {
   const LearnOptions& learn = options.learn;
   sgd::RunOptions run;
@@ -17,11 +17,11 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   settings.l1 = learn.l1;
   settings.class_weight = learn.class_weight;
   settings.shape = learn.shape;
-  settings.init = initial;
+  settings.init = init_fingerprint;
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;
   settings.probabilities = learn.probabilities;
-  settings.recipe = sgd::text_id(learn.recipe_text);
+  settings.recipe = sgd::hash_text(learn.recipe_text);
   settings.epochs = options.stop.epochs.value_or(0);
   settings.updates = options.stop.updates.value_or(0);
   settings.min_loss = options.stop.min_loss.value_or(0);
@@ -38,11 +38,11 @@ sgd::RunOptions run_options(const NodeOptions& options, const std::string& initi
   for (const auto& [name, value] : settings.items()) {
     // `idle` is a role of this node, which contradicts no run.
     const bool is_role = name == "mode" && options.mode == NodeMode::kIdle;
-    if (options.given.contains(name) && !is_role) run.given[name] = value;
+    if (options.given.contains(name) && !is_role) run.explicit_settings[name] = value;
   }
   run.must_meet_peer = !options.join.empty();
-  run.trains = options.mode != NodeMode::kIdle;
-  run.uploads = run.trains && !options.upload.empty();
+  run.is_trainer = options.mode != NodeMode::kIdle;
+  run.can_upload = run.is_trainer && !options.upload.empty();
   run.rate_limit = options.rate.value_or(0);
   return run;
 }

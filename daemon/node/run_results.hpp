@@ -24,16 +24,16 @@ namespace hogwild::daemon {
 class RunResults {
  public:
   /// `on_result` is called when all files have their names, and before that if there is an upload.
-  RunResults(NodeBase& node, Checkpoints& checkpoints, std::function<void()> on_result)
-      : node_(node), checkpoints_(checkpoints), on_result_(std::move(on_result)) {}
+  RunResults(NodeContext& context, Checkpointer& checkpointer, std::function<void()> on_result)
+      : context_(context), checkpointer_(checkpointer), on_result_(std::move(on_result)) {}
 
   /// Claims --out, where the logs of the run go from now on. Error: why it cannot be used.
   [[nodiscard]] std::expected<void, std::string> open();
-  void note_change(MemberChange change);
+  void record_member_change(MemberChange change);
   /// The run is over: writes the model. Every finished node writes the same.
   void export_model();
   /// This node sends the files, as soon as they are written.
-  void begin_upload() { must_upload_ = true; }
+  void request_upload() { should_upload_ = true; }
   /// Uploads and reports what is due. REQUIRES: the run is over.
   void step(Instant now);
   /// This node ends: the statistics so far, if the run has not.
@@ -47,7 +47,7 @@ class RunResults {
   /// Returns true if the run has ended with a diverged model.
   [[nodiscard]] bool has_diverged() const { return has_diverged_; }
   /// What matters most in the model, once it is exported.
-  [[nodiscard]] const std::vector<sgd::MainEffect>& effects() const { return effects_; }
+  [[nodiscard]] const std::vector<sgd::FeatureImportance>& effects() const { return effects_; }
   /// Returns the state of the upload. Nothing without --upload, and until the model is written.
   [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
   /// Why a file was not uploaded, by its name.
@@ -60,29 +60,29 @@ class RunResults {
 
  private:
   void finish_logs();
-  void upload_where_due();
-  void upload();
-  void uploads_done(http::UploadOutcome outcome);
+  void upload_if_requested();
+  void start_upload();
+  void on_upload_finished(http::UploadOutcome outcome);
   void write_report(std::string_view state);
   void print_result();
   void print_links();
-  [[nodiscard]] NodeReport report(std::string state, std::optional<sgd::Links> links) const;
-  [[nodiscard]] std::string page_text(const NodeReport& report) const;
+  [[nodiscard]] NodeReport build_report(std::string state, std::optional<sgd::UploadLinks> links) const;
+  [[nodiscard]] std::string render_report_html(const NodeReport& report) const;
 
-  NodeBase& node_;
-  Checkpoints& checkpoints_;
+  NodeContext& context_;
+  Checkpointer& checkpointer_;
   std::function<void()> on_result_;
   std::optional<std::filesystem::path> out_;
-  std::vector<MemberChange> changes_;
+  std::vector<MemberChange> member_changes_;
   std::optional<http::Uploader> uploader_;
   std::map<std::string, std::string> upload_errors_;
   std::string upload_failure_;  ///< why this node's upload failed; empty if it did not
   std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
-  std::vector<sgd::MainEffect> effects_;
+  std::vector<sgd::FeatureImportance> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< of the model, once it is exported
   bool is_exporting_ = false;
   bool is_exported_ = false;
-  bool must_upload_ = false;
+  bool should_upload_ = false;
   bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;

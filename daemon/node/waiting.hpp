@@ -22,34 +22,34 @@ struct WaitStatus {
 };
 
 /// What a node that is in no run yet waits for, for people. Threads: network thread only.
-class Waiting {
+class WaitMonitor {
  public:
-  Waiting(NodeBase& node, const Seeds& seeds, const RunData& data)
-      : node_(node), seeds_(seeds), data_(data) {}
+  WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader)
+      : context_(context), seeds_(seeds), loader_(loader) {}
 
   /// Logs it from now on: when it changes, and every 30 s. Gives up joining after --join-timeout.
-  void begin();
+  void start();
   /// Returns the condition that the node is waiting for, or std::nullopt if it is not waiting.
   [[nodiscard]] std::optional<WaitStatus> status() const;
   /// It is alone, and there should be others.
-  [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_; }
+  [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_node_; }
 
  private:
-  void look();
+  void poll();
   /// It has a --join, and has met no other node.
-  [[nodiscard]] bool is_alone() const { return !node_.options.join.empty() && node_.is_alone(); }
-  [[nodiscard]] std::string why_alone() const;
+  [[nodiscard]] bool is_alone() const { return !context_.options.join.empty() && context_.is_alone(); }
+  [[nodiscard]] std::string describe_join_failure() const;
 
-  NodeBase& node_;
-  const Seeds& seeds_;
-  const RunData& data_;
-  Instant begun_at_{};
-  bool is_first_ = false;  ///< of its cluster: there is no other node to join
-  std::string logged_;
+  NodeContext& context_;
+  const SeedJoiner& seeds_;
+  const DataLoader& loader_;
+  Instant started_at_{};
+  bool is_first_node_ = false;  ///< of its cluster: there is no other node to join
+  std::string logged_text_;
   Instant logged_at_{};
 };
 
 /// A sentence for people on why another node takes nothing from this one; `version` is the other's.
-[[nodiscard]] std::string refusal_text(Refusal reason, std::uint8_t version);
+[[nodiscard]] std::string describe_refusal(RefusalReason reason, std::uint8_t version);
 
 }  // namespace hogwild::daemon

@@ -15,7 +15,7 @@ constexpr std::size_t kWidth = 90;
 constexpr std::size_t kIndent = 28;
 
 /// `text` in lines of at most kWidth, each after the first begun with kIndent spaces.
-std::string wrapped(std::string_view text) {
+std::string wrap_text(std::string_view text) {
   std::string lines;
   std::size_t column = kIndent;
   while (!text.empty()) {
@@ -32,11 +32,11 @@ std::string wrapped(std::string_view text) {
 }
 
 /// `  HEAD        text`, the text on lines of its own if the head is too long.
-std::string entry(std::string_view head, std::string_view text) {
+std::string format_entry(std::string_view head, std::string_view text) {
   const auto left = fmt::format("  {}", head);
   if (left.size() + 2 > kIndent)
-    return fmt::format("{}\n{:{}}{}\n", left, "", kIndent, wrapped(text));
-  return fmt::format("{:{}}{}\n", left, kIndent, wrapped(text));
+    return fmt::format("{}\n{:{}}{}\n", left, "", kIndent, wrap_text(text));
+  return fmt::format("{:{}}{}\n", left, kIndent, wrap_text(text));
 }
 
 /// Groups of options, by the first of each.
@@ -47,13 +47,13 @@ constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"http-token-file", "HTTP"}, {"log-level", "Log"},
     {"fault", "Other"}};
 /// Fewer options need no groups.
-constexpr int kFewOptions = 15;
+constexpr int kMaxUngroupedOptions = 15;
 
-std::string usage_line(const CommandSpec& command) {
-  std::string line = fmt::format("hogwild {}", command.words);
-  for (const auto& word : command.positionals) {
-    line += word.is_required_by(command.command) ? fmt::format(" {}", word.value.placeholder)
-                                                 : fmt::format(" [{}]", word.value.placeholder);
+std::string format_usage_line(const CommandSpec& command) {
+  std::string line = fmt::format("hogwild {}", command.name);
+  for (const auto& positional : command.positionals) {
+    line += positional.is_required_by(command.command) ? fmt::format(" {}", positional.value.placeholder)
+                                                 : fmt::format(" [{}]", positional.value.placeholder);
   }
   if (!command.data_option.empty()) line += " [DATA]";
   return line;
@@ -61,22 +61,22 @@ std::string usage_line(const CommandSpec& command) {
 
 }  // namespace
 
-std::string help_of(const OptionSpec& option, Command command) {
-  const auto standard = option.standard.empty() ? option.otherwise : option.standard;
-  std::string text(option.meaning);
-  text += option.is_required_by(command) ? " [required" : fmt::format(" [default: {}", standard);
-  for (const std::string& fact : {choices_text(option), range_text(option)}) {
-    if (!fact.empty()) text += "; " + fact;
+std::string format_option_help(const OptionSpec& option, Command command) {
+  const auto default_value = option.default_value.empty() ? option.default_description : option.default_value;
+  std::string text(option.help);
+  text += option.is_required_by(command) ? " [required" : fmt::format(" [default: {}", default_value);
+  for (const std::string& constraint : {format_choices(option), format_range(option)}) {
+    if (!constraint.empty()) text += "; " + constraint;
   }
   return text + (option.target.repeatable ? "; repeatable]" : "]");
 }
 
-std::string general_help() {
+std::string format_general_help() {
   std::string text =
       "hogwild trains linear models on one machine or on many.\n\n"
       "usage: hogwild COMMAND [OPTION]...\n\n";
   for (const auto& command : command_table()) {
-    text += entry(usage_line(command).substr(8), command.summary);
+    text += format_entry(format_usage_line(command).substr(8), command.summary);
   }
   text +=
       "\n  hogwild COMMAND --help    the options of a command\n"
@@ -88,15 +88,15 @@ std::string general_help() {
   return text;
 }
 
-std::string command_help(const CommandSpec& command) {
+std::string format_command_help(const CommandSpec& command) {
   std::string text =
-      fmt::format("usage: {} [OPTION]...\n\n{}\n\n", usage_line(command), command.summary);
+      fmt::format("usage: {} [OPTION]...\n\n{}\n\n", format_usage_line(command), command.summary);
   std::string_view examples = command.examples;
   while (!examples.empty()) text += fmt::format("    {}\n", http::take_until(examples, '\n'));
   if (!command.examples.empty()) text += '\n';
-  for (const auto& word : command.positionals) text += entry(word.value.placeholder, word.meaning);
+  for (const auto& positional : command.positionals) text += format_entry(positional.value.placeholder, positional.help);
   if (!command.data_option.empty()) {
-    text += entry("DATA", fmt::format("The same as --{} DATA.", command.data_option));
+    text += format_entry("DATA", fmt::format("The same as --{} DATA.", command.data_option));
   }
   const auto count = std::ranges::count_if(
       option_table(), [&](const auto& option) { return option.belongs_to(command.command); });
@@ -104,14 +104,14 @@ std::string command_help(const CommandSpec& command) {
   for (const auto& option : option_table()) {
     const auto group =
         std::ranges::find(kGroups, option.name, [](auto& each) { return each.first; });
-    if (group != std::end(kGroups) && count > kFewOptions) heading = group->second;
+    if (group != std::end(kGroups) && count > kMaxUngroupedOptions) heading = group->second;
     if (!option.belongs_to(command.command)) continue;
     if (!heading.empty()) {
       text += fmt::format("{}{}\n", text.ends_with("\n\n") ? "" : "\n", std::exchange(heading, {}));
     }
     const auto head = option.is_switch() ? fmt::format("--{}", option.name)
                                          : fmt::format("--{} {}", option.name, option.value.placeholder);
-    text += entry(head, help_of(option, command.command));
+    text += format_entry(head, format_option_help(option, command.command));
   }
   return text;
 }

@@ -24,66 +24,66 @@
 /// unless the option names its own. Errors name what was expected.
 namespace hogwild::daemon {
 
-using http::parse_number;
+using http::parse_finite_double;
 
 template <typename T>
-using Read = std::expected<T, std::string>;
+using ParseResult = std::expected<T, std::string>;
 
 /// The words for the values of an enumeration, in their order.
 template <typename Enum>
-inline constexpr std::array<std::string_view, 0> kWords{};
+inline constexpr std::array<std::string_view, 0> kEnumNames{};
 template <>
-inline constexpr std::array kWords<sgd::Loss> = sgd::kLossNames;
+inline constexpr std::array kEnumNames<sgd::Loss> = sgd::kLossNames;
 template <>
-inline constexpr std::array<std::string_view, 3> kWords<Pinning>{"auto", "on", "off"};
+inline constexpr std::array<std::string_view, 3> kEnumNames<Pinning>{"auto", "on", "off"};
 template <>
-inline constexpr std::array<std::string_view, 3> kWords<NodeMode>{"async", "sync", "idle"};
+inline constexpr std::array<std::string_view, 3> kEnumNames<NodeMode>{"async", "sync", "idle"};
 template <>
-inline constexpr std::array<std::string_view, 2> kWords<OnFinish>{"exit", "serve"};
+inline constexpr std::array<std::string_view, 2> kEnumNames<OnFinish>{"exit", "serve"};
 template <>
-inline constexpr std::array<std::string_view, 2> kWords<LogFormat>{"text", "json"};
+inline constexpr std::array<std::string_view, 2> kEnumNames<LogFormat>{"text", "json"};
 template <>
-inline constexpr std::array<std::string_view, 2> kWords<OutputFormat>{"text", "json"};
+inline constexpr std::array<std::string_view, 2> kEnumNames<OutputFormat>{"text", "json"};
 template <>
-inline constexpr std::array kWords<sgd::RawForm> = sgd::kRawForms;
+inline constexpr std::array kEnumNames<sgd::InputFormat> = sgd::kInputFormatNames;
 template <>
-inline constexpr std::array kWords<sgd::TermWeight> = sgd::kTermWeights;
+inline constexpr std::array kEnumNames<sgd::TermWeight> = sgd::kTermWeightNames;
 template <>
-inline constexpr std::array kWords<sgd::ColumnKind> = sgd::kColumnKinds;
+inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;
 
 /// What a range bounds: a number, or the seconds of a time.
-inline double amount_of(auto number) { return static_cast<double>(number); }
-inline double amount_of(Duration time) { return std::chrono::duration<double>(time).count(); }
+inline double to_range_units(auto number) { return static_cast<double>(number); }
+inline double to_range_units(Duration time) { return std::chrono::duration<double>(time).count(); }
 
 /// `value`, unless it is missing or lies outside the range of `option`. `form` describes a value.
 template <typename T>
-Read<T> in_range(const OptionSpec& option, std::optional<T> value, const std::string& form) {
-  if (!value) return std::unexpected("expected " + form);
+ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value, const std::string& description) {
+  if (!value) return std::unexpected("expected " + description);
   if (!option.range) return *value;
-  const Range& range = *option.range;
-  const double amount = amount_of(*value);
-  const bool is_above = range.above_least ? amount > range.least : amount >= range.least;
-  if (is_above && amount <= range.most) return *value;
-  return std::unexpected("out of range, expected " + range_text(option));
+  const ValueRange& range = *option.range;
+  const double amount = to_range_units(*value);
+  const bool is_above_min = range.is_min_exclusive ? amount > range.min : amount >= range.min;
+  if (is_above_min && amount <= range.max) return *value;
+  return std::unexpected("out of range, expected " + format_range(option));
 }
 
 inline std::optional<std::uint64_t> parse_count(std::string_view text) {
-  return http::parse_whole<std::uint64_t>(text, 0, UINT64_MAX);
+  return http::parse_integer<std::uint64_t>(text, 0, UINT64_MAX);
 }
 
 /// `text` if it `is_right`. `form` describes a right one.
-inline Read<std::string> text_if(bool is_right, std::string_view text, const std::string& form) {
-  return is_right ? Read<std::string>(text) : std::unexpected("expected " + form);
+inline ParseResult<std::string> accept_if(bool is_valid, std::string_view text, const std::string& description) {
+  return is_valid ? ParseResult<std::string>(text) : std::unexpected("expected " + description);
 }
 
 /// `1000i` (updates) or a duration.
-inline Read<sgd::Interval> read_interval(const OptionSpec& option, std::string_view text) {
+inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::string_view text) {
   if (text.ends_with('i')) {
     const auto updates = parse_count(text.substr(0, text.size() - 1));
     if (updates > 0U) return sgd::Interval{.in_updates = true, .amount = *updates};
     return std::unexpected("expected a number of updates from 1, such as 1000i");
   }
-  const auto time = in_range(option, http::parse_duration(text),
+  const auto time = check_range(option, http::parse_duration(text),
                              "a number of updates such as 1000i, or a time such as 1s");
   if (!time) return std::unexpected(time.error());
   const auto milliseconds = static_cast<std::uint64_t>(*time / std::chrono::milliseconds(1));
@@ -91,19 +91,19 @@ inline Read<sgd::Interval> read_interval(const OptionSpec& option, std::string_v
 }
 
 /// `drop=.1,dup=.05,reorder=.1,seed=7`, or some of these parts in any order.
-inline Read<FaultSpec> read_fault(const OptionSpec&, std::string_view text) {
+inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view text) {
   FaultSpec fault;
-  for (bool is_more = true; is_more;) {
-    is_more = text.contains(',');
+  for (bool has_more = true; has_more;) {
+    has_more = text.contains(',');
     std::string_view value = http::take_until(text, ',');
     const std::string_view key = http::take_until(value, '=');
-    double* const share = key == "drop"      ? &fault.drop
+    double* const probability = key == "drop"      ? &fault.drop
                           : key == "dup"     ? &fault.duplicate
                           : key == "reorder" ? &fault.reorder
                                              : nullptr;
-    const double number = parse_number(value).value_or(-1);
-    if (share != nullptr && number >= 0 && number < 1) {
-      *share = number;
+    const double number = parse_finite_double(value).value_or(-1);
+    if (probability != nullptr && number >= 0 && number < 1) {
+      *probability = number;
     } else if (const auto seed = parse_count(value); seed && key == "seed") {
       fault.seed = *seed;
     } else {
@@ -117,30 +117,30 @@ inline Read<FaultSpec> read_fault(const OptionSpec&, std::string_view text) {
 
 /// The reader of all values of one type.
 template <typename T>
-Read<T> read_value(const OptionSpec& option, std::string_view text) {
+ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
   if constexpr (std::same_as<T, sgd::Loss>) {
     const auto loss = sgd::parse_loss(text);
-    return loss ? Read<T>(*loss) : std::unexpected("expected " + choices_text(option));
+    return loss ? ParseResult<T>(*loss) : std::unexpected("expected " + format_choices(option));
   } else if constexpr (std::is_enum_v<T>) {
-    const auto found = std::ranges::find(kWords<T>, text);
-    if (found != kWords<T>.end()) return static_cast<T>(found - kWords<T>.begin());
-    return std::unexpected("expected " + choices_text(option));
+    const auto found = std::ranges::find(kEnumNames<T>, text);
+    if (found != kEnumNames<T>.end()) return static_cast<T>(found - kEnumNames<T>.begin());
+    return std::unexpected("expected " + format_choices(option));
   } else if constexpr (std::same_as<T, bool>) {
     if (text == "true" || text == "1" || text == "yes" || text == "on") return true;
     if (text == "false" || text == "0" || text == "no" || text == "off") return false;
     return std::unexpected("expected true or false");
   } else if constexpr (std::integral<T>) {
     const auto count =
-        in_range(option, parse_count(text), "a whole number, written with digits only");
+        check_range(option, parse_count(text), "a whole number, written with digits only");
     if (!count) return std::unexpected(count.error());
     return static_cast<T>(*count);  // the range fits the type
   } else if constexpr (std::floating_point<T>) {
-    return in_range(option, parse_number(text), "a number such as 0.5 or 1e-4");
+    return check_range(option, parse_finite_double(text), "a number such as 0.5 or 1e-4");
   } else if constexpr (std::same_as<T, Duration>) {
-    return in_range(option, http::parse_duration(text),
+    return check_range(option, http::parse_duration(text),
                     "a time with its unit, such as 5ms, 60s or 2m");
   } else if constexpr (std::same_as<T, sgd::Interval>) {
-    return read_interval(option, text);
+    return parse_interval(option, text);
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
   } else {
@@ -156,9 +156,9 @@ concept ListOf = requires(List list, Value value) {
 
 /// Reads the text with kRead. Stores the value in the member to which kPath leads, or appends it if
 /// that member is a list.
-template <auto kRead, auto... kPath>
-Read<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
-  auto value = kRead(option, text);
+template <auto kParse, auto... kPath>
+ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
+  auto value = kParse(option, text);
   if (!value) return std::unexpected(std::move(value.error()));
   auto& member = (values.*....*kPath);
   if constexpr (ListOf<decltype(member), decltype(*value)>) {
@@ -171,28 +171,28 @@ Read<void> set_option(const OptionSpec& option, std::string_view text, Options& 
 
 /// The opposite of a reader: a value as JSON. Times and rates keep their units.
 template <typename T>
-boost::json::value shown_as_json(const OptionSpec& option, const T& value) {
+boost::json::value option_to_json(const OptionSpec& option, const T& value) {
   using boost::json::string;
-  if constexpr (http::Optional<T>) {
-    return value ? shown_as_json(option, *value) : nullptr;
-  } else if constexpr (std::same_as<T, sgd::InstructionPath>) {
+  if constexpr (http::OptionalLike<T>) {
+    return value ? option_to_json(option, *value) : nullptr;
+  } else if constexpr (std::same_as<T, sgd::InstructionSet>) {
     return string(sgd::to_string(value));
   } else if constexpr (std::is_enum_v<T>) {
-    return string(kWords<T>[static_cast<std::size_t>(value)]);
+    return string(kEnumNames<T>[static_cast<std::size_t>(value)]);
   } else if constexpr (std::same_as<T, Duration>) {
-    return string(http::duration_text(value));
+    return string(http::format_duration(value));
   } else if constexpr (requires { value.text(); }) {
     return string(value.text());
   } else if constexpr (std::convertible_to<T, std::string>) {
-    const std::string text = value.empty() ? std::string(option.standard) : std::string(value);
+    const std::string text = value.empty() ? std::string(option.default_value) : std::string(value);
     return text.empty() ? boost::json::value() : string(text);
-  } else if constexpr (http::List<T>) {
+  } else if constexpr (http::ListLike<T>) {
     boost::json::array list;
-    for (const auto& each : value) list.push_back(shown_as_json(option, each));
+    for (const auto& each : value) list.push_back(option_to_json(option, each));
     return list;
   } else {
     if (option.value.kind != ValueKind::kBandwidth) return value;
-    return string(http::bandwidth_text(static_cast<std::uint64_t>(value)));
+    return string(http::format_bandwidth(static_cast<std::uint64_t>(value)));
   }
 }
 
@@ -201,25 +201,25 @@ using MemberAt = std::remove_cvref_t<decltype((std::declval<Options&>().*....*kP
 
 /// For decltype: the type itself, or the one in an optional.
 template <typename T>
-T value_in(T);
+T unwrap_optional(T);
 template <typename T>
-T value_in(std::optional<T>);
+T unwrap_optional(std::optional<T>);
 
 /// The target of an option that /v1/config leaves out, with the reader kRead: a member, or a list
 /// of such values.
-template <auto kRead, auto... kPath>
-constexpr OptionTarget hidden() {
-  using Value = std::remove_cvref_t<decltype(*kRead({}, {}))>;
-  return {.set = set_option<kRead, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
+template <auto kParse, auto... kPath>
+constexpr OptionTarget hidden_target() {
+  using Value = std::remove_cvref_t<decltype(*kParse({}, {}))>;
+  return {.set = set_option<kParse, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
 }
 
 /// The same for an option that is shown, if nodes have it.
-template <auto kRead, auto... kPath>
-constexpr OptionTarget read_by() {
-  OptionTarget target = hidden<kRead, kPath...>();
+template <auto kParse, auto... kPath>
+constexpr OptionTarget parsed_target() {
+  OptionTarget target = hidden_target<kParse, kPath...>();
   if constexpr (requires(const NodeOptions& node) { (node.*....*kPath); }) {
-    target.show = [](const OptionSpec& option, const NodeOptions& node) {
-      return shown_as_json(option, (node.*....*kPath));
+    target.to_json = [](const OptionSpec& option, const NodeOptions& node) {
+      return option_to_json(option, (node.*....*kPath));
     };
   }
   return target;
@@ -227,35 +227,35 @@ constexpr OptionTarget read_by() {
 
 /// The target of an option whose reader follows from the type of the member.
 template <auto... kPath>
-constexpr OptionTarget into() {
-  using Value = decltype(value_in(std::declval<MemberAt<kPath...>>()));
-  OptionTarget target = read_by<read_value<Value>, kPath...>();
-  target.choices = kWords<Value>;
+constexpr OptionTarget member_target() {
+  using Value = decltype(unwrap_optional(std::declval<MemberAt<kPath...>>()));
+  OptionTarget target = parsed_target<parse_value<Value>, kPath...>();
+  target.choices = kEnumNames<Value>;
   return target;
 }
 
 // Readers of options whose type is not enough.
 
 /// DATA, or a share of the training rows.
-inline Read<std::string> read_test(const OptionSpec& option, std::string_view text) {
+inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::string_view text) {
   const auto percent =
-      text.ends_with('%') ? parse_number(text.substr(0, text.size() - 1)) : std::nullopt;
+      text.ends_with('%') ? parse_finite_double(text.substr(0, text.size() - 1)) : std::nullopt;
   if (percent && (*percent <= 0 || *percent >= 100)) {
     return std::unexpected("expected a share above 0% and below 100%");
   }
-  if (parse_number(text) && !std::filesystem::exists(text)) {
+  if (parse_finite_double(text) && !std::filesystem::exists(text)) {
     return std::unexpected("expected DATA, or a share of the training rows such as 10%");
   }
-  return read_value<std::string>(option, text);
+  return parse_value<std::string>(option, text);
 }
 
 /// One value; or several to choose from.
-inline Read<std::vector<double>> read_lambdas(const OptionSpec& option, std::string_view text) {
+inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option, std::string_view text) {
   constexpr std::size_t kMaxLambdas = 1000;
   std::vector<double> lambdas;
-  for (bool is_more = true; is_more;) {
-    is_more = text.find(',') != std::string_view::npos;
-    const auto lambda = read_value<double>(option, http::take_until(text, ','));
+  for (bool has_more = true; has_more;) {
+    has_more = text.find(',') != std::string_view::npos;
+    const auto lambda = parse_value<double>(option, http::take_until(text, ','));
     if (!lambda) return std::unexpected(lambda.error());
     if (std::ranges::find(lambdas, *lambda) != lambdas.end()) {
       return std::unexpected(fmt::format("{} appears twice", *lambda));
@@ -266,14 +266,14 @@ inline Read<std::vector<double>> read_lambdas(const OptionSpec& option, std::str
   return std::unexpected(fmt::format("expected {} values at most", kMaxLambdas));
 }
 
-inline Read<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {
+inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {
   return values.learn.class_weight.add(text);
 }
 
 /// Numbers; or names of classes, which raw data numbers from 1 in their order.
-inline Read<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
+inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   std::vector<float>& labels = values.learn.shape.labels;
-  if (auto numbers = sgd::DeclaredShape::parse_labels(text); numbers && !numbers->empty()) {
+  if (auto numbers = sgd::DeclaredSchema::parse_labels(text); numbers && !numbers->empty()) {
     labels = std::move(*numbers);
     return {};
   }
@@ -282,8 +282,8 @@ inline Read<void> set_labels(const OptionSpec&, std::string_view text, Options& 
   std::ranges::sort(names);
   const bool are_names =
       !names.empty() && !names.front().empty() &&
-      std::ranges::any_of(names, [](const std::string& name) { return !parse_number(name); });
-  if (!are_names || names.size() < 2 || names.size() > sgd::kMostColumns ||
+      std::ranges::any_of(names, [](const std::string& name) { return !parse_finite_double(name); });
+  if (!are_names || names.size() < 2 || names.size() > sgd::kMaxOutputs ||
       std::ranges::adjacent_find(names) != names.end()) {
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
@@ -293,23 +293,23 @@ inline Read<void> set_labels(const OptionSpec&, std::string_view text, Options& 
   return {};
 }
 
-inline Read<sgd::InstructionPath> read_instructions(const OptionSpec&, std::string_view text) {
-  if (text == "auto") return sgd::best_instruction_path();
-  const auto path = sgd::parse_instruction_path(text);
+inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&, std::string_view text) {
+  if (text == "auto") return sgd::best_instruction_set();
+  const auto path = sgd::parse_instruction_set(text);
   if (!path) return std::unexpected("expected auto, portable or avx2");
   if (sgd::is_available(*path)) return *path;
   return std::unexpected("this CPU does not support it; its best is " +
-                         std::string(to_string(sgd::best_instruction_path())));
+                         std::string(to_string(sgd::best_instruction_set())));
 }
 
 /// Of a node or a cluster.
-inline Read<std::string> read_name(const OptionSpec&, std::string_view text) {
-  return text_if(
-      !text.empty() && text.size() <= 63 && std::ranges::all_of(text, http::is_name_letter), text,
+inline ParseResult<std::string> parse_name(const OptionSpec&, std::string_view text) {
+  return accept_if(
+      !text.empty() && text.size() <= 63 && std::ranges::all_of(text, http::is_name_char), text,
       "1 to 63 of the characters a-z A-Z 0-9 . _ -");
 }
 
-inline Read<HostPort> read_advertised(const OptionSpec&, std::string_view text) {
+inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::string_view text) {
   // Kubernetes names the address of a pod without brackets.
   HostPort bare{std::string(text), 0};
   if (bare.is_address() && !bare.is_any_address()) return bare;
@@ -319,21 +319,21 @@ inline Read<HostPort> read_advertised(const OptionSpec&, std::string_view text) 
       "expected an address that other nodes can reach, not that of every interface");
 }
 
-inline Read<HostPort> read_peer(const OptionSpec&, std::string_view text) {
+inline ParseResult<HostPort> parse_peer_address(const OptionSpec&, std::string_view text) {
   return http::parse_destination(text, kDefaultGossipPort);
 }
 
-inline Read<std::string> read_host_name(const OptionSpec&, std::string_view text) {
-  const bool is_name = !text.empty() && std::ranges::all_of(text, http::is_name_letter);
-  return text_if(is_name, text, "a host name without a port");
+inline ParseResult<std::string> parse_host_name(const OptionSpec&, std::string_view text) {
+  const bool is_name = !text.empty() && std::ranges::all_of(text, http::is_name_char);
+  return accept_if(is_name, text, "a host name without a port");
 }
 
-inline Read<std::uint64_t> read_bandwidth(const OptionSpec& option, std::string_view text) {
-  return in_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
+inline ParseResult<std::uint64_t> parse_bandwidth_option(const OptionSpec& option, std::string_view text) {
+  return check_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
 }
 
 /// Empty for `none`.
-inline Read<std::string> read_upload(const OptionSpec&, std::string_view text) {
+inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_view text) {
   if (text == "none") return std::string();
   if (const auto url = http::parse_url(text); !url) {
     return std::unexpected("expected none or a URL such as https://transfer.sh: " + url.error());
@@ -342,10 +342,10 @@ inline Read<std::string> read_upload(const OptionSpec&, std::string_view text) {
 }
 
 /// NAME=KIND; a name may have an equals sign.
-inline Read<std::pair<std::string, sgd::ColumnKind>> read_column(const OptionSpec& option,
+inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(const OptionSpec& option,
                                                                  std::string_view text) {
   const std::size_t equals = text.rfind('=');
-  const auto kind = read_value<sgd::ColumnKind>(option, text.substr(equals + 1));
+  const auto kind = parse_value<sgd::ColumnKind>(option, text.substr(equals + 1));
   if (equals != std::string_view::npos && kind) {
     return std::pair(std::string(text.substr(0, equals)), *kind);
   }
@@ -353,27 +353,27 @@ inline Read<std::pair<std::string, sgd::ColumnKind>> read_column(const OptionSpe
       "expected NAME=numeric, date, categorical, text, ignored or weight, and commas");
 }
 
-inline Read<char> read_delimiter(const OptionSpec&, std::string_view text) {
+inline ParseResult<char> parse_delimiter(const OptionSpec&, std::string_view text) {
   if (text == "tab") return '\t';
   if (text.size() == 1 && text[0] >= ' ' && text[0] < 0x7f && text[0] != '"') return text[0];
   return std::unexpected("expected one character such as ; or |, or tab");
 }
 
-inline Read<std::string> read_reason(const OptionSpec&, std::string_view text) {
-  return text_if(http::is_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
+inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string_view text) {
+  return accept_if(http::is_valid_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
 
 /// Parses the `--json` switch of `data info`.
-inline Read<OutputFormat> read_json(const OptionSpec& option, std::string_view text) {
-  const auto is_json = read_value<bool>(option, text);
+inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option, std::string_view text) {
+  const auto is_json = parse_value<bool>(option, text);
   if (!is_json) return std::unexpected(is_json.error());
   return *is_json ? OutputFormat::kJson : OutputFormat::kText;
 }
 
 /// The HTTP endpoint of a node, as its log shows it, or without scheme or port.
-inline Read<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
+inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
   const http::UrlParts url(text);
-  const bool is_plain = (url.is_web() || url.scheme.empty()) && url.rest.size() <= 1;
+  const bool is_plain = (url.is_http() || url.scheme.empty()) && url.rest.size() <= 1;
   const auto node = http::parse_destination(is_plain ? url.authority : text, kDefaultHttpPort);
   if (!node) return std::unexpected(node.error());
   values.is_tls = url.is_tls();
@@ -381,18 +381,18 @@ inline Read<void> add_node(const OptionSpec&, std::string_view text, Options& va
   return {};
 }
 
-inline Read<NodeMode> read_training_mode(const OptionSpec&, std::string_view text) {
+inline ParseResult<NodeMode> parse_training_mode(const OptionSpec&, std::string_view text) {
   if (text == "async") return NodeMode::kAsync;
   if (text == "sync") return NodeMode::kSync;
   return std::unexpected("expected async or sync");
 }
 
-inline Read<std::string> read_synthetic(const OptionSpec&, std::string_view text) {
-  return text_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
+inline ParseResult<std::string> parse_synthetic_source(const OptionSpec&, std::string_view text) {
+  return accept_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
 }
 
-inline Read<std::string> read_converted(const OptionSpec&, std::string_view text) {
-  return text_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
+inline ParseResult<std::string> parse_convert_output(const OptionSpec&, std::string_view text) {
+  return accept_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
                  text, "a name that ends in .hwd, .svm or .svm.gz");
 }
 

@@ -13,34 +13,34 @@
 namespace hogwild::daemon {
 
 /// All that is wrong with a command, a line each.
-struct Violations : std::vector<std::string> {
+struct UsageErrors : std::vector<std::string> {
   template <typename... Values>
   void add(fmt::format_string<Values...> text, Values&&... values) {
     push_back(fmt::format(text, std::forward<Values>(values)...));
   }
   template <typename... Values>
-  void add_if(bool is_wrong, fmt::format_string<Values...> text, Values&&... values) {
-    if (is_wrong) add(text, std::forward<Values>(values)...);
+  void add_if(bool condition, fmt::format_string<Values...> text, Values&&... values) {
+    if (condition) add(text, std::forward<Values>(values)...);
   }
 };
 
 /// The texts that one source has for an option, or for a word without a flag.
-struct Given {
+struct RawOption {
   const OptionSpec* option = nullptr;
   std::string
       source;  ///< For messages: `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml:3`, `OUT`.
-  std::vector<std::string> texts{};
+  std::vector<std::string> values{};
 };
 
 /// Collects the options of `command` by name, and then its words. An option comes from `arguments`,
 /// else from HOGWILD_* in `environment`, else from the file of --config. Empty variables and those
 /// of other commands do not count. Values are not checked here.
-[[nodiscard]] std::vector<Given> given_options(const CommandSpec& command,
+[[nodiscard]] std::vector<RawOption> collect_options(const CommandSpec& command,
                                                std::span<const std::string> arguments,
                                                std::span<const std::string> environment,
-                                               Violations& violations);
+                                               UsageErrors& errors);
 
 /// `text` for a message: control characters become '?', and long text is cut.
-[[nodiscard]] std::string shown(std::string_view text);
+[[nodiscard]] std::string sanitize_for_message(std::string_view text);
 
 }  // namespace hogwild::daemon

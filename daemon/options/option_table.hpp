@@ -13,10 +13,10 @@
 namespace hogwild::daemon {
 
 /// Bounds of a number, both ends included unless `above_least`; of a duration in seconds.
-struct Range {
-  double least = 0;
-  double most = 0;
-  bool above_least = false;
+struct ValueRange {
+  double min = 0;
+  double max = 0;
+  bool is_min_exclusive = false;
 };
 
 /// The kinds of option values that need special treatment beyond parsing.
@@ -50,20 +50,20 @@ struct OptionTarget {
   std::span<const std::string_view> choices = {};  ///< empty: any text that `set` takes
   bool repeatable = false;
   /// The value for /v1/config. Null: the option is not shown.
-  boost::json::value (*show)(const OptionSpec&, const NodeOptions&) = nullptr;
+  boost::json::value (*to_json)(const OptionSpec&, const NodeOptions&) = nullptr;
 };
 
 /// One option: all that --help prints, that values are checked against, and where they go.
 struct OptionSpec {
   std::string_view name;       ///< without dashes; the key of the config file; empty: a word
   ValueSpec value;
-  Commands commands = 0;       ///< those that take it
-  std::string_view standard;   ///< the default, as it would be typed
-  std::string_view otherwise;  ///< without a default text: what happens without the option
-  std::string_view meaning;    ///< its effect, then when to change it
+  CommandMask commands = 0;       ///< those that take it
+  std::string_view default_value;   ///< the default, as it would be typed
+  std::string_view default_description;  ///< without a default text: what happens without the option
+  std::string_view help;    ///< its effect, then when to change it
   OptionTarget target;
-  std::optional<Range> range = {};
-  Commands required_by = 0;  ///< those that need it
+  std::optional<ValueRange> range = {};
+  CommandMask required_by = 0;  ///< those that need it
 
   [[nodiscard]] bool is_switch() const { return value.placeholder.empty(); }
   [[nodiscard]] bool belongs_to(Command command) const { return (commands & command) != 0; }
@@ -72,7 +72,7 @@ struct OptionSpec {
 
 struct CommandSpec {
   Command command;
-  std::string_view words;  ///< `data info`
+  std::string_view name;  ///< `data info`
   std::string_view summary;
   std::span<const OptionSpec> positionals = {};  ///< words without a flag, in order
   std::string_view examples = {};                ///< for --help, a line each
@@ -83,24 +83,24 @@ struct CommandSpec {
 [[nodiscard]] std::span<const OptionSpec> option_table();
 [[nodiscard]] std::span<const CommandSpec> command_table();
 /// `data info`
-[[nodiscard]] std::string_view words_of(Command command);
+[[nodiscard]] std::string_view command_name(Command command);
 /// The option of that name, or nullptr.
 [[nodiscard]] const OptionSpec* find_option(std::string_view name);
 /// `HOGWILD_MAX_TIME` of `max-time`.
-[[nodiscard]] std::string environment_key(std::string_view option_name);
+[[nodiscard]] std::string environment_variable_name(std::string_view option_name);
 /// The options of a node that is running, and after them the settings of its run. Those have the
 /// source "cluster" if `has_run`; else they are what the node would bring to a run.
-[[nodiscard]] http::Config config_of(const NodeOptions& options, const boost::json::object& of_run,
+[[nodiscard]] http::Config make_config_response(const NodeOptions& options, const boost::json::object& run_settings,
                                      bool has_run);
 /// `0 to 1000`, `1ms to 1h`: the range as in --help and errors. Empty without one.
-[[nodiscard]] std::string range_text(const OptionSpec& option);
+[[nodiscard]] std::string format_range(const OptionSpec& option);
 /// `async or idle`; empty if any text may be given.
-[[nodiscard]] std::string choices_text(const OptionSpec& option);
+[[nodiscard]] std::string format_choices(const OptionSpec& option);
 /// The meaning of `option`, with its default and bounds: `... [default: 1e-4; 0 to 1000]`.
-[[nodiscard]] std::string help_of(const OptionSpec& option, Command command);
+[[nodiscard]] std::string format_option_help(const OptionSpec& option, Command command);
 /// The text of `hogwild --help`.
-[[nodiscard]] std::string general_help();
+[[nodiscard]] std::string format_general_help();
 /// The text of `hogwild COMMAND --help`.
-[[nodiscard]] std::string command_help(const CommandSpec& command);
+[[nodiscard]] std::string format_command_help(const CommandSpec& command);
 
 }  // namespace hogwild::daemon

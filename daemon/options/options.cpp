@@ -27,40 +27,40 @@ bool is_help(std::string_view argument) { return argument == "--help" || argumen
 const CommandSpec* take_command(std::span<const std::string>& arguments) {
   const std::size_t count = arguments.size() > 1 && arguments[0] == "data" ? 2 : 1;
   const std::string words = count == 2 ? "data " + arguments[1] : arguments[0];
-  const auto found = std::ranges::find(command_table(), words, &CommandSpec::words);
+  const auto found = std::ranges::find(command_table(), words, &CommandSpec::name);
   if (found == command_table().end()) return nullptr;
   arguments = arguments.subspan(count);
   return &*found;
 }
 
-std::unexpected<std::string> wrong_usage(std::span<const std::string> violations,
+std::unexpected<std::string> usage_error(std::span<const std::string> errors,
                                          std::string_view command) {
   return std::unexpected(fmt::format("hogwild: {}\nsee hogwild {}{}--help\n",
-                                     fmt::join(violations, "\nhogwild: "), command,
+                                     fmt::join(errors, "\nhogwild: "), command,
                                      command.empty() ? "" : " "));
 }
 
-std::string why_no_command(std::string_view word) {
+std::string describe_unknown_command(std::string_view word) {
   if (word == "data") return "data: expected info, convert or synth after it";
   const auto distance = [&](const CommandSpec& command) {
-    return sgd::edit_distance(word.substr(0, 64), command.words);
+    return sgd::edit_distance(word.substr(0, 64), command.name);
   };
   const CommandSpec& nearest = *std::ranges::min_element(command_table(), {}, distance);
-  return fmt::format("{}: unknown command{}", shown(word),
-                     distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.words) : "");
+  return fmt::format("{}: unknown command{}", sanitize_for_message(word),
+                     distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.name) : "");
 }
 
 /// A value for messages. A URL is shown without user, password and query, which may be secret.
-std::string shown_value(const OptionSpec& option, std::string_view text) {
+std::string format_value_for_error(const OptionSpec& option, std::string_view text) {
   std::string value(text);
-  if (option.value.kind != ValueKind::kUrl) return shown(value);
+  if (option.value.kind != ValueKind::kUrl) return sanitize_for_message(value);
   const auto begin = static_cast<std::size_t>(http::UrlParts(text).authority.data() - text.data());
   if (const auto at = value.rfind('@'); at != std::string::npos) {
     const std::size_t first = at < begin ? 0 : begin;
     value.replace(first, at - first, "...");
   }
   if (value.contains('?')) value.replace(value.find('?'), std::string::npos, "?...");
-  return shown(value);
+  return sanitize_for_message(value);
 }
 
 /// False for devices and pipes: they can take several outputs.
@@ -69,67 +69,67 @@ bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b
   if (std::filesystem::exists(a, error)) {
     return std::filesystem::is_regular_file(a, error) && std::filesystem::equivalent(a, b, error);
   }
-  const auto place_of = [&](const std::filesystem::path& path) {
-    return weakly_canonical(absolute(behind_links(path), error), error);
+  const auto resolve = [&](const std::filesystem::path& path) {
+    return weakly_canonical(absolute(resolve_trusted_links(path), error), error);
   };
-  return place_of(a) == place_of(b);
+  return resolve(a) == resolve(b);
 }
 
 /// Whether two inputs are one pipe, which can be read only once.
 bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b) {
-  const auto look_up = [](const std::filesystem::path& path, struct stat& facts) {
-    return (path == "-" ? ::fstat(STDIN_FILENO, &facts) : ::stat(path.c_str(), &facts)) == 0;
+  const auto stat_path = [](const std::filesystem::path& path, struct stat& info) {
+    return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
   };
   struct stat first {};
   struct stat second {};
-  return look_up(a, first) && look_up(b, second) && S_ISFIFO(first.st_mode) &&
+  return stat_path(a, first) && stat_path(b, second) && S_ISFIFO(first.st_mode) &&
          first.st_dev == second.st_dev && first.st_ino == second.st_ino;
 }
 
 /// A file that a command reads or writes.
-struct NamedFile {
+struct FileArgument {
   std::string_view source;
   std::string_view option;  ///< empty for a word
   std::filesystem::path path;
   bool is_written = false;
 };
 
-bool conflict(const NamedFile& a, const NamedFile& b) {
+bool is_conflict(const FileArgument& a, const FileArgument& b) {
   if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
   // A model may replace the one that it continues.
   if (a.option == "init" && b.option == "model") return false;
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
-  return std::ranges::any_of(sgd::files_of(a.is_written ? b.path : a.path), [&](const auto& file) {
+  return std::ranges::any_of(sgd::list_files(a.is_written ? b.path : a.path), [&](const auto& file) {
     return is_same_file(file, output) ||
-           (output.extension() == sgd::kWeightEnding &&
-            is_same_file(file + std::string(sgd::kWeightEnding), output));
+           (output.extension() == sgd::kWeightSuffix &&
+            is_same_file(file + std::string(sgd::kWeightSuffix), output));
   });
 }
 
 /// No output may destroy an input or another output, and a pipe can be read once.
-void check_files(const std::vector<Given>& given, Command command, Violations& violations) {
+void validate_files(const std::vector<RawOption>& given, Command command, UsageErrors& errors) {
   const auto is_in = [](std::string_view word, std::initializer_list<std::string_view> words) {
     return std::ranges::count(words, word) > 0;
   };
-  std::vector<NamedFile> earlier;
-  for (const auto& [option, source, texts] : given) {
+  std::vector<FileArgument> earlier;
+  for (const auto& [option, source, values] : given) {
     const ValueKind kind = option->value.kind;
     const bool is_path =
         kind == ValueKind::kData || kind == ValueKind::kFile || kind == ValueKind::kOutputFile;
-    if (texts.empty() || !is_path) continue;
+    if (values.empty() || !is_path) continue;
     const bool is_written =
         kind == ValueKind::kOutputFile || (option->name == "model" && command != kPredictCommand);
-    const NamedFile file{source, option->name, texts[0], is_written};
-    const std::string ending = sgd::lower_cased(file.path.extension().string());
-    violations.add_if(is_written && is_in(ending, {".xlsx", ".xls", ".ods", ".parquet"}),
+    const FileArgument file{source, option->name, values[0], is_written};
+    const std::string extension = sgd::to_lower(file.path.extension().string());
+    errors.add_if(is_written && is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"}),
                       "{} '{}': cannot write this format; for a table, use .csv", source,
-                      shown(texts[0]));
-    for (const NamedFile& other : earlier) {
-      violations.add_if(conflict(other, file),
+                      sanitize_for_message(values[0]));
+    for (const FileArgument& other : earlier) {
+      errors.add_if(is_conflict(other, file),
                         "{} and {} name the same file, '{}'; expected two files", other.source,
-                        source, shown((is_written ? file : other).path.string()));
+                        source, sanitize_for_message((is_written ? file : other).path.string()));
     }
     earlier.push_back(file);
   }
@@ -140,148 +140,148 @@ bool is_exposed(const Options& options) {
   return options.key_file.empty() && !options.insecure && !options.gossip.is_loopback();
 }
 
-bool is_raw(const std::string& data, const LearnOptions& learn) {
+bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
   const auto source = sgd::parse_data_source(data, learn.from);
-  return source && source->raw;
+  return source && source->format;
 }
 
 /// Refuses options for a new recipe if none is made for `data`.
-void check_recipe(const Options& options, const std::string& data, Violations& violations) {
+void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  if (data.empty() || (is_raw(data, learn) && learn.recipe.empty())) return;
+  if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
   // Reading a file of a foreign form gives a better message.
-  if (!sgd::foreign_form(sgd::mappable_beginning(data, 512)).empty()) return;
+  if (!sgd::describe_unsupported_format(sgd::read_file_prefix(data, 512)).empty()) return;
   for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
     // A variable may be meant for an earlier command, such as the one that made these data.
-    const std::string source = options.source_of(name);
-    violations.add_if(!source.empty() && source != environment_key(name), "{}: {}", source,
+    const std::string source = options.option_source(name);
+    errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
                       learn.recipe.empty()
                           ? "only for raw data; expected --from text or --from csv"
                           : "the recipe in --recipe defines this already; expected one of them");
   }
 }
 
-void check_learning(const Options& options, Violations& violations) {
+void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   const bool has_lambdas = learn.lambda.size() > 1;
   if (options.command == kTrainCommand) {
-    violations.add_if(
+    errors.add_if(
         has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
         "--lambda: several values need test rows to compare them; expected --test DATA or --cv K");
-    violations.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
+  errors.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
                       "--init: expected one --lambda and no --cv with it");
   } else {
-    violations.add_if(has_lambdas,
+    errors.add_if(has_lambdas,
                       "--lambda: nodes take one value; compare several with hogwild train --cv 5");
   }
-  check_recipe(options, learn.train, violations);
+  validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
                                      {"class-weight", !learn.class_weight.empty()},
                                      {"labels", !learn.shape.labels.empty()}}) {
-    violations.add_if(
-        is_set && sgd::is_numeric(learn.loss),
+    errors.add_if(
+        is_set && sgd::is_regression(learn.loss),
         "--{} and --loss {}: this loss predicts numbers, not classes; expected one of them", name,
         sgd::to_string(learn.loss));
   }
-  violations.add_if(
-      !learn.raw.classes.empty() && !is_raw(learn.train, learn),
+  errors.add_if(
+      !learn.raw.classes.empty() && !is_csv_or_text(learn.train, learn),
       "--labels: only CSV and text have names of classes; expected numbers such as -1,1");
-  violations.add_if(learn.held_out_share() && learn.train.empty(),
+  errors.add_if(learn.holdout_fraction() && learn.train.empty(),
                     "--test {}: a share of the training rows; expected --train with it, or DATA",
                     learn.test);
 }
 
-void check_network(const Options& options, Violations& violations) {
+void validate_network(const Options& options, UsageErrors& errors) {
   const HostPort& gossip = options.gossip;
   const HostPort& http = options.http;
-  violations.add_if(
+  errors.add_if(
       is_exposed(options),
       "{} '{}': other machines could join without a key; add --key-file, or --insecure if you "
       "trust the network, or use 127.0.0.1:{}",
-      options.source_of("gossip"), gossip.text(), gossip.port);
+      options.option_source("gossip"), gossip.text(), gossip.port);
   const bool is_same_host =
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
-  violations.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
+  errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
                     "--http '{}': --gossip uses this port, too; expected another one", http.text());
-  violations.add_if(options.http_cert.empty() != options.http_key.empty(),
+  errors.add_if(options.http_cert.empty() != options.http_key.empty(),
                     "--http-cert and --http-key: expected both or none of them");
 }
 
-void check_shard(const Options& options, Violations& violations) {
+void validate_shard(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  violations.add_if(
+  errors.add_if(
       options.split,
       "--shard and --split: expected --shard if each node has its own files, or --split if "
       "all have the same ones");
-  violations.add_if(
-      learn.class_weight.text() == "balanced",
+  errors.add_if(
+      learn.class_weight.to_string() == "balanced",
       "--shard and --class-weight balanced: no node knows how many rows of a class all parts "
       "have; expected weights");
-  violations.add_if(
+  errors.add_if(
       !learn.init.empty(),
       "--shard and --init: no node has the features of all parts before the run begins; "
       "expected one of them");
-  violations.add_if(
+  errors.add_if(
       learn.probabilities && learn.loss != sgd::Loss::kLogistic,
       "--shard and --probabilities: no node has rows of all parts for the calibration; "
       "expected --loss logistic, which needs none");
-  violations.add_if(
-      learn.held_out_share().has_value(),
+  errors.add_if(
+      learn.holdout_fraction().has_value(),
       "--shard and --test {}: no node has rows of all parts; expected the same test DATA on "
       "each",
       learn.test);
-  violations.add_if(
-      learn.recipe.empty() && is_raw(learn.train, learn),
+  errors.add_if(
+      learn.recipe.empty() && is_csv_or_text(learn.train, learn),
       "--shard: each node would learn its own recipe for raw data; expected --recipe with one "
       "recipe for all, see hogwild data convert --fit");
-  violations.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
+  errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
                     "{}: expected --train with this node's part of the data",
-                    options.source_of("shard"));
+                    options.option_source("shard"));
 }
 
 /// Several nodes may replace one file, but they cannot share a stream.
-void check_model_files(const Options& options, Violations& violations) {
+void validate_model_files(const Options& options, UsageErrors& errors) {
   for (const auto& [flag, path] :
        {std::pair("--model", options.model), {"--weights-csv", options.weights}}) {
     std::error_code error;
     if (!path.empty() && options.mode == NodeMode::kIdle) {
-      violations.add("{}: an idle node writes no files; --init MODEL serves a model", flag);
+      errors.add("{}: an idle node writes no files; --init MODEL serves a model", flag);
     } else if (path == "-" || is_other(path, error)) {
-      violations.add("{} '{}': expected a regular file", flag, shown(path.string()));
+      errors.add("{} '{}': expected a regular file", flag, sanitize_for_message(path.string()));
     }
   }
 }
 
 /// Refuses runs that could never end.
-void check_ending(const Options& options, Violations& violations) {
+void validate_termination(const Options& options, UsageErrors& errors) {
   const StopOptions& stop = options.stop;
-  const bool is_untested = !options.learn.train.empty() && options.learn.test.empty() &&
+  const bool has_no_test_data = !options.learn.train.empty() && options.learn.test.empty() &&
                            options.join.empty() && options.expect == 1;
-  violations.add_if(stop.min_loss && is_untested && !stop.epochs && !stop.updates && !stop.max_time,
+  errors.add_if(stop.min_loss && has_no_test_data && !stop.epochs && !stop.updates && !stop.max_time,
                     "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
-  violations.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
+  errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
                     "--mode idle: no node would train; expected async or sync");
 }
 
 /// Finds options that contradict each other.
-void check_conflicts(const Options& options, Violations& violations) {
+void validate_combinations(const Options& options, UsageErrors& errors) {
   if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
-    check_learning(options, violations);
-    check_network(options, violations);
-    if (options.shard) check_shard(options, violations);
-    check_model_files(options, violations);
-    check_ending(options, violations);
+    validate_learning(options, errors);
+    validate_network(options, errors);
+    if (options.shard) validate_shard(options, errors);
+    validate_model_files(options, errors);
+    validate_termination(options, errors);
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
-    check_learning(options, violations);
+    validate_learning(options, errors);
   } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
-    check_recipe(options, options.data, violations);
+    validate_recipe(options, options.data, errors);
   }
-  violations.add_if(options.scores && options.learn.probabilities,
+  errors.add_if(options.scores && options.learn.probabilities,
                     "--scores and --probabilities: expected one of them");
 }
 
 /// Sets the defaults that depend on the command or on other options.
-void complete(Options& options) {
+void apply_dependent_defaults(Options& options) {
   options.learn.is_loss_given = options.given.contains("loss");
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
@@ -304,41 +304,41 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
                                                   std::span<const std::string> arguments,
                                                   std::span<const std::string> environment,
                                                   unsigned cpus) {
-  Violations violations;
-  const std::vector<Given> given = given_options(command, arguments, environment, violations);
+  UsageErrors errors;
+  const std::vector<RawOption> given = collect_options(command, arguments, environment, errors);
   Options options;
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
   for (const OptionSpec& option : option_table()) {
-    if (!option.standard.empty()) option.target.set(option, option.standard, options).value();
+    if (!option.default_value.empty()) option.target.set(option, option.default_value, options).value();
   }
-  for (const auto& [option, source, texts] : given) {
-    for (const std::string& text : texts) {
+  for (const auto& [option, source, values] : given) {
+    for (const std::string& text : values) {
       const NodeMode mode_before = options.mode;
       // After an invalid value the default stays, and must not cause further violations.
       if (const auto set = option->target.set(*option, text, options); !set) {
-        violations.add("{} '{}': {}", source, shown_value(*option, text), set.error());
+        errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
       } else if (!option->name.empty()) {
         options.given[std::string(option->name)] = source;
-      } else if (options.mode != mode_before && options.source_of("mode") == "--mode") {
-        violations.add("'{}' and --mode differ; expected one mode", text);
+      } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
+        errors.add("'{}' and --mode differ; expected one mode", text);
       }
     }
   }
   for (const OptionSpec& option : option_table()) {
-    const bool is_given = std::ranges::count(given, &option, &Given::option) > 0;
-    violations.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
+    const bool is_given = std::ranges::count(given, &option, &RawOption::option) > 0;
+    errors.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
                       option.name, option.value.placeholder,
-                      option.meaning.substr(0, option.meaning.find_first_of(":;.")));
+                      option.help.substr(0, option.help.find_first_of(":;.")));
   }
-  check_files(given, command.command, violations);
-  complete(options);
-  check_conflicts(options, violations);
-  if (violations.empty()) return options;
-  return wrong_usage(violations, command.words);
+  validate_files(given, command.command, errors);
+  apply_dependent_defaults(options);
+  validate_combinations(options, errors);
+  if (errors.empty()) return options;
+  return usage_error(errors, command.name);
 }
 
-Options printing(std::string text) {
+Options make_print_command(std::string text) {
   Options options;
   options.text = std::move(text);
   return options;
@@ -346,9 +346,9 @@ Options printing(std::string text) {
 
 }  // namespace
 
-std::optional<double> LearnOptions::held_out_share() const {
+std::optional<double> LearnOptions::holdout_fraction() const {
   if (!test.ends_with('%')) return std::nullopt;
-  const auto percent = http::parse_number(std::string_view(test).substr(0, test.size() - 1));
+  const auto percent = http::parse_finite_double(std::string_view(test).substr(0, test.size() - 1));
   return percent ? std::optional(*percent / 100) : std::nullopt;
 }
 
@@ -357,30 +357,30 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
                                                   unsigned cpus) {
   const bool is_help_command = !arguments.empty() && arguments[0] == "help";
   if (is_help_command) arguments = arguments.subspan(1);
-  if (arguments.empty() || is_help(arguments[0])) return printing(general_help());
+  if (arguments.empty() || is_help(arguments[0])) return make_print_command(format_general_help());
   if (arguments[0] == "--version") {
-    const std::string built_from = commit().empty() ? "" : fmt::format(" ({})", commit());
-    return printing(fmt::format("hogwild {}{}\n", version(), built_from));
+    const std::string built_from = git_commit().empty() ? "" : fmt::format(" ({})", git_commit());
+    return make_print_command(fmt::format("hogwild {}{}\n", version(), built_from));
   }
   const CommandSpec* const command = take_command(arguments);
   const bool wants_help =
       is_help_command ||
       std::any_of(arguments.begin(), std::ranges::find(arguments, "--"), is_help);
   if (command != nullptr) {
-    return wants_help ? printing(command_help(*command))
+    return wants_help ? make_print_command(format_command_help(*command))
                       : parse_command(*command, arguments, environment, cpus);
   }
-  if (is_help_command || (wants_help && arguments[0] == "data")) return printing(general_help());
-  return wrong_usage(std::array{why_no_command(arguments[0])}, "");
+  if (is_help_command || (wants_help && arguments[0] == "data")) return make_print_command(format_general_help());
+  return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
 }
 
 std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port) {
-  constexpr std::size_t kLongest = 63;
+  constexpr std::size_t kMaxLength = 63;
   const auto suffix =
       gossip_port == kDefaultGossipPort ? std::string() : fmt::format("-{}", gossip_port);
   std::string name;
-  for (const char letter : host_name.substr(0, kLongest - suffix.size())) {
-    name += http::is_name_letter(letter) ? letter : '-';
+  for (const char c : host_name.substr(0, kMaxLength - suffix.size())) {
+    name += http::is_name_char(c) ? c : '-';
   }
   return (name.empty() ? "node" : name) + suffix;
 }

@@ -30,8 +30,8 @@ using http::HostPort;
 using http::parse_host_port;
 
 /// Commands as bits: an option names the set it belongs to.
-using Commands = std::uint32_t;
-enum Command : Commands {
+using CommandMask = std::uint32_t;
+enum Command : CommandMask {
   kPrintCommand = 0,  ///< --help and --version
   kNodeCommand = 1U << 0U,
   kTrainCommand = 1U << 1U,
@@ -61,7 +61,7 @@ struct FaultSpec {
   double reorder = 0;
   std::uint64_t seed = 1;
 
-  [[nodiscard]] bool harms() const { return drop > 0 || duplicate > 0 || reorder > 0; }
+  [[nodiscard]] bool is_enabled() const { return drop > 0 || duplicate > 0 || reorder > 0; }
   bool operator==(const FaultSpec&) const = default;
 };
 
@@ -71,22 +71,22 @@ struct LearnOptions {
   std::string test;   ///< DATA, or a share of the training rows (`10%`); empty: neither
   /// What labels are read as.
   [[nodiscard]] sgd::LabelKind label_kind() const {
-    return sgd::is_numeric(loss) ? sgd::LabelKind::kNumbers : sgd::LabelKind::kClasses;
+    return sgd::is_regression(loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
   }
   /// Of the training rows, if `test` is one, above 0 and below 1.
-  [[nodiscard]] std::optional<double> held_out_share() const;
-  std::optional<sgd::RawForm> from{};  ///< of files, whatever their names end in
+  [[nodiscard]] std::optional<double> holdout_fraction() const;
+  std::optional<sgd::InputFormat> from{};  ///< of files, whatever their names end in
   sgd::RecipeOptions raw{};            ///< how a recipe is learned from raw data
   sgd::Loss loss = sgd::Loss::kHinge;
   bool is_loss_given = false;
   std::vector<double> lambda{};  ///< one at least once parsed; several are to choose from
   double l1 = 0;
   sgd::ClassWeightSetting class_weight;
-  sgd::DeclaredShape shape{};
+  sgd::DeclaredSchema shape{};
   std::filesystem::path init;             ///< a model to start from; empty: zeros
   std::optional<std::uint64_t> forget{};  ///< most rows that it stands for
   bool keep_state = false;
-  std::vector<std::uint32_t> more_features{};  ///< that it has, once it has been read
+  std::vector<std::uint32_t> extra_features{};  ///< that it has, once it has been read
   bool bias = true;
   bool probabilities = false;      ///< the model's scores are to become probabilities
   std::filesystem::path recipe{};  ///< that the rows were made by, or are; empty: none
@@ -94,7 +94,7 @@ struct LearnOptions {
   bool exits_with_parent = false;
   unsigned threads = 0;  ///< 1 or more once parsed
   Pinning pin = Pinning::kAuto;
-  sgd::InstructionPath instructions = sgd::best_instruction_path();
+  sgd::InstructionSet instructions = sgd::best_instruction_set();
   std::optional<std::uint64_t> seed;
 };
 
@@ -156,7 +156,7 @@ struct NodeOptions {
   /// A joiner is checked against its run on these alone.
   GivenOptions given;
   /// The flag, variable or line that set an option. Empty if none did.
-  [[nodiscard]] std::string source_of(std::string_view option) const {
+  [[nodiscard]] std::string option_source(std::string_view option) const {
     return given.contains(option) ? given.find(option)->second : "";
   }
   /// Sentences about automatic decisions, to log at the start.

@@ -16,7 +16,7 @@
 namespace hogwild::daemon {
 namespace {
 
-std::vector<const OptionSpec*> options_of(const CommandSpec& command) {
+std::vector<const OptionSpec*> command_options(const CommandSpec& command) {
   std::vector<const OptionSpec*> options;
   for (const OptionSpec& option : option_table()) {
     if (option.belongs_to(command.command)) options.push_back(&option);
@@ -25,24 +25,24 @@ std::vector<const OptionSpec*> options_of(const CommandSpec& command) {
 }
 
 /// Text of a manual page: nothing in it is a command of roff.
-std::string escaped(std::string_view text) {
+std::string escape_roff(std::string_view text) {
   std::string result(text);
   boost::replace_all(result, "\\", "\\e");
   boost::replace_all(result, "-", "\\-");
   return result.starts_with('.') || result.starts_with('\'') ? "\\&" + result : result;
 }
 
-std::string man_page() {
+std::string render_man_page() {
   std::string page = fmt::format(
       ".TH HOGWILD 1 \"\" \"hogwild {}\" \"User Commands\"\n.SH NAME\n"
       "hogwild \\- trains linear models on sparse data with a swarm of daemons\n.SH SYNOPSIS\n",
       version());
   for (const CommandSpec& command : command_table()) {
-    page += fmt::format(".B hogwild {}\n", command.words);
-    for (const OptionSpec& word : command.positionals) {
-      const std::string value = escaped(word.value.placeholder);
+    page += fmt::format(".B hogwild {}\n", command.name);
+    for (const OptionSpec& positional : command.positionals) {
+      const std::string value = escape_roff(positional.value.placeholder);
       page +=
-          word.is_required_by(command.command) ? ".I " + value + "\n" : ".RI [ " + value + " ]\n";
+          positional.is_required_by(command.command) ? ".I " + value + "\n" : ".RI [ " + value + " ]\n";
     }
     page += ".RI [ OPTION ...]\n.br\n";
   }
@@ -55,13 +55,13 @@ std::string man_page() {
       "(HOGWILD_MAX_TIME), or\nin the TOML file of \\-\\-config, without the "
       "dashes: flag over environment over file.\n";
   for (const CommandSpec& command : command_table()) {
-    page += fmt::format(".SH HOGWILD {}\n{}\n", command.words, escaped(command.summary));
-    for (const OptionSpec& word : command.positionals) {
-      page += fmt::format(".TP\n.I {}\n{}\n", escaped(word.value.placeholder), escaped(word.meaning));
+    page += fmt::format(".SH HOGWILD {}\n{}\n", command.name, escape_roff(command.summary));
+    for (const OptionSpec& positional : command.positionals) {
+      page += fmt::format(".TP\n.I {}\n{}\n", escape_roff(positional.value.placeholder), escape_roff(positional.help));
     }
-    for (const OptionSpec* option : options_of(command)) {
-      page += fmt::format(".TP\n.BI \\-\\-{} \" {}\"\n{}\n", escaped(option->name),
-                          escaped(option->value.placeholder), escaped(help_of(*option, command.command)));
+    for (const OptionSpec* option : command_options(command)) {
+      page += fmt::format(".TP\n.BI \\-\\-{} \" {}\"\n{}\n", escape_roff(option->name),
+                          escape_roff(option->value.placeholder), escape_roff(format_option_help(*option, command.command)));
     }
   }
   page +=
@@ -78,25 +78,25 @@ std::string man_page() {
 }
 
 /// Words of commands with one word first: `data` has `info`, `convert` and `synth` behind it.
-std::vector<std::string> first_words() {
+std::vector<std::string> top_level_commands() {
   std::vector<std::string> words;
   for (const CommandSpec& command : command_table()) {
-    const std::string word(command.words.substr(0, command.words.find(' ')));
+    const std::string word(command.name.substr(0, command.name.find(' ')));
     if (std::ranges::find(words, word) == words.end()) words.push_back(word);
   }
   return words;
 }
 
-std::string bash_completion() {
+std::string render_bash_completion() {
   std::string cases;
-  std::string after_data;
+  std::string data_subcommands;
   for (const CommandSpec& command : command_table()) {
     std::vector<std::string> flags;
-    for (const OptionSpec* option : options_of(command))
+    for (const OptionSpec* option : command_options(command))
       flags.push_back(fmt::format("--{}", option->name));
     flags.emplace_back("--help");
-    cases += fmt::format("    '{}') words='{}' ;;\n", command.words, fmt::join(flags, " "));
-    if (command.words.starts_with("data ")) after_data += std::string(command.words.substr(4));
+    cases += fmt::format("    '{}') words='{}' ;;\n", command.name, fmt::join(flags, " "));
+    if (command.name.starts_with("data ")) data_subcommands += std::string(command.name.substr(4));
   }
   std::string choices;
   for (const OptionSpec& option : option_table()) {
@@ -131,45 +131,45 @@ _hogwild() {{
 }}
 complete -o filenames -F _hogwild hogwild
 )",
-      fmt::join(first_words(), " "), after_data, choices, cases);
+      fmt::join(top_level_commands(), " "), data_subcommands, choices, cases);
 }
 
 /// Text between the brackets of an argument's specification.
-std::string for_zsh(std::string_view text) {
+std::string escape_zsh(std::string_view text) {
   std::string result;
-  for (const char letter : text) {
-    if (letter == '\'') {
+  for (const char c : text) {
+    if (c == '\'') {
       result += "'\\''";
       continue;
     }
-    if (letter == '[' || letter == ']' || letter == ':' || letter == '\\') result += '\\';
-    result += letter;
+    if (c == '[' || c == ']' || c == ':' || c == '\\') result += '\\';
+    result += c;
   }
   return result;
 }
 
-std::string zsh_completion() {
+std::string render_zsh_completion() {
   std::string commands = "    'data:look at, convert or make data sets'\n";
   std::string data_commands;  // the second word of `data ...`
   std::string cases;
   for (const CommandSpec& command : command_table()) {
-    const std::string_view words = command.words;
+    const std::string_view words = command.name;
     const bool is_data = words.starts_with("data ");
     (is_data ? data_commands : commands) +=
         fmt::format("    '{}:{}'\n", is_data ? words.substr(words.find(' ') + 1) : words,
-                    for_zsh(command.summary));
-    cases += fmt::format("    ('{}') arguments=(\n", command.words);
-    for (const OptionSpec* option : options_of(command)) {
+                    escape_zsh(command.summary));
+    cases += fmt::format("    ('{}') arguments=(\n", command.name);
+    for (const OptionSpec* option : command_options(command)) {
       std::string value;
       if (!option->target.choices.empty()) {
         value =
-            fmt::format(":{}:({})", for_zsh(option->value.placeholder), fmt::join(option->target.choices, " "));
+            fmt::format(":{}:({})", escape_zsh(option->value.placeholder), fmt::join(option->target.choices, " "));
       } else if (!option->is_switch()) {
-        value = fmt::format(":{}:_files", for_zsh(option->value.placeholder));
+        value = fmt::format(":{}:_files", escape_zsh(option->value.placeholder));
       }
       cases += fmt::format(
           "      '{}--{}[{}]{}'\n", option->target.repeatable ? "*" : "", option->name,
-          for_zsh(option->meaning.substr(0, option->meaning.find_first_of(".:"))), value);
+          escape_zsh(option->help.substr(0, option->help.find_first_of(".:"))), value);
     }
     cases += "      '*:file:_files') ;;\n";
   }
@@ -206,13 +206,13 @@ _hogwild "$@"
 }  // namespace hogwild::daemon
 
 int main(int count, char** arguments) {
-  const std::string_view form = count == 2 ? arguments[1] : "";
-  if (form == "man") {
-    fmt::print("{}", hogwild::daemon::man_page());
-  } else if (form == "bash") {
-    fmt::print("{}", hogwild::daemon::bash_completion());
-  } else if (form == "zsh") {
-    fmt::print("{}", hogwild::daemon::zsh_completion());
+  const std::string_view format = count == 2 ? arguments[1] : "";
+  if (format == "man") {
+    fmt::print("{}", hogwild::daemon::render_man_page());
+  } else if (format == "bash") {
+    fmt::print("{}", hogwild::daemon::render_bash_completion());
+  } else if (format == "zsh") {
+    fmt::print("{}", hogwild::daemon::render_zsh_completion());
   } else {
     fmt::print(stderr, "usage: manual man|bash|zsh\n");
     return 2;

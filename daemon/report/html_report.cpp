@@ -21,12 +21,12 @@ namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
-using http::decimals;
-using http::percent_text;
-using http::phrase;
-using http::word;
+using http::format_fixed;
+using http::format_percent;
+using http::format_display;
+using http::to_display;
 
-constexpr std::size_t kMostRows = 500;  // of a table; the other files have them all
+constexpr std::size_t kMaxTableRows = 500;  // of a table; the other files have them all
 
 constexpr std::string_view kStyle = R"(
 :root { color-scheme: light dark; --back: #f6f7f9; --card: #fff; --text: #15191e; --soft: #56606c;
@@ -65,14 +65,14 @@ summary { cursor: pointer; font-weight: 600; margin-top: 1.2rem; } a { color: va
 )";
 
 /// Columns of val_stats.csv and train_stats.csv, which have a row for each evaluation.
-enum Column : std::size_t { kSeconds, kUpdates, kLoss, kAccuracy, kRmse, kColumns };
-constexpr std::array<std::string_view, kColumns> kColumnNames{"t_seconds", "updates", "loss",
+enum StatsColumn : std::size_t { kSeconds, kUpdates, kLoss, kAccuracy, kRmse, kColumnCount };
+constexpr std::array<std::string_view, kColumnCount> kColumnNames{"t_seconds", "updates", "loss",
                                                               "accuracy", "rmse"};
-using Rows = std::vector<std::array<double, kColumns>>;
+using StatsRows = std::vector<std::array<double, kColumnCount>>;
 
 /// NaN if the file lacks a column, or a field is not a number.
-Rows read_csv(std::string_view text) {
-  Rows rows;
+StatsRows parse_stats_csv(std::string_view text) {
+  StatsRows rows;
   const std::string_view header = http::take_until(text, '\n');
   while (!text.empty()) {
     auto& row = rows.emplace_back();
@@ -82,67 +82,67 @@ Rows read_csv(std::string_view text) {
       const auto field = http::take_until(line, ',');
       if (name == kColumnNames.end()) continue;
       row[static_cast<std::size_t>(name - kColumnNames.begin())] =
-          http::parse_number(field).value_or(NAN);
+          http::parse_finite_double(field).value_or(NAN);
     }
   }
   return rows;
 }
 
-std::string tile(std::string_view name, std::string_view value, std::string_view note = "") {
+std::string render_card(std::string_view name, std::string_view value, std::string_view note = "") {
   return fmt::format(
       "<div><span class=\"soft\">{}</span><b>{}</b><span class=\"soft\">{}</span></div>\n", name,
-      html_text(value), html_text(note));
+      escape_html(value), escape_html(note));
 }
 
 /// The first part of the page: the quality of the model, its time and its nodes.
-std::string tiles(const NodeReport& report, const Rows& test) {
+std::string render_summary_cards(const NodeReport& report, const StatsRows& test) {
   const ReportedResult& result = report.result;
-  const auto measures = result.measures.value_or(MeasuresReport());
+  const auto measures = result.measures.value_or(MetricsReport());
   // A node that left before the end has no result, but what was measured until then.
-  const bool has_left = !result.elapsed_seconds && !test.empty();
+  const bool left_early = !result.elapsed_seconds && !test.empty();
   std::string text = "<div class=\"tiles\">\n";
-  if (!report.is_tested()) {
+  if (!report.has_test_data()) {
     text +=
-        tile(phrase("Test {}", http::measure_of(report.setting("loss"))), "-", http::kNoTestData);
+        render_card(format_display("Test {}", http::primary_metric_name(report.setting("loss"))), "-", http::kNoTestData);
   } else if (measures.rmse) {
-    text += tile("Test RMSE", word(measures.rmse),
-                 phrase("always predicting the mean: {}; MAE of the model: {}", measures.mean_rmse,
+    text += render_card("Test RMSE", to_display(measures.rmse),
+                 format_display("always predicting the mean: {}; MAE of the model: {}", measures.mean_rmse,
                         measures.mae));
-  } else if (has_left) {
+  } else if (left_early) {
     text +=
-        tile("Test accuracy", percent_text(test.back()[kAccuracy]), "when it was measured last");
+        render_card("Test accuracy", format_percent(test.back()[kAccuracy]), "when it was measured last");
   } else {
-    text += tile("Test accuracy", percent_text(result.test_accuracy),
+    text += render_card("Test accuracy", format_percent(result.test_accuracy),
                  measures.majority_accuracy ? "always predicting the largest class: " +
-                                                  percent_text(measures.majority_accuracy)
+                                                  format_percent(measures.majority_accuracy)
                                             : "");
   }
   std::string saved;
   if (result.best_row && *result.best_row < test.size() && report.run && report.run->rows > 0) {
     const double epoch = test[*result.best_row][kUpdates] / static_cast<double>(report.run->rows);
-    saved = "the saved model, from epoch " + decimals(epoch, 1);
+    saved = "the saved model, from epoch " + format_fixed(epoch, 1);
   }
   text +=
       measures.rmse
-          ? tile("Explained variance", percent_text(measures.r2), saved)
-          : tile("Test loss", decimals(has_left ? test.back()[kLoss] : result.test_loss, 5), saved);
+          ? render_card("Explained variance", format_percent(measures.r2), saved)
+          : render_card("Test loss", format_fixed(left_early ? test.back()[kLoss] : result.test_loss, 5), saved);
   const double updates = result.updates ? static_cast<double>(*result.updates) : NAN;
-  const double seconds = has_left ? test.back()[kSeconds] : result.elapsed_seconds.value_or(NAN);
+  const double seconds = left_early ? test.back()[kSeconds] : result.elapsed_seconds.value_or(NAN);
   text +=
-      tile("Speed",
-           seconds > 0 && result.updates ? http::short_number(updates / seconds) + " rows/s" : "-",
-           http::short_number(updates) + " rows in " + http::short_duration(seconds));
+      render_card("Speed",
+           seconds > 0 && result.updates ? http::format_si(updates / seconds) + " rows/s" : "-",
+           http::format_si(updates) + " rows in " + http::format_elapsed(seconds));
   const auto dead = std::ranges::count(report.nodes, "dead", &ReportedNode::state);
-  text += tile("Nodes",
+  text += render_card("Nodes",
                report.nodes.empty()
                    ? "-"
-                   : phrase("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
-               has_left ? "this one left before the end" : "");
+                   : format_display("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
+               left_early ? "this one left before the end" : "");
   return text + "</div>\n";
 }
 
 /// Joins and deaths, in the words of the page.
-std::vector<ChartEvent> member_events(const NodeReport& report) {
+std::vector<ChartEvent> to_chart_events(const NodeReport& report) {
   std::vector<ChartEvent> events;
   for (const MemberChange& change : report.members) {
     const std::string& event = change.event;
@@ -151,21 +151,21 @@ std::vector<ChartEvent> member_events(const NodeReport& report) {
                              : event == "member_failed"   ? "died"
                              : event == "member_left"     ? "left"
                                                           : "";
-    if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMostRows) continue;
+    if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMaxTableRows) continue;
     events.push_back({change.t_seconds, change.name + " " + verb, event == "member_failed"});
   }
   return events;
 }
 
-std::string charts(const NodeReport& report, const Rows& test, Rows train) {
+std::string render_charts(const NodeReport& report, const StatsRows& test, StatsRows train) {
   if (report.setting("loss") == "squared") {  // which is half the mean square
     for (auto& row : train) row[kRmse] = std::sqrt(2 * row[kLoss]);
   }
-  const auto curves = [&](Column y, double factor) {
+  const auto curves = [&](StatsColumn y, double factor) {
     std::vector<Series> series = {{"train", {}}, {"test", {}}, {"saved", {}}};
-    double before = 0;
+    double previous_s = 0;
     for (const auto& row : train) {  // since the last one: figures of a short time are noise
-      const double seconds = row[kSeconds] - std::exchange(before, row[kSeconds]);
+      const double seconds = row[kSeconds] - std::exchange(previous_s, row[kSeconds]);
       if (seconds * 4 * static_cast<double>(train.size()) < train.back()[kSeconds]) continue;
       series[0].points.emplace_back(row[kSeconds], factor * row[y]);
     }
@@ -174,26 +174,26 @@ std::string charts(const NodeReport& report, const Rows& test, Rows train) {
     if (saved < test.size()) series[2].points.push_back(series[1].points[saved]);
     return series;
   };
-  const auto events = member_events(report);
+  const auto events = to_chart_events(report);
   const std::string text =
       report.rmse()
-          ? svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1), false, events})
-          : svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
-                svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
+          ? render_svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1), false, events})
+          : render_svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
+                render_svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
                            false, events});
   if (text.empty()) return "<p class=\"soft\">There are too few evaluations for curves.</p>\n";
   return "<div class=\"charts\">\n" + text + "</div>\n";
 }
 
-std::string cell(std::string_view text) { return "<td>" + html_text(text) + "</td>"; }
+std::string render_cell(std::string_view text) { return "<td>" + escape_html(text) + "</td>"; }
 
 /// `scope` is "row" or "col".
-std::string heading(std::string_view scope, std::string_view text) {
-  return fmt::format("<th scope=\"{}\">{}</th>", scope, html_text(text));
+std::string render_header_cell(std::string_view scope, std::string_view text) {
+  return fmt::format("<th scope=\"{}\">{}</th>", scope, escape_html(text));
 }
 
 /// `head` and each of `rows` are cells.
-std::string frame(const std::string& head, const std::vector<std::string>& rows) {
+std::string render_table(const std::string& head, const std::vector<std::string>& rows) {
   std::string text = "<div class=\"table\"><table>";
   text += head.empty() ? "<tbody>\n" : "<thead><tr>" + head + "</tr></thead><tbody>\n";
   for (const std::string& row : rows) text += "<tr>" + row + "</tr>\n";
@@ -202,65 +202,65 @@ std::string frame(const std::string& head, const std::vector<std::string>& rows)
 
 /// A table with a column for each member of `Row`, except the one named `hidden`.
 template <typename Row>
-std::string table(const std::vector<Row>& all, std::string_view hidden = "") {
+std::string render_struct_table(const std::vector<Row>& items, std::string_view hidden = "") {
   std::string head;
-  std::vector<std::string> rows(std::min(all.size(), kMostRows));
+  std::vector<std::string> rows(std::min(items.size(), kMaxTableRows));
   http::for_each_member<Row>([&](auto member) {
     if (member.name == hidden) return;
-    head += heading("col", member.name);
-    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += cell(word(all[i].*member.pointer));
+    head += render_header_cell("col", member.name);
+    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += render_cell(to_display(items[i].*member.pointer));
   });
-  const std::size_t more = all.size() - rows.size();
-  return frame(head, rows) +
-         (more == 0 ? ""
-                    : fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", more));
+  const std::size_t omitted = items.size() - rows.size();
+  return render_table(head, rows) +
+         (omitted == 0 ? ""
+                    : fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", omitted));
 }
 
 /// A table of the members of an object that are single values, by name.
-std::string values(std::string_view title, const json::value& from) {
-  if (!from.is_object()) return {};
+std::string render_key_values(std::string_view title, const json::value& object) {
+  if (!object.is_object()) return {};
   std::vector<std::string> rows;
-  for (const auto& [key, value] : from.get_object()) {
-    if (value.is_primitive()) rows.push_back(heading("row", key) + cell(word(value)));
+  for (const auto& [key, value] : object.get_object()) {
+    if (value.is_primitive()) rows.push_back(render_header_cell("row", key) + render_cell(to_display(value)));
   }
-  return fmt::format("<h2>{}</h2>\n{}", title, frame("", rows));
+  return fmt::format("<h2>{}</h2>\n{}", title, render_table("", rows));
 }
 
 /// Each label's measures and the confusions on the test rows.
-std::string by_label(const MeasuresReport& measures) {
+std::string render_label_metrics(const MetricsReport& measures) {
   if (!measures.labels || measures.labels->empty()) return {};
   const std::vector<LabelReport>& labels = *measures.labels;
-  const std::string text = "<h2>Test rows by label</h2>\n" + table(labels);
+  const std::string text = "<h2>Test rows by label</h2>\n" + render_struct_table(labels);
   if (!measures.confusion || measures.confusion->size() != labels.size()) return text;
-  std::string head = heading("col", "true \\ predicted");
+  std::string head = render_header_cell("col", "true \\ predicted");
   std::vector<std::string> rows;
   for (std::size_t i = 0; i < labels.size(); ++i) {
-    head += heading("col", word(labels[i].label));
-    rows.push_back(heading("row", word(labels[i].label)));
-    for (const std::uint64_t count : (*measures.confusion)[i]) rows.back() += cell(word(count));
+    head += render_header_cell("col", to_display(labels[i].label));
+    rows.push_back(render_header_cell("row", to_display(labels[i].label)));
+    for (const std::uint64_t count : (*measures.confusion)[i]) rows.back() += render_cell(to_display(count));
   }
-  return text + frame(head, rows);
+  return text + render_table(head, rows);
 }
 
-std::string details(const NodeReport& report) {
+std::string render_details(const NodeReport& report) {
   const ReportedResult& result = report.result;
   std::string text = "<details><summary>Details</summary>\n";
-  if (result.measures) text += by_label(*result.measures);
-  return text + values("Result", http::to_json(result)) +
-         values("Measures", http::to_json(result.measures)) +
-         values("Sampling", http::to_json(result.sampling)) + values("Settings", report.settings) +
-         "<h2>Changes of the nodes</h2>\n" + table(report.members, "t_seconds") + "</details>\n";
+  if (result.measures) text += render_label_metrics(*result.measures);
+  return text + render_key_values("Result", http::to_json(result)) +
+         render_key_values("Measures", http::to_json(result.measures)) +
+         render_key_values("Sampling", http::to_json(result.sampling)) + render_key_values("Settings", report.settings) +
+         "<h2>Changes of the nodes</h2>\n" + render_struct_table(report.members, "t_seconds") + "</details>\n";
 }
 
 /// The files beside this one, and where they were uploaded to.
-std::string file_list(const NodeReport& report, std::span<const http::ReportFile> files) {
+std::string render_file_list(const NodeReport& report, std::span<const http::ReportFile> files) {
   std::string text = "<h2>Files</h2>\n<ul>\n";
   for (const std::string& name : files | std::views::transform(&http::ReportFile::name)) {
     if (name == "report.html") continue;  // this one
-    text += fmt::format("<li><a href=\"{0}\">{0}</a>", html_text(name));
-    const std::string link = link_of(report.links, name).value_or("");
-    if (http::UrlParts(link).is_web())
-      text += fmt::format(", <a href=\"{0}\">{0}</a>", html_text(link));
+    text += fmt::format("<li><a href=\"{0}\">{0}</a>", escape_html(name));
+    const std::string link = find_link(report.links, name).value_or("");
+    if (http::UrlParts(link).is_http())
+      text += fmt::format(", <a href=\"{0}\">{0}</a>", escape_html(link));
     text += "</li>\n";
   }
   return text +
@@ -270,33 +270,33 @@ std::string file_list(const NodeReport& report, std::span<const http::ReportFile
 
 }  // namespace
 
-std::string html_report(const NodeReport& report, std::string_view val_stats,
+std::string render_html_report(const NodeReport& report, std::string_view val_stats,
                         std::string_view train_stats, std::span<const http::ReportFile> files) {
   const ReportedResult& result = report.result;
   const std::string id = report.run ? report.run->id : "-";
   std::string title = report.node.state == "finished" ? "Finished" : "Not finished";
   if (result.diverged) title = "Diverged";
   if (report.rmse()) {
-    title += ": RMSE " + word(report.rmse());
+    title += ": RMSE " + to_display(report.rmse());
   } else if (std::isfinite(result.test_accuracy)) {
-    title += ": " + percent_text(result.test_accuracy) + " accuracy";
+    title += ": " + format_percent(result.test_accuracy) + " accuracy";
   }
   std::string text = fmt::format(
       "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
       "<title>Run {}</title>\n<style>{}</style>\n</head>\n<body>\n<h1>{}</h1>\n"
       "<p class=\"soft\">{}</p>\n",
-      html_text(id), kStyle, title,
-      html_text(phrase("run {}, seen from {}; stop reason: {}; {} loss, lambda {}", id,
+      escape_html(id), kStyle, title,
+      escape_html(format_display("run {}, seen from {}; stop reason: {}; {} loss, lambda {}", id,
                        report.node.name, result.stop_reason, report.setting("loss"),
                        report.setting("lambda"))));
   if (result.partial)
     text += "<p><strong>Partial: not every node confirmed this model.</strong></p>\n";
-  if (result.advice) text += "<p><strong>Note: " + html_text(*result.advice) + "</strong></p>\n";
-  const Rows test = read_csv(val_stats);
-  return text + tiles(report, test) + charts(report, test, read_csv(train_stats)) +
-         "<h2>Nodes</h2>\n" + table(report.nodes, "id") + file_list(report, files) +
-         details(report) + "</body>\n</html>\n";
+  if (result.advice) text += "<p><strong>Note: " + escape_html(*result.advice) + "</strong></p>\n";
+  const StatsRows test = parse_stats_csv(val_stats);
+  return text + render_summary_cards(report, test) + render_charts(report, test, parse_stats_csv(train_stats)) +
+         "<h2>Nodes</h2>\n" + render_struct_table(report.nodes, "id") + render_file_list(report, files) +
+         render_details(report) + "</body>\n</html>\n";
 }
 
 }  // namespace hogwild::daemon

@@ -17,7 +17,7 @@
 namespace hogwild::daemon {
 namespace {
 
-std::string csv_number(double value) { return http::number_text(value, /*unknown=*/""); }
+std::string format_csv_number(double value) { return http::format_shortest(value, /*unknown=*/""); }
 
 constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       "weights.csv",
                                           "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
@@ -29,7 +29,7 @@ std::string stored_name(std::string_view name, std::string_view log_suffix) {
 
 }  // namespace
 
-std::vector<http::ReportFile> present_files(const std::filesystem::path& directory,
+std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory,
                                             std::string_view log_suffix) {
   std::vector<http::ReportFile> files;
   for (const std::string_view name : kRunFiles) {
@@ -40,8 +40,8 @@ std::vector<http::ReportFile> present_files(const std::filesystem::path& directo
   return files;
 }
 
-std::expected<void, std::string> set_earlier_files_aside(const std::filesystem::path& directory) {
-  const auto files = present_files(directory);
+std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
+  const auto files = list_run_files(directory);
   const bool has_model = !files.empty() && files.front().name.starts_with("model.");
   const std::filesystem::path earlier = directory / "earlier";
   std::error_code error;
@@ -60,71 +60,72 @@ std::expected<void, std::string> set_earlier_files_aside(const std::filesystem::
                          ": files of an earlier run stay there: " + error.message());
 }
 
-RunUpload run_upload(const std::filesystem::path& directory, std::string_view log_suffix,
-                     bool with_model, MakeReport html, MakeReport json) {
-  RunUpload upload;
-  for (const auto& [name, bytes, link, error] : present_files(directory, log_suffix)) {
-    const bool is_wanted =
+UploadPlan plan_upload(const std::filesystem::path& directory, std::string_view log_suffix,
+                     bool with_model, ReportGenerator html, ReportGenerator json) {
+  UploadPlan upload;
+  for (const auto& [name, bytes, link, error] : list_run_files(directory, log_suffix)) {
+    const bool should_upload =
         with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
-    if (!is_wanted || name.starts_with("report.")) continue;
+    if (!should_upload || name.starts_with("report.")) continue;
     upload.files.push_back({name, directory / stored_name(name, log_suffix)});
     upload.bytes += bytes;
   }
-  upload.files.push_back({.name = "report.html", .make = std::move(html)});
-  upload.files.push_back({.name = "report.json", .make = std::move(json)});
+  upload.files.push_back({.name = "report.html", .make_content = std::move(html)});
+  upload.files.push_back({.name = "report.json", .make_content = std::move(json)});
   return upload;
 }
 
-std::string val_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
-  const bool is_numeric = std::ranges::any_of(
+std::string format_val_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
+  const bool is_regression = std::ranges::any_of(
       history, [](const sgd::HistoryPoint& point) { return std::isfinite(point.test_rmse); });
   std::string text = "t_seconds,updates,loss,accuracy";
-  text += is_numeric ? ",rmse,r2\n" : "\n";
+  text += is_regression ? ",rmse,r2\n" : "\n";
   for (const sgd::HistoryPoint& point : history) {
-    text += fmt::format("{},{},{},{}", csv_number(point.t_seconds), point.updates,
-                        csv_number(point.test_loss), csv_number(point.test_accuracy));
-    if (is_numeric) {
-      text += fmt::format(",{},{}", csv_number(point.test_rmse), csv_number(point.test_r2));
+    text += fmt::format("{},{},{},{}", format_csv_number(point.t_seconds), point.updates,
+                        format_csv_number(point.test_loss), format_csv_number(point.test_accuracy));
+    if (is_regression) {
+      text += fmt::format(",{},{}", format_csv_number(point.test_rmse), format_csv_number(point.test_r2));
     }
     text += '\n';
   }
   return text;
 }
 
-std::string train_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
+std::string format_train_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
   std::string text = "t_seconds,updates,loss,accuracy,batch\n";
-  std::uint64_t before = 0;
+  std::uint64_t previous_updates = 0;
   for (const sgd::HistoryPoint& point : history) {
-    text += fmt::format("{},{},{},{},{}\n", csv_number(point.t_seconds), point.updates,
-                        csv_number(point.train_loss), csv_number(point.train_accuracy),
-                        point.updates - before);
-    before = point.updates;
+    text += fmt::format("{},{},{},{},{}\n", format_csv_number(point.t_seconds), point.updates,
+                        format_csv_number(point.train_loss), format_csv_number(point.train_accuracy),
+                        point.updates - previous_updates);
+    previous_updates = point.updates;
   }
   return text;
 }
 
-std::string model_complaint(const std::filesystem::path& path, std::uint64_t ids,
-                            std::uint64_t columns) {
+std::expected<void, std::string> validate_model_path(const std::filesystem::path& path, std::uint64_t feature_count,
+                            std::uint64_t output_count) {
   if (path.empty() || path.extension() == ".bin") return {};
-  const std::string why = sgd::liblinear_complaint(ids, columns);
-  return why.empty() ? why : path.string() + ": " + why;
+  const auto valid = sgd::validate_liblinear_size(feature_count, output_count);
+  if (valid) return {};
+  return std::unexpected(path.string() + ": " + valid.error());
 }
 
-sgd::Written write_model(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
+sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
   if (file.path().extension() == ".bin") return file.commit(sgd::to_binary(model));
-  const auto complaint = model_complaint(file.path(), model.feature_count, model.column_count());
-  if (!complaint.empty()) return std::unexpected(complaint);
+  const auto valid = validate_model_path(file.path(), model.feature_count, model.output_count());
+  if (!valid) return std::unexpected(valid.error());
   const auto written = sgd::write_liblinear(
-      model, threads, [&](std::string_view piece) { return file.write(piece); });
+      model, threads, [&](std::string_view chunk) { return file.write(chunk); });
   return written ? file.commit() : written;
 }
 
 std::vector<std::string> write_result_files(const NodeOptions& options,
                                             const sgd::LinearModel& model,
-                                            const sgd::FeatureNotes& notes,
+                                            const sgd::FeatureInfo& notes,
                                             const std::vector<sgd::HistoryPoint>& history) {
   std::vector<std::string> errors;
-  const auto check = [&](const sgd::Written& written) {
+  const auto check = [&](const sgd::WriteResult& written) {
     if (!written) errors.push_back(written.error());
   };
   const auto save_model = [&](const std::filesystem::path& path) {
@@ -132,25 +133,25 @@ std::vector<std::string> write_result_files(const NodeOptions& options,
     check(file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error()));
   };
   check(write_file(options.out / "model.bin", sgd::to_binary(model)));  // makes --out again
-  if (sgd::liblinear_complaint(model.feature_count, model.column_count()).empty()) {
+  if (sgd::validate_liblinear_size(model.feature_count, model.output_count())) {
     save_model(options.out / "model.liblinear");
   }
   if (!options.model.empty()) save_model(options.model);
   const std::string weights = sgd::to_weights_csv(model, notes);
   check(write_file(options.out / "weights.csv", weights));
   if (!options.weights.empty()) check(write_file(options.weights, weights));
-  check(write_file(options.out / "val_stats.csv", val_stats_csv(history)));
-  check(write_file(options.out / "train_stats.csv", train_stats_csv(history)));
+  check(write_file(options.out / "val_stats.csv", format_val_stats_csv(history)));
+  check(write_file(options.out / "train_stats.csv", format_train_stats_csv(history)));
   return errors;
 }
 
-std::expected<int, DirectoryError> claim_directory(const std::filesystem::path& directory) {
+std::expected<int, DirectoryError> lock_directory(const std::filesystem::path& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
-  const int probe = open_nameless(directory, 0600);
+  const int probe = open_anonymous_file(directory, 0600);
   if (probe < 0) {
     return std::unexpected(
-        DirectoryError{file_failure(directory, "cannot create a file there").error()});
+        DirectoryError{file_error(directory, "cannot create a file there").error()});
   }
   ::close(probe);
   const int lock = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

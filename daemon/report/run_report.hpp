@@ -16,21 +16,21 @@
 namespace hogwild::daemon {
 
 /// Returns advice on the model of a finished run: divergence, missing rows, or sgd::advice_of().
-[[nodiscard]] std::optional<std::string> advice_for(const sgd::RunInfo& run,
+[[nodiscard]] std::optional<std::string> final_advice(const sgd::RunSpec& run,
                                                     const sgd::FinalRecord& record);
 
 /// Nothing if parts are private.
-[[nodiscard]] std::optional<http::SamplingInfo> sampling_of(const sgd::Replica& replica);
+[[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
 
 /// The settings of a run, by the names of their flags. Times have their unit, and a setting that is
 /// not set is null. The seed is text, because it may have more digits than JSON readers keep.
-[[nodiscard]] boost::json::object run_settings(const sgd::RunSettings& settings);
+[[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
 
 /// The order of nodes in all lists: "node-2" comes before "node-10".
-[[nodiscard]] bool is_listed_before(const std::string& name, const std::string& other);
+[[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
 
 /// Nothing if the file `name` was not uploaded.
-[[nodiscard]] std::optional<std::string> link_of(const std::optional<sgd::Links>& links,
+[[nodiscard]] std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links,
                                                  std::string_view name);
 
 /// A member as report.json lists it.
@@ -75,7 +75,7 @@ struct ReportedResult {
   double test_accuracy = sgd::kUnknown;
   double test_loss = sgd::kUnknown;
   http::Omissible<double> micro_f1, macro_f1;  ///< With several labels per row.
-  std::optional<MeasuresReport> measures;
+  std::optional<MetricsReport> measures;
   double objective = sgd::kUnknown;
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
@@ -113,15 +113,15 @@ struct NodeReport {
   ReportedResult result;
   std::vector<ReportedNode> nodes;
   std::vector<MemberChange> members;
-  std::optional<sgd::Links> links;
+  std::optional<sgd::UploadLinks> links;
   std::optional<ReportedUpload> upload;  ///< Empty if this node sent nothing.
 
   /// Keeps the order of is_listed_before().
-  void add(ReportedNode member);
+  void add_node(ReportedNode member);
   [[nodiscard]] std::string setting(std::string_view name) const {
-    return http::word(http::part(settings, name));
+    return http::to_display(http::get_member(settings, name));
   }
-  [[nodiscard]] bool is_tested() const { return (run && run->test_fingerprint) || result.measures; }
+  [[nodiscard]] bool has_test_data() const { return (run && run->test_fingerprint) || result.measures; }
   [[nodiscard]] std::optional<double> rmse() const {
     return result.measures ? result.measures->rmse : std::nullopt;
   }
@@ -130,6 +130,6 @@ BOOST_DESCRIBE_STRUCT(NodeReport, (),
                       (node, version, run, settings, result, nodes, members, links, upload))
 
 /// The parts of a report that `run` knows: all but the nodes, the files and the upload.
-[[nodiscard]] NodeReport report_on(const sgd::Run& run);
+[[nodiscard]] NodeReport make_node_report(const sgd::Run& run);
 
 }  // namespace hogwild::daemon

@@ -21,21 +21,21 @@ constexpr std::uint64_t kMaxShortRunUpdates = 100'000;
 constexpr double kNegligibleObjective = 1e-6;
 
 /// The loss on an unrepresentative part of the rows counts as at least this share of the whole.
-constexpr double kMinPartShare = 0.1;
+constexpr double kMinShardFraction = 0.1;
 
 /// Averages `mean_loss(rows, span)` over the training rows that this process holds.
-TrainingLoss average_over_local_rows(const sgd::RunInfo& info, const sgd::TrainingRows& rows,
+TrainingLoss average_over_local_rows(const sgd::RunSpec& spec, const sgd::TrainingRows& rows,
                                      const auto& mean_loss) {
-  if (!info.settings.is_split) {
-    const std::uint64_t count = info.settings.is_sharded ? rows.row_count() : info.trained_rows();
+  if (!spec.settings.is_split) {
+    const std::uint64_t count = spec.settings.is_sharded ? rows.row_count() : spec.trained_rows();
     return {mean_loss(rows, sgd::RowSpan{0, count}), count};
   }
   double sum = 0;
   std::uint64_t measured = 0;
   std::uint64_t end = 0;
-  for (const std::uint64_t count : info.segment_rows()) {
+  for (const std::uint64_t count : spec.segment_rows()) {
     end += count;
-    if (count == 0 || !rows.has_read(end - 1)) continue;
+    if (count == 0 || !rows.is_loaded(end - 1)) continue;
     const auto [segment, first] = rows.find(end - count);
     sum += mean_loss(segment, sgd::RowSpan{first, first + count}) * static_cast<double>(count);
     measured += count;
@@ -45,51 +45,51 @@ TrainingLoss average_over_local_rows(const sgd::RunInfo& info, const sgd::Traini
 
 /// Returns true if `updates` are too few to judge a model by. The first steps are the longest, so
 /// the objective of a healthy run may rise far above its start before it falls.
-bool is_short_run(std::uint64_t updates, const sgd::RunInfo& info) {
+bool is_short_run(std::uint64_t updates, const sgd::RunSpec& spec) {
   // Within a tiny time limit, small data get any number of epochs, depending on the machine.
-  if (info.settings.max_time_s > 0) return updates < kMaxShortRunUpdates;
-  return updates < std::clamp(info.trained_rows(), kMinShortRunUpdates, kMaxShortRunUpdates);
+  if (spec.settings.max_time_s > 0) return updates < kMaxShortRunUpdates;
+  return updates < std::clamp(spec.trained_rows(), kMinShortRunUpdates, kMaxShortRunUpdates);
 }
 
 /// Returns true if the `local_rows` of this process are all rows of the run, or a fair sample.
-bool are_representative(std::uint64_t local_rows, const sgd::RunInfo& info) {
-  if (local_rows >= info.trained_rows()) return true;
-  if (info.constants.segments.empty()) return false;  // only split text has summaries of its parts
-  const std::uint64_t shares = (info.trained_rows() + local_rows - 1) / local_rows;
-  return warning_about(info.constants.segments, shares).empty();
+bool are_representative(std::uint64_t local_rows, const sgd::RunSpec& spec) {
+  if (local_rows >= spec.trained_rows()) return true;
+  if (spec.constants.segments.empty()) return false;  // only split text has summaries of its parts
+  const std::uint64_t members = (spec.trained_rows() + local_rows - 1) / local_rows;
+  return diagnose_split(spec.constants.segments, members).empty();
 }
 
 }  // namespace
 
-TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunInfo& info,
-                                   const sgd::Rule& rule, const sgd::TrainingRows& rows,
+TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunSpec& spec,
+                                   const sgd::UpdateRule& rule, const sgd::TrainingRows& rows,
                                    unsigned threads) {
-  return average_over_local_rows(info, rows, [&](const sgd::TrainingRows& part, sgd::RowSpan span) {
-    return sgd::evaluate(weights, part, span, rule.loss, threads, rule.class_weight).mean_loss;
+  return average_over_local_rows(spec, rows, [&](const sgd::TrainingRows& segment, sgd::RowSpan span) {
+    return sgd::evaluate(weights, segment, span, rule.loss, threads, rule.class_weight).mean_loss;
   });
 }
 
-bool has_diverged(const FinalModel& model, const sgd::RunInfo& info, const sgd::Rule& rule,
+bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                   const TrainingData* data, unsigned threads) {
   const double penalty = sgd::training_penalty(model.weights, rule);
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!is_finite(penalty) || !std::ranges::all_of(model.weights.bias, is_finite)) return true;
   if (model.loss.rows == 0) return false;
   if (!is_finite(model.loss.mean)) return true;
-  if (is_short_run(model.updates, info)) return false;
+  if (is_short_run(model.updates, spec)) return false;
 
   const sgd::TrainingRows& rows = data->train->rows;
-  const auto zero_loss = [&](const sgd::TrainingRows& part, sgd::RowSpan span) {
-    return sgd::zero_model_loss(part, span, rule);
+  const auto zero_loss = [&](const sgd::TrainingRows& segment, sgd::RowSpan span) {
+    return sgd::zero_model_loss(segment, span, rule);
   };
-  double baseline = std::max(average_over_local_rows(info, rows, zero_loss).mean,
+  double baseline = std::max(average_over_local_rows(spec, rows, zero_loss).mean,
                              kNegligibleObjective * rule.loss_scale);
   double loss = model.loss.mean;
-  if (!are_representative(model.loss.rows, info)) {
+  if (!are_representative(model.loss.rows, spec)) {
     // A good model may fit one part badly, such as a part that holds only a rare class. So assume
     // that the other rows have no loss, and that the zero model has a typical loss on them.
-    loss *= std::max(kMinPartShare, static_cast<double>(model.loss.rows) /
-                                        static_cast<double>(info.trained_rows()));
+    loss *= std::max(kMinShardFraction, static_cast<double>(model.loss.rows) /
+                                        static_cast<double>(spec.trained_rows()));
     baseline = std::max(baseline, rule.loss_scale);
   }
   const double objective = penalty + loss;
@@ -99,7 +99,7 @@ bool has_diverged(const FinalModel& model, const sgd::RunInfo& info, const sgd::
   sgd::Weights start = data->initial->weights;
   start.unit = rule.target.unit;  // the width of the Huber loss depends on it
   const double start_objective = sgd::training_penalty(start, rule) +
-                                 measure_training_loss(start, info, rule, rows, threads).mean;
+                                 measure_training_loss(start, spec, rule, rows, threads).mean;
   return objective > kMaxObjectiveRatio * start_objective;
 }
 

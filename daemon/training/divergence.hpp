@@ -20,7 +20,7 @@ struct TrainingLoss {
 /// Measures `weights` on `rows`, without the rows that are held back for calibration or that
 /// --split has not read. Takes one pass over the rows.
 [[nodiscard]] TrainingLoss measure_training_loss(const sgd::Weights& weights,
-                                                 const sgd::RunInfo& info, const sgd::Rule& rule,
+                                                 const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                                                  const sgd::TrainingRows& rows, unsigned threads);
 
 /// The model that a run writes.
@@ -37,7 +37,7 @@ struct FinalModel {
 /// Takes one pass over the labels. The model of --init is evaluated only if the comparison with the
 /// zero model fails.
 /// REQUIRES: if model.loss.rows > 0, `data` has the training rows that the loss was measured on.
-[[nodiscard]] bool has_diverged(const FinalModel& model, const sgd::RunInfo& info,
-                                const sgd::Rule& rule, const TrainingData* data, unsigned threads);
+[[nodiscard]] bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec,
+                                const sgd::UpdateRule& rule, const TrainingData* data, unsigned threads);
 
 }  // namespace hogwild::daemon

@@ -27,48 +27,48 @@ namespace hogwild::daemon {
 namespace {
 
 /// The number of rows used to measure the gradients at the initial weights.
-constexpr std::uint64_t kMostProbed = 10'000;
+constexpr std::uint64_t kMaxProbeRows = 10'000;
 
-std::unexpected<DataFailure> refused(int exit_code, std::string_view path, std::string_view why) {
-  return data_failure(exit_code, fmt::format("--init {}: {}", path, why));
+std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path, std::string_view reason) {
+  return data_failure(exit_code, fmt::format("--init {}: {}", path, reason));
 }
 
-std::string labels_text(const std::vector<float>& labels) {
-  constexpr std::size_t kMost = 8;
+std::string format_labels(const std::vector<float>& labels) {
+  constexpr std::size_t kMaxShown = 8;
   std::string text;
-  for (std::size_t i = 0; i < std::min(kMost, labels.size()); ++i) {
-    text += (i > 0 ? ", " : "") + sgd::label_text(labels[i]);
+  for (std::size_t i = 0; i < std::min(kMaxShown, labels.size()); ++i) {
+    text += (i > 0 ? ", " : "") + sgd::format_label(labels[i]);
   }
-  return text + (labels.size() > kMost ? ", …" : "");
+  return text + (labels.size() > kMaxShown ? ", …" : "");
 }
 
 /// How the columns of a run follow from those of a model.
-struct ColumnMap {
+struct OutputMap {
   std::vector<std::size_t> source;  ///< of each column; empty if the labels differ
   double sign = 1;
 
-  ColumnMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
+  OutputMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
     if (model.is_multilabel != labels.is_multilabel ||
         !std::ranges::is_permutation(model.labels, labels.labels)) {
       return;
     }
-    source.resize(labels.column_count());
+    source.resize(labels.output_count());
     // Scores above 0 are for the model's first label, and for the larger one here.
     if (labels.is_binary() && model.labels[0] != labels.positive()) sign = -1;
     for (std::size_t i = 0; source.size() > 1 && i < source.size(); ++i) {
-      source[labels.column_of(model.labels[i])] = i;
+      source[labels.find_output(model.labels[i])] = i;
     }
   }
 };
 
 /// Calls take(rank, place) for each feature of a run that has a place in `features`, which ascend.
-template <class Take>
-void for_each_known(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
-                    const Take& take) {
-  for (std::size_t rank = 0; rank < constants.file_index.size(); ++rank) {
-    const auto found = std::ranges::lower_bound(features, constants.file_index[rank]);
-    if (found == features.end() || *found != constants.file_index[rank]) continue;
-    take(rank, static_cast<std::size_t>(found - features.begin()));
+template <class Visit>
+void for_each_common_feature(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
+                    const Visit& visit) {
+  for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
+    const auto found = std::ranges::lower_bound(features, constants.feature_ids[index]);
+    if (found == features.end() || *found != constants.feature_ids[index]) continue;
+    visit(index, static_cast<std::size_t>(found - features.begin()));
   }
 }
 
@@ -77,15 +77,15 @@ void for_each_known(const sgd::RunConstants& constants, const std::vector<std::u
 constexpr double kHarmlessShift = 0.25;
 
 /// What the first new rows show at the initial weights.
-struct Slopes {
-  explicit Slopes(const sgd::Weights& weights)
-      : mean_square(Eigen::ArrayXd::Zero(weights.column_count())),
+struct GradientStats {
+  explicit GradientStats(const sgd::Weights& weights)
+      : mean_square(Eigen::ArrayXd::Zero(weights.output_count())),
         absolute_sum(mean_square),
         square_sum(mean_square),
         upward(mean_square),
         downward(mean_square),
         predicted(mean_square),
-        mean_row(weights.w.size() / weights.column_count()) {}
+        mean_row(weights.w.size() / weights.output_count()) {}
 
   /// Of weight·ℓ′, with each column against the rest, scaled as in training.
   Eigen::ArrayXd mean_square;
@@ -98,7 +98,7 @@ struct Slopes {
 };
 
 /// −∂ℓ/∂s of each column against the rest, if all margins were larger by `shift`.
-Eigen::ArrayXd slopes_alone(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
+Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
                             double shift) {
   return sign * (sign * score + shift).unaryExpr([loss](double margin) {
     return static_cast<double>(sgd::negative_derivative(loss, static_cast<float>(margin)));
@@ -106,154 +106,154 @@ Eigen::ArrayXd slopes_alone(sgd::Loss loss, const Eigen::ArrayXd& score, const E
 }
 
 /// The same for the loss that several classes share.
-Eigen::ArrayXd slopes_of_classes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
+Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
                                  double shift) {
   Eigen::ArrayXd slopes =
-      static_cast<double>(sgd::kAgainstTheRest) * slopes_alone(loss, score, sign, shift);
-  Eigen::Index own = 0;
-  sign.maxCoeff(&own);
-  score[own] += shift;
+      static_cast<double>(sgd::kOneVsRestWeight) * one_vs_rest_slopes(loss, score, sign, shift);
+  Eigen::Index true_class = 0;
+  sign.maxCoeff(&true_class);
+  score[true_class] += shift;
   if (loss == sgd::Loss::kLogistic) {
     const Eigen::ArrayXd odds = (score - score.maxCoeff()).exp();
     slopes = -odds / odds.sum();
-    slopes[own] += 1;
+    slopes[true_class] += 1;
     return slopes;
   }
-  const double own_score = std::exchange(score[own], -std::numeric_limits<double>::infinity());
+  const double true_score = std::exchange(score[true_class], -std::numeric_limits<double>::infinity());
   Eigen::Index rival = 0;
-  const auto margin = static_cast<float>(own_score - score.maxCoeff(&rival));
-  slopes[own] += static_cast<double>(sgd::negative_derivative(loss, margin));
+  const auto margin = static_cast<float>(true_score - score.maxCoeff(&rival));
+  slopes[true_class] += static_cast<double>(sgd::negative_derivative(loss, margin));
   slopes[rival] -= static_cast<double>(sgd::negative_derivative(loss, margin));
   return slopes;
 }
 
 /// REQUIRES: the loss is one for classes.
-Slopes measure_slopes(const sgd::Weights& weights, const sgd::Rule& rule,
+GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRule& rule,
                       const sgd::TrainingRows& rows, bool has_one_class_per_row) {
-  const std::uint32_t columns = weights.column_count();
-  const std::uint64_t count = std::min(rows.row_count(), kMostProbed);
-  Slopes measured(weights);
-  Eigen::ArrayXd score, sign(columns), class_weight(columns);
+  const std::uint32_t outputs = weights.output_count();
+  const std::uint64_t count = std::min(rows.row_count(), kMaxProbeRows);
+  GradientStats stats(weights);
+  Eigen::ArrayXd score, sign(outputs), class_weight(outputs);
   for (std::uint64_t row = 0; row < count; ++row) {
-    score = Eigen::ArrayXd::Map(weights.bias.data(), columns);
+    score = Eigen::ArrayXd::Map(weights.bias.data(), outputs);
     const auto features = rows.features(row);
     const auto values = rows.values(row);
     for (std::size_t i = 0; i < features.size(); ++i) {
       const auto value = static_cast<double>(values[i]);
-      score += value * Eigen::ArrayXd::Map(&weights.w[std::size_t{features[i]} * columns], columns);
-      measured.mean_row[features[i]] += value / static_cast<double>(count);
+      score += value * Eigen::ArrayXd::Map(&weights.w[std::size_t{features[i]} * outputs], outputs);
+      stats.mean_row[features[i]] += value / static_cast<double>(count);
     }
-    sign = columns == 1 ? static_cast<double>(rows.sign(row)) : -1.0;
-    if (columns > 1) {
+    sign = outputs == 1 ? static_cast<double>(rows.target(row)) : -1.0;
+    if (outputs > 1) {
       for (const std::uint32_t c : rows.positives(row)) sign[c] = 1.0;
     }
-    for (std::uint32_t c = 0; c < columns; ++c) {
+    for (std::uint32_t c = 0; c < outputs; ++c) {
       const auto weight = rule.class_weight.empty() ? sgd::ClassWeight{} : rule.class_weight[c];
       class_weight[c] = static_cast<double>(sign[c] > 0 ? weight.positive : weight.negative);
     }
     const double row_weight = rows.weights().empty() ? 1.0
                                                      : static_cast<double>(rows.weights()[row]) /
                                                            rows.labels().mean_weight();
-    measured.mean_square +=
-        (row_weight * class_weight * slopes_alone(rule.loss, score, sign, 0)).square();
+    stats.mean_square +=
+        (row_weight * class_weight * one_vs_rest_slopes(rule.loss, score, sign, 0)).square();
     if (has_one_class_per_row) class_weight.setConstant((sign > 0).select(class_weight, 0.0).sum());
     const auto slopes_at = [&](double shift) -> Eigen::ArrayXd {
       return row_weight * class_weight *
-             (has_one_class_per_row ? slopes_of_classes(rule.loss, score, sign, shift)
-                                    : slopes_alone(rule.loss, score, sign, shift));
+             (has_one_class_per_row ? multiclass_slopes(rule.loss, score, sign, shift)
+                                    : one_vs_rest_slopes(rule.loss, score, sign, shift));
     };
     const Eigen::ArrayXd slopes = slopes_at(0);
     const Eigen::ArrayXd weaker = slopes_at(kHarmlessShift);
     const Eigen::ArrayXd stronger = slopes_at(-kHarmlessShift);
-    measured.upward += (sign > 0).select(weaker, stronger);
-    measured.downward -= (sign > 0).select(stronger, weaker);
-    const double least = has_one_class_per_row ? score.maxCoeff() : 0.0;
-    measured.predicted += (score >= least).cast<double>() / static_cast<double>(count);
-    measured.absolute_sum += slopes.abs();
-    measured.square_sum += slopes.square();
+    stats.upward += (sign > 0).select(weaker, stronger);
+    stats.downward -= (sign > 0).select(stronger, weaker);
+    const double threshold = has_one_class_per_row ? score.maxCoeff() : 0.0;
+    stats.predicted += (score >= threshold).cast<double>() / static_cast<double>(count);
+    stats.absolute_sum += slopes.abs();
+    stats.square_sum += slopes.square();
   }
-  measured.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
-                          sgd::unevenness_of(rows.labels());
-  return measured;
+  stats.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
+                          sgd::compute_design_effect(rows.labels());
+  return stats;
 }
 
 /// The √A with which old rows resist new rows that all pull the score of `column` in one direction,
 /// as rows of one class do. 0 if the new rows are balanced. See docs/algorithm.md, "Training that
 /// continues".
-double hold_against_shift(const Slopes& measured, const sgd::Weights& weights,
-                          const sgd::Rule& rule, std::uint32_t column) {
+double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weights,
+                          const sgd::UpdateRule& rule, std::uint32_t output) {
   // Found by trial on text and tables (bench/days.py --one-class).
   constexpr double kCurvature = 1;
-  constexpr double kChance = 3;  // standard deviations
-  constexpr double kFewAcross = 0.02;
-  const double pull = std::max(measured.upward[column], measured.downward[column]) -
-                      kChance * std::sqrt(measured.square_sum[column]);
+  constexpr double kNoiseStddevs = 3;  // standard deviations
+  constexpr double kMinClassFraction = 0.02;
+  const double pull = std::max(stats.upward[output], stats.downward[output]) -
+                      kNoiseStddevs * std::sqrt(stats.square_sum[output]);
   if (!(pull > 0)) return 0;
-  const double one_sidedness = pull / measured.absolute_sum[column];
+  const double one_sidedness = pull / stats.absolute_sum[output];
   // Old rows resist only near the border between classes. They do not resist a class that they
   // lack.
-  const double share = measured.predicted[column];
-  const double curvature = kCurvature * std::min(1.0, std::min(share, 1 - share) / kFewAcross);
-  double softness = rule.has_bias ? 1 / sgd::kBiasHold : 0;
-  double most = 0x1p26;  // A and the sums need room to grow
-  for (std::size_t j = 0; j < measured.mean_row.size(); ++j) {
-    const double w = std::abs(weights.w[j * weights.column_count() + column]);
+  const double fraction = stats.predicted[output];
+  const double curvature = kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
+  double compliance = rule.has_bias ? 1 / sgd::kMaxBiasDamping : 0;
+  double limit = 0x1p26;  // A and the sums need room to grow
+  for (std::size_t j = 0; j < stats.mean_row.size(); ++j) {
+    const double w = std::abs(weights.w[j * weights.output_count() + output]);
     if (w == 0) continue;  // the old rows do not have this feature
-    const auto metric = static_cast<double>(rule.metric[j]);
-    softness += measured.mean_row[j] * measured.mean_row[j] / metric;
-    most = std::min(most, sgd::PublishedSums::kLargestSum / 8 * sgd::kSumUnit / (w * metric));
+    const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
+    compliance += stats.mean_row[j] * stats.mean_row[j] / preconditioner;
+    limit = std::min(limit, sgd::SharedSums::kMaxSum / 8 * sgd::kSumUnit / (w * preconditioner));
   }
-  return std::min(most, one_sidedness * curvature * rule.initial_examples * softness);
+  return std::min(limit, one_sidedness * curvature * rule.initial_updates * compliance);
 }
 
 /// See StartingPoint::squared_slope.
-std::vector<double> squared_slopes(const sgd::Weights& weights, const sgd::RunInfo& info,
+std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                    const sgd::TrainingRows& rows) {
   // The curvature of a square does not depend on the residuals.
-  if (sgd::is_numeric(info.settings.loss)) return {1.0};
-  const sgd::Rule rule = info.rule();
-  const bool has_classes = weights.column_count() > 1 && !info.constants.labels.is_multilabel;
-  const Slopes measured = measure_slopes(weights, rule, rows, has_classes);
-  std::vector<double> slopes(measured.mean_square.begin(), measured.mean_square.end());
-  for (std::uint32_t c = 0; c < slopes.size() && info.settings.rows_before() > 0U; ++c) {
-    const double hold = hold_against_shift(measured, weights, rule, c);
-    slopes[c] = std::max(slopes[c], hold * hold / rule.initial_curvature);
+  if (sgd::is_regression(spec.settings.loss)) return {1.0};
+  const sgd::UpdateRule rule = spec.rule();
+  const bool has_classes = weights.output_count() > 1 && !spec.constants.labels.is_multilabel;
+  const GradientStats stats = measure_gradients(weights, rule, rows, has_classes);
+  std::vector<double> slopes(stats.mean_square.begin(), stats.mean_square.end());
+  for (std::uint32_t c = 0; c < slopes.size() && spec.settings.init_rows() > 0U; ++c) {
+    const double anchor = anchor_against_shift(stats, weights, rule, c);
+    slopes[c] = std::max(slopes[c], anchor * anchor / rule.initial_gradient_count);
   }
   return slopes;
 }
 
 /// Whether `weights` have more than twice the loss of a model that knows nothing.
-bool are_misleading(const sgd::Weights& weights, const sgd::Rule& rule,
+bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& rule,
                     const sgd::TrainingRows& rows) {
-  constexpr std::uint64_t kEnough = 100;
-  if (rows.row_count() < kEnough) return false;
-  const auto loss_of = [&](const sgd::Weights& model) {
-    return sgd::evaluate(model, rows, {0, kEnough}, rule.loss, 1).mean_loss;
+  constexpr std::uint64_t kSampleRows = 100;
+  if (rows.row_count() < kSampleRows) return false;
+  const auto sample_loss = [&](const sgd::Weights& model) {
+    return sgd::evaluate(model, rows, {0, kSampleRows}, rule.loss, 1).mean_loss;
   };
-  return loss_of(weights) >
-         2 * loss_of({.w = std::vector<double>(weights.w.size()),
-                      .bias = std::vector<double>(weights.column_count(), rule.target.centre)});
+  return sample_loss(weights) >
+         2 * sample_loss({.w = std::vector<double>(weights.w.size()),
+                      .bias = std::vector<double>(weights.output_count(), rule.target.centre)});
 }
 
 /// Puts the kept `state` into the run's order and units.
-void add_state(const sgd::TrainingState& state, const ColumnMap& map,
-               const sgd::RunConstants& constants, sgd::StartingPoint& start) {
+void import_training_state(const sgd::TrainingState& state, const OutputMap& map,
+               const sgd::RunConstants& constants, sgd::InitialWeights& start) {
   if (state.feature.empty()) return;
-  const std::size_t columns = state.subgradient.empty() ? 0 : map.source.size();
-  start.metric.resize(constants.metric.size());
-  start.weights.subgradient.resize(constants.metric.size() * columns);
-  for_each_known(constants, state.feature, [&](std::size_t rank, std::size_t place) {
-    start.metric[rank] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[place]) *
-                                                      constants.unit_of(rank));
-    for (std::size_t c = 0; c < columns; ++c) {
-      start.weights.subgradient[rank * columns + c] =
-          static_cast<float>(map.sign) * state.subgradient[place * columns + map.source[c]];
+  const std::size_t outputs = state.subgradient.empty() ? 0 : map.source.size();
+  start.preconditioner.resize(constants.preconditioner.size());
+  start.weights.subgradient.resize(constants.preconditioner.size() * outputs);
+  for_each_common_feature(constants, state.feature, [&](std::size_t index, std::size_t position) {
+    start.preconditioner[index] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[position]) *
+                                                      constants.total_scale(index));
+    for (std::size_t c = 0; c < outputs; ++c) {
+      start.weights.subgradient[index * outputs + c] =
+          static_cast<float>(map.sign) * state.subgradient[position * outputs + map.source[c]];
     }
   });
 }
 
 /// The option of `learn` that asks for another recipe than `text`, or nothing.
-std::string_view option_against(const std::string& text, const LearnOptions& learn) {
+std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(text, "recipe");
   if (!recipe) return {};  // reading the rows reports it
   if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
@@ -273,26 +273,26 @@ std::string_view option_against(const std::string& text, const LearnOptions& lea
 
 }  // namespace
 
-DataResult<std::shared_ptr<const InitialModel>> load_initial_model(LearnOptions& learn) {
+DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOptions& learn) {
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
     if (!recipe) return bad_data(recipe.error());
-    learn.recipe_text = sgd::to_text(*recipe);
+    learn.recipe_text = sgd::format_recipe(*recipe);
   }
   if (learn.init.empty()) return nullptr;
   const std::string path = learn.init.string();
   auto model = sgd::load_model(path);
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
-  if (!learn.train.empty() && model->is_numeric() != sgd::is_numeric(learn.loss)) {
-    return refused(kBadData, path,
-                   model->is_numeric() ? "it predicts numbers; expected --loss squared or huber"
+  if (!learn.train.empty() && model->is_regression() != sgd::is_regression(learn.loss)) {
+    return init_failure(kBadData, path,
+                   model->is_regression() ? "it predicts numbers; expected --loss squared or huber"
                                        : "it predicts classes; expected a --loss for classes");
   }
-  if (!learn.is_loss_given && model->loss && !model->is_numeric()) learn.loss = *model->loss;
+  if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
   // The weights only fit rows that are scaled and numbered like the old ones.
   if (!model->recipe.empty()) {
-    if (const auto option = option_against(model->recipe, learn); !option.empty()) {
-      return refused(kUsage, path,
+    if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
+      return init_failure(kUsage, path,
                      fmt::format("it was trained with another {0}; expected no {0}", option));
     }
     learn.recipe_text = model->recipe;
@@ -301,67 +301,67 @@ DataResult<std::shared_ptr<const InitialModel>> load_initial_model(LearnOptions&
     learn.shape.labels = model->labels;
     std::ranges::sort(learn.shape.labels);
   }
-  learn.more_features.clear();
+  learn.extra_features.clear();
   std::ranges::set_union(model->feature, model->state.feature,
-                         std::back_inserter(learn.more_features));
+                         std::back_inserter(learn.extra_features));
   const std::string bytes = sgd::to_binary(*model);
-  std::string start = fmt::format("{:016x}", sgd::hash_block(std::as_bytes(std::span(bytes))));
+  std::string id = fmt::format("{:016x}", sgd::hash_chunk(std::as_bytes(std::span(bytes))));
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
-  if (model->rows > 0 || learn.forget) start += fmt::format(":{}", model->rows);
-  return std::make_shared<const InitialModel>(
-      InitialModel{path, std::move(*model), std::move(start)});
+  if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);
+  return std::make_shared<const WarmStartModel>(
+      WarmStartModel{path, std::move(*model), std::move(id)});
 }
 
-DataResult<void> add_initial(const InitialModel& initial, const sgd::RunSettings& settings,
+DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::RunSettings& settings,
                              TrainingData& data) {
   const sgd::LinearModel& model = initial.model;
-  sgd::RunInfo info;
-  info.settings = settings;
-  info.constants = run_constants(data);
-  info.recipe = data.recipe;
-  const sgd::RunConstants& constants = info.constants;
-  const sgd::Rule rule = info.rule();
-  const ColumnMap map(model, constants.labels);
+  sgd::RunSpec spec;
+  spec.settings = settings;
+  spec.constants = compute_run_constants(data);
+  spec.recipe = data.recipe;
+  const sgd::RunConstants& constants = spec.constants;
+  const sgd::UpdateRule rule = spec.rule();
+  const OutputMap map(model, constants.labels);
   if (map.source.empty()) {
-    return refused(kBadData, initial.path,
+    return init_failure(kBadData, initial.path,
                    fmt::format("its labels are {} and those of the training rows {}; expected the "
                                "same ones",
-                               labels_text(model.labels), labels_text(constants.labels.labels)));
+                               format_labels(model.labels), format_labels(constants.labels.labels)));
   }
   if (!model.intercept.empty() && !settings.bias) {
-    return refused(kUsage, initial.path, "it has an intercept; expected --bias too");
+    return init_failure(kUsage, initial.path, "it has an intercept; expected --bias too");
   }
 
-  const std::size_t columns = map.source.size();
-  sgd::Weights weights{.w = std::vector<double>(constants.metric.size() * columns),
-                       .bias = std::vector<double>(columns)};
-  for_each_known(constants, model.feature, [&](std::size_t rank, std::size_t place) {
-    for (std::size_t c = 0; c < columns; ++c) {
-      const double w = map.sign * model.weight[place * columns + map.source[c]];
-      weights.w[rank * columns + c] = w / constants.unit_of(rank);
-      weights.bias[c] += w * constants.mean_of(rank);
+  const std::size_t outputs = map.source.size();
+  sgd::Weights weights{.w = std::vector<double>(constants.preconditioner.size() * outputs),
+                       .bias = std::vector<double>(outputs)};
+  for_each_common_feature(constants, model.feature, [&](std::size_t index, std::size_t position) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      const double w = map.sign * model.weight[position * outputs + map.source[c]];
+      weights.w[index * outputs + c] = w / constants.total_scale(index);
+      weights.bias[c] += w * constants.subtracted_mean(index);
     }
   });
-  for (std::size_t c = 0; c < columns && !model.intercept.empty(); ++c) {
+  for (std::size_t c = 0; c < outputs && !model.intercept.empty(); ++c) {
     weights.bias[c] += map.sign * model.intercept[map.source[c]];
   }
 
-  if (are_misleading(weights, rule, data.train->rows)) {
-    data.column_warning = std::string(
+  if (is_worse_than_baseline(weights, rule, data.train->rows)) {
+    data.feature_warning = std::string(
         "the model of --init is worse on these rows than no model; if columns or labels have "
         "changed, train on all files again, or use --forget");
   }
-  sgd::StartingPoint start{std::move(weights), {}};
-  add_state(model.state, map, constants, start);
-  info.old_metric = start.metric;
-  start.squared_slope = squared_slopes(start.weights, info, data.train->rows);
-  if (!sgd::image_of(start, info.rule())) {
-    return refused(
+  sgd::InitialWeights start{std::move(weights), {}};
+  import_training_state(model.state, map, constants, start);
+  spec.prior_preconditioner = start.preconditioner;
+  start.mean_squared_gradient = compute_squared_slopes(start.weights, spec, data.train->rows);
+  if (!sgd::make_initial_sums(start, spec.rule())) {
+    return init_failure(
         kBadData, initial.path,
         "its weights are too large to continue training; expected a model of similar rows");
   }
-  data.initial = std::make_shared<const sgd::StartingPoint>(std::move(start));
+  data.initial = std::make_shared<const sgd::InitialWeights>(std::move(start));
   return {};
 }
 

@@ -11,12 +11,12 @@
 namespace hogwild::daemon {
 
 /// The model that training starts from (--init), as its file has it.
-struct InitialModel {
+struct WarmStartModel {
   std::string path;
   sgd::LinearModel model;
   /// The value of RunSettings::init: a fingerprint of the model, equal for its text and its binary
   /// form, then a colon and the number of rows that it stands for.
-  std::string start;
+  std::string id;
 };
 
 /// Reads the model of --init, or returns null without --init. Its labels become those of the run,
@@ -24,7 +24,7 @@ struct InitialModel {
 /// The loss of a model of classes replaces the default one.
 /// Sets learn.recipe_text to the recipe of --recipe or of the model.
 /// Errors: an unusable file (exit code 3); options that contradict the model's recipe (2).
-[[nodiscard]] DataResult<std::shared_ptr<const InitialModel>> load_initial_model(
+[[nodiscard]] DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     LearnOptions& learn);
 
 /// Adds to `data` what a run of these settings starts from: the weights of `initial`, and how large
@@ -35,7 +35,7 @@ struct InitialModel {
 /// Errors: other labels, or weights that no sum can hold (exit 3); an intercept if `settings`
 /// has none (exit 2).
 /// REQUIRES: settings.init is set; data.train.
-[[nodiscard]] DataResult<void> add_initial(const InitialModel& initial,
+[[nodiscard]] DataResult<void> prepare_warm_start(const WarmStartModel& initial,
                                            const sgd::RunSettings& settings, TrainingData& data);
 
 }  // namespace hogwild::daemon

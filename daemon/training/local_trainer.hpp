@@ -27,7 +27,7 @@ struct LocalProgress {
   std::uint64_t updates = 0;
   std::uint64_t nonzeros = 0;
   double train_loss = 0;  ///< mean loss of the call's examples before their own update
-  bool is_over = false;
+  bool is_done = false;
   bool has_overflowed = false;  ///< it ended early: numbers left their range
 };
 
@@ -40,38 +40,38 @@ class LocalTrainer {
   /// Rows of `left_out` are not trained on; an epoch is a pass over the others.
   /// `initial`: the state to start from; null: zeros.
   /// REQUIRES: one row at least that is not left out.
-  LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan left_out, sgd::Rule rule,
+  LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded, sgd::UpdateRule rule,
                LocalLimits limits, std::uint64_t seed, const sgd::Kernels& kernels,
-               unsigned threads, Pinning pinning, const sgd::SumsImage* initial = nullptr);
+               unsigned threads, Pinning pinning, const sgd::SumsSnapshot* initial = nullptr);
 
   /// Trains to the next epoch that is worth a look, or to the limit: through one epoch, or, of
   /// small sets, which need hundreds, to the next sgd::next_mark(). REQUIRES: it is not over.
-  LocalProgress train_on();
+  LocalProgress train_to_next_evaluation();
   /// The state now. REQUIRES: train_on() is not running.
-  [[nodiscard]] sgd::SumsImage image() const { return published_.image(); }
-  [[nodiscard]] const sgd::Rule& rule() const { return rule_; }
+  [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_.snapshot(); }
+  [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
 
  private:
-  [[nodiscard]] std::uint64_t next_look() const;
+  [[nodiscard]] std::uint64_t next_evaluation_epoch() const;
   void fill_queue(std::uint64_t epoch);
   void run_workers();
-  [[nodiscard]] bool is_over() const;
+  [[nodiscard]] bool is_done() const;
   /// Whether a clock or a user ends it.
-  [[nodiscard]] bool must_end() const;
+  [[nodiscard]] bool should_stop() const;
   [[nodiscard]] std::chrono::duration<double> seconds_left() const;
   void push(sgd::RowRange range);
 
-  sgd::RowSpan left_out_;
+  sgd::RowSpan excluded_;
   std::uint64_t row_count_;  ///< that are trained on
   bool is_small_;
-  sgd::Rule rule_;
+  sgd::UpdateRule rule_;
   LocalLimits limits_;
-  std::uint64_t most_updates_;
-  sgd::BlockPlan plan_;
-  sgd::PublishedSums published_;
-  sgd::OwnWork own_;
+  std::uint64_t max_updates_;
+  sgd::BlockSampler sampler_;
+  sgd::SharedSums sums_;
+  sgd::PendingDelta pending_;
   sgd::RowQueue queue_;
-  sgd::Pace pace_;
+  sgd::WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
   double train_s_ = 0;
   std::optional<WorkerPool> pool_;  ///< until training is over

@@ -11,13 +11,13 @@ namespace hogwild::daemon {
 
 /// The model of a run in the user's numbering and units; `sigmoids` if some were fitted. The run's
 /// `order` saves sorting the features.
-[[nodiscard]] sgd::LinearModel linear_model(const sgd::Weights& weights, const sgd::RunInfo& info,
+[[nodiscard]] sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                             const sgd::Sigmoids& sigmoids = {},
-                                            const sgd::FeatureOrder* order = nullptr,
+                                            const sgd::FeatureIndex* order = nullptr,
                                             unsigned threads = 1);
 
 /// How people read the weights of a run's model. `info` must outlive the notes.
-[[nodiscard]] sgd::FeatureNotes feature_notes(const sgd::LinearModel& model,
-                                              const sgd::RunInfo& info);
+[[nodiscard]] sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model,
+                                              const sgd::RunSpec& spec);
 
 }  // namespace hogwild::daemon

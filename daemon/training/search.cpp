@@ -23,76 +23,76 @@ namespace {
 namespace json = boost::json;
 
 /// One figure of each fold of a setting.
-struct Figures {
-  template <class Figure>
-  Figures(const SearchResult& result, Figure figure) {
-    for (const sgd::Evaluation& fold : result.folds) values.push_back(std::invoke(figure, fold));
+struct FoldScores {
+  template <class Getter>
+  FoldScores(const GridSearchResult& result, Getter get_score) {
+    for (const sgd::Evaluation& fold : result.folds) values.push_back(std::invoke(get_score, fold));
     const auto all = Eigen::ArrayXd::Map(values.data(), std::ssize(values));
     mean = all.mean();
-    spread = std::sqrt((all - mean).square().sum() / static_cast<double>(all.size() - 1));
+    stddev = std::sqrt((all - mean).square().sum() / static_cast<double>(all.size() - 1));
   }
 
   std::vector<double> values;
   double mean;
-  double spread;  ///< the standard deviation of a sample; NaN of one value
+  double stddev;  ///< the standard deviation of a sample; NaN of one value
 };
 
 /// All figures of a setting.
-struct AllFigures {
-  const SearchResult& result;
-  bool is_numeric = result.folds.front().regression.has_value();
-  Figures loss{result, &sgd::Evaluation::mean_loss};
+struct FoldMetrics {
+  const GridSearchResult& result;
+  bool is_regression = result.folds.front().regression.has_value();
+  FoldScores loss{result, &sgd::Evaluation::mean_loss};
   /// The RMSE of numbers, or else the accuracy.
-  Figures main{result, [](const auto& fold) {
+  FoldScores primary{result, [](const auto& fold) {
                  return fold.regression ? fold.regression->rmse : fold.accuracy();
                }};
-  Figures mae{result, [](const auto& fold) { return fold.regression ? fold.regression->mae : 0; }};
-  Figures r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
+  FoldScores mae{result, [](const auto& fold) { return fold.regression ? fold.regression->mae : 0; }};
+  FoldScores r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
 };
 
-sgd::RowSpan fold(std::uint64_t rows, unsigned folds, unsigned index) {
+sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
   return {rows * index / folds, rows * (index + 1) / folds};
 }
 
 }  // namespace
 
-std::vector<SearchResult> search(const TrainingData& data, const sgd::RunInfo& info,
-                                 const sgd::Kernels& kernels, const SearchPlan& plan) {
+std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
+                                 const sgd::Kernels& kernels, const GridSearchPlan& plan) {
   const sgd::TrainingRows& rows = data.train->rows;
   const unsigned models = std::max(1U, plan.folds);  // a setting
-  std::vector<SearchResult> results;
+  std::vector<GridSearchResult> results;
   for (const double lambda : plan.lambdas) {
     results.push_back({lambda, std::vector<sgd::Evaluation>(models)});
   }
-  sgd::for_each_part(results.size() * models, plan.threads, [&](std::size_t job) {
-    SearchResult& result = results[job / models];
+  sgd::parallel_for(results.size() * models, plan.threads, [&](std::size_t job) {
+    GridSearchResult& result = results[job / models];
     const auto index = static_cast<unsigned>(job % models);
-    const sgd::RowSpan left_out = plan.folds == 0 ? sgd::RowSpan{rows.row_count(), rows.row_count()}
-                                                  : fold(rows.row_count(), plan.folds, index);
-    sgd::RunInfo mine = info;
-    mine.settings.lambda = result.lambda;
-    LocalTrainer trainer(rows, left_out, mine.rule(), plan.limits, info.settings.seed, kernels, 1,
+    const sgd::RowSpan excluded = plan.folds == 0 ? sgd::RowSpan{rows.row_count(), rows.row_count()}
+                                                  : fold_rows(rows.row_count(), plan.folds, index);
+    sgd::RunSpec trial = spec;
+    trial.settings.lambda = result.lambda;
+    LocalTrainer trainer(rows, excluded, trial.rule(), plan.limits, spec.settings.seed, kernels, 1,
                          Pinning::kOff);
     LocalProgress progress;
     do {
-      progress = trainer.train_on();
-    } while (!progress.is_over);
-    const sgd::Weights weights = sgd::weights_of(trainer.image(), trainer.rule());
+      progress = trainer.train_to_next_evaluation();
+    } while (!progress.is_done);
+    const sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     const auto& class_weight = trainer.rule().class_weight;
     sgd::Evaluation& measured = result.folds[index];
     measured = plan.folds == 0
-                   ? sgd::evaluate(weights, *data.test, info.settings.loss, 1, class_weight)
-                   : sgd::evaluate(weights, rows, left_out, info.settings.loss, 1, class_weight);
+                   ? sgd::evaluate(weights, *data.test, spec.settings.loss, 1, class_weight)
+                   : sgd::evaluate(weights, rows, excluded, spec.settings.loss, 1, class_weight);
     if (progress.has_overflowed) measured.mean_loss = sgd::kUnknown;
   });
   return results;
 }
 
-const SearchResult* best_of(std::span<const SearchResult> results) {
-  const SearchResult* best = nullptr;
+const GridSearchResult* find_best_result(std::span<const GridSearchResult> results) {
+  const GridSearchResult* best = nullptr;
   double best_loss = std::numeric_limits<double>::infinity();
-  for (const SearchResult& result : results) {
-    const double loss = AllFigures{result}.loss.mean;
+  for (const GridSearchResult& result : results) {
+    const double loss = FoldMetrics{result}.loss.mean;
     if (!std::isfinite(loss) || loss > best_loss) continue;
     if (loss == best_loss && result.lambda < best->lambda) continue;
     best = &result;
@@ -101,40 +101,40 @@ const SearchResult* best_of(std::span<const SearchResult> results) {
   return best;
 }
 
-std::string search_text(std::span<const SearchResult> results, const SearchResult* best) {
-  const bool is_numeric = AllFigures{results.front()}.is_numeric;
+std::string format_search_results(std::span<const GridSearchResult> results, const GridSearchResult* best) {
+  const bool is_regression = FoldMetrics{results.front()}.is_regression;
   std::string text = fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}\n", "lambda", "loss", "spread",
-                                 is_numeric ? "RMSE" : "accuracy", "spread",
-                                 is_numeric ? "       MAE      R2" : "");
-  const auto figure = [&](double value) {
-    return is_numeric ? http::rounded_text(value) : http::percent_text(value, "%");
+                                 is_regression ? "RMSE" : "accuracy", "spread",
+                                 is_regression ? "       MAE      R2" : "");
+  const auto format_score = [&](double value) {
+    return is_regression ? http::format_rounded(value) : http::format_percent(value, "%");
   };
-  for (const SearchResult& result : results) {
-    const AllFigures of{result};
+  for (const GridSearchResult& result : results) {
+    const FoldMetrics metrics{result};
     const std::string more =
-        is_numeric ? fmt::format(" {:>9} {:>7.4f}", figure(of.mae.mean), of.r2.mean) : "";
+        is_regression ? fmt::format(" {:>9} {:>7.4f}", format_score(metrics.mae.mean), metrics.r2.mean) : "";
     text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
-                        http::decimals(of.loss.mean, 5), http::decimals(of.loss.spread, 5),
-                        figure(of.main.mean), figure(of.main.spread), more,
+                        http::format_fixed(metrics.loss.mean, 5), http::format_fixed(metrics.loss.stddev, 5),
+                        format_score(metrics.primary.mean), format_score(metrics.primary.stddev), more,
                         &result == best ? "  best" : "");
   }
   return text;
 }
 
-json::object search_json(std::span<const SearchResult> results, const SearchResult* best,
+json::object search_results_to_json(std::span<const GridSearchResult> results, const GridSearchResult* best,
                          unsigned folds) {
   json::array settings;
-  for (const SearchResult& result : results) {
-    const AllFigures of{result};
+  for (const GridSearchResult& result : results) {
+    const FoldMetrics metrics{result};
     json::object setting{{"lambda", result.lambda},
-                         {"loss", of.loss.mean},
-                         {"loss_spread", of.loss.spread},
-                         {"losses", json::array(of.loss.values.begin(), of.loss.values.end())}};
-    setting[of.is_numeric ? "rmse" : "accuracy"] = of.main.mean;
-    setting[of.is_numeric ? "rmse_spread" : "accuracy_spread"] = of.main.spread;
-    setting[of.is_numeric ? "rmses" : "accuracies"] =
-        json::array(of.main.values.begin(), of.main.values.end());
-    if (of.is_numeric) setting.insert({{"mae", of.mae.mean}, {"r2", of.r2.mean}});
+                         {"loss", metrics.loss.mean},
+                         {"loss_spread", metrics.loss.stddev},
+                         {"losses", json::array(metrics.loss.values.begin(), metrics.loss.values.end())}};
+    setting[metrics.is_regression ? "rmse" : "accuracy"] = metrics.primary.mean;
+    setting[metrics.is_regression ? "rmse_spread" : "accuracy_spread"] = metrics.primary.stddev;
+    setting[metrics.is_regression ? "rmses" : "accuracies"] =
+        json::array(metrics.primary.values.begin(), metrics.primary.values.end());
+    if (metrics.is_regression) setting.insert({{"mae", metrics.mae.mean}, {"r2", metrics.r2.mean}});
     settings.push_back(std::move(setting));
   }
   return {{"folds", folds},

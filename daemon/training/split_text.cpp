@@ -31,54 +31,54 @@ namespace {
 // ── The survey ──
 
 /// How rows are scaled and centred for training.
-struct Scaling {
+struct TextScaling {
   std::int32_t exponent = 0;
-  std::map<std::uint32_t, sgd::ChangedColumn> columns{};  ///< by feature
-  bool may_change_columns = false;
+  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< by feature
+  bool can_rescale_features = false;
 };
 
 /// Finds the scaling from a sample of the whole text, so all members find the same one.
-sgd::Loaded<Scaling> scaling_of(const std::vector<sgd::TextSegment>& text,
-                                const LearnOptions& learn, DataText& warning) {
-  auto rows = sgd::sample_of(text);
+sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& segments,
+                                const LearnOptions& learn, SensitiveText& warning) {
+  auto rows = sgd::sample_segments(segments);
   if (!rows) return std::unexpected(rows.error());
   rows->name = learn.train;
   std::ranges::fill(rows->label, 1.0F);  // the survey checks the labels, and knows their lines
-  rows->further_label.clear();
+  rows->extra_labels.clear();
   auto set = sgd::prepare_training(*rows, learn.threads);
   if (!set) return std::unexpected(set.error());
   TrainingData sample{.train = std::move(*set)};
   sgd::RunSettings settings;
   settings.l1 = learn.l1;
   settings.bias = learn.bias;
-  change_columns_in_place(settings, learn.threads, sample);
-  warning = sample.column_warning;
-  const sgd::RunConstants constants = run_constants(sample);
-  Scaling scaling{.exponent = constants.scale_exponent, .may_change_columns = learn.l1 == 0};
-  for (std::size_t rank = 0; rank < constants.column_factor.size(); ++rank) {
-    const sgd::ChangedColumn column{constants.file_index[rank], constants.column_factor[rank],
-                                    constants.column_mean[rank]};
-    if (column.factor != 1.0F || column.mean != 0.0F) scaling.columns[column.feature] = column;
+  standardize_in_place(settings, learn.threads, sample);
+  warning = sample.feature_warning;
+  const sgd::RunConstants constants = compute_run_constants(sample);
+  TextScaling scaling{.exponent = constants.scale_exponent, .can_rescale_features = learn.l1 == 0};
+  for (std::size_t index = 0; index < constants.feature_scale.size(); ++index) {
+    const sgd::FeatureScaling entry{constants.feature_ids[index], constants.feature_scale[index],
+                                    constants.feature_mean[index]};
+    if (entry.factor != 1.0F || entry.mean != 0.0F) scaling.scalings[entry.feature] = entry;
   }
   return scaling;
 }
 
 /// Counts the labels and features of segments. Threads: one.
-class Survey : public sgd::RowSink {
+class StatsCollector : public sgd::RowSink {
  public:
-  explicit Survey(sgd::LabelKind kind) : kind_(kind) {}
+  explicit StatsCollector(sgd::LabelKind kind) : kind_(kind) {}
 
   /// Errors: the first bad line.
-  sgd::Loaded<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
+  sgd::Result<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
     notes_.emplace();
     nonzeros_ = 0;
     if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
-    const sgd::Dataset noted = std::move(*notes_).finish(segment.file);
-    if (!noted.label.empty()) {
-      if (auto added = add_labels(noted, segment); !added) return std::unexpected(added.error());
+    const sgd::Dataset label_rows = std::move(*notes_).finish(segment.file);
+    if (!label_rows.label.empty()) {
+      if (auto added = add_labels(label_rows, segment); !added) return std::unexpected(added.error());
     }
-    sgd::SegmentSummary summary{noted.label.size(), nonzeros_, noted.fingerprint};
-    for (const double label : noted.label) {
+    sgd::SegmentSummary summary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
+    for (const double label : label_rows.label) {
       if (std::isnan(label)) continue;
       summary.label_sum += label;
       summary.label_squares += label * label;
@@ -86,17 +86,17 @@ class Survey : public sgd::RowSink {
     return summary;
   }
 
-  void take(sgd::Dataset part, std::uint64_t first_row) override {
-    notes_->note(part, first_row);
-    nonzeros_ += part.rows.nonzero_count();
-    for (std::size_t i = 0; i < part.rows.nonzero_count(); ++i) {
-      const auto value = static_cast<double>(part.rows.value()[i]);
-      features_[part.rows.feature()[i]] += {1, value, value * value};
+  void take(sgd::Dataset batch, std::uint64_t first_row) override {
+    notes_->add(batch, first_row);
+    nonzeros_ += batch.rows.nonzero_count();
+    for (std::size_t i = 0; i < batch.rows.nonzero_count(); ++i) {
+      const auto value = static_cast<double>(batch.rows.all_values()[i]);
+      features_[batch.rows.all_features()[i]] += {1, value, value * value};
     }
   }
 
   /// Takes over what another thread has counted.
-  void absorb(Survey& other) {
+  void merge(StatsCollector& other) {
     for (const auto& [feature, sums] : std::exchange(other.features_, {}))
       features_[feature] += sums;
     classes_.merge(other.classes_);
@@ -106,19 +106,19 @@ class Survey : public sgd::RowSink {
   }
 
   /// Fills in labels and features. REQUIRES: `part` has its rows. Errors: a row without a label.
-  sgd::Checked summarize(const Scaling& scaling, sgd::PartSummary& part) {
+  sgd::Result<void> summarize(const TextScaling& scaling, sgd::DataSummary& summary) {
     if (unlabelled_ && !is_multilabel_) {
-      return std::unexpected(sgd::located_in(unlabelled_->first, unlabelled_->second));
+      return std::unexpected(sgd::locate_error(unlabelled_->first, unlabelled_->second));
     }
-    part.scale_exponent = scaling.exponent;
-    part.is_multilabel = is_multilabel_;
-    part.labels.assign(classes_.begin(), classes_.end());
-    part.numbers = sgd::range_of(numbers_);
-    if (part.rows == 0) return {};
-    for (const auto& [feature, column] : scaling.columns) features_.try_emplace(feature);
-    for (const auto& [feature, sums] : features_) part.features.push_back(feature);
-    std::ranges::sort(part.features);
-    for (const std::uint32_t feature : part.features) add_feature(feature, scaling, part);
+    summary.scale_exponent = scaling.exponent;
+    summary.is_multilabel = is_multilabel_;
+    summary.labels.assign(classes_.begin(), classes_.end());
+    summary.target_stats = sgd::compute_target_stats(numbers_);
+    if (summary.rows == 0) return {};
+    for (const auto& [feature, entry] : scaling.scalings) features_.try_emplace(feature);
+    for (const auto& [feature, sums] : features_) summary.features.push_back(feature);
+    std::ranges::sort(summary.features);
+    for (const std::uint32_t feature : summary.features) add_feature(feature, scaling, summary);
     return {};
   }
 
@@ -135,50 +135,50 @@ class Survey : public sgd::RowSink {
     }
   };
 
-  sgd::Checked add_labels(const sgd::Dataset& noted, const sgd::TextSegment& segment) {
+  sgd::Result<void> add_labels(const sgd::Dataset& label_rows, const sgd::TextSegment& segment) {
     const auto is_missing = [](float label) { return std::isnan(label); };
-    if (const auto labels = sgd::find_labels(noted, kind_); !labels) {
+    if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
       // Rows may lack a label if rows of another segment have several.
-      const bool may_be_right = kind_ == sgd::LabelKind::kClasses && noted.further_label.empty() &&
-                                std::ranges::any_of(noted.label, is_missing);
-      if (!may_be_right) return std::unexpected(sgd::located_in(segment, labels.error()));
+      const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses && label_rows.extra_labels.empty() &&
+                                std::ranges::any_of(label_rows.label, is_missing);
+      if (!may_be_multilabel) return std::unexpected(sgd::locate_error(segment, labels.error()));
       if (!unlabelled_) unlabelled_.emplace(segment, labels.error());
     }
-    if (kind_ == sgd::LabelKind::kNumbers) {
-      numbers_.insert(numbers_.end(), noted.label.begin(), noted.label.end());
+    if (kind_ == sgd::LabelKind::kRegression) {
+      numbers_.insert(numbers_.end(), label_rows.label.begin(), label_rows.label.end());
       return {};
     }
-    classes_.merge(sgd::labels_in(noted));
-    is_multilabel_ |= !noted.further_label.empty();
+    classes_.merge(sgd::distinct_labels(label_rows));
+    is_multilabel_ |= !label_rows.extra_labels.empty();
     return {};
   }
 
-  void add_feature(std::uint32_t feature, const Scaling& scaling, sgd::PartSummary& part) const {
-    constexpr double kLargestSize = 8;  // of scaled values; whole rows have a norm of about 1
+  void add_feature(std::uint32_t feature, const TextScaling& scaling, sgd::DataSummary& summary) const {
+    constexpr double kMaxScaledRms = 8;  // of scaled values; whole rows have a norm of about 1
     const Sums& sums = features_.at(feature);
-    const auto known = scaling.columns.find(feature);
-    sgd::ChangedColumn column =
-        known == scaling.columns.end() ? sgd::ChangedColumn{feature} : known->second;
-    const auto rows = static_cast<double>(part.rows);
-    const auto mean = static_cast<double>(column.mean);
+    const auto known = scaling.scalings.find(feature);
+    sgd::FeatureScaling entry =
+        known == scaling.scalings.end() ? sgd::FeatureScaling{feature} : known->second;
+    const auto rows = static_cast<double>(summary.rows);
+    const auto mean = static_cast<double>(entry.mean);
     const double squares =
         std::max(0.0, sums.squares - 2 * mean * sums.values + rows * mean * mean);
     // A column may be huge in rows that the sample does not have.
     const double entries = mean != 0.0 ? rows : std::max(1.0, static_cast<double>(sums.rows));
-    const double size = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
-    if (scaling.may_change_columns && size * static_cast<double>(column.factor) > kLargestSize) {
-      column.factor =
-          std::max(std::ldexp(1.0F, -std::ilogb(size)), std::numeric_limits<float>::min());
+    const double rms = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
+    if (scaling.can_rescale_features && rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
+      entry.factor =
+          std::max(std::ldexp(1.0F, -std::ilogb(rms)), std::numeric_limits<float>::min());
     }
-    part.frequency.push_back(static_cast<std::uint32_t>(
+    summary.frequency.push_back(static_cast<std::uint32_t>(
         std::min<std::uint64_t>(sums.rows, std::numeric_limits<std::uint32_t>::max())));
-    part.mean_square.push_back(squares / rows);
-    if (column != sgd::ChangedColumn{feature}) part.columns.push_back(column);
+    summary.mean_square.push_back(squares / rows);
+    if (entry != sgd::FeatureScaling{feature}) summary.scalings.push_back(entry);
   }
 
   sgd::LabelKind kind_;
   // Of the segment that is being read.
-  std::optional<sgd::RowNotes> notes_;
+  std::optional<sgd::MetadataCollector> notes_;
   std::uint64_t nonzeros_ = 0;
   // Of all segments.
   boost::unordered_flat_map<std::uint32_t, Sums> features_;
@@ -190,16 +190,16 @@ class Survey : public sgd::RowSink {
 
 // ── Rows on demand ──
 
-DataResult<void> check_disk(const LearnOptions& learn, std::uint64_t bytes) {
-  const std::string complaint = disk_complaint("this node's share of " + learn.train, bytes);
-  if (complaint.empty()) return {};
-  return data_failure(kFailed, complaint);
+DataResult<void> check_disk_space(const LearnOptions& learn, std::uint64_t bytes) {
+  const auto valid = validate_disk_space("this node's share of " + learn.train, bytes);
+  if (valid) return {};
+  return data_failure(kFailed, valid.error());
 }
 
 /// Shuffles the rows of a segment, which may be larger than the memory: first some thousand runs of
 /// rows, then the rows of neighbouring runs.
-std::vector<std::size_t> mixed_order(std::size_t rows) {
-  constexpr std::size_t kNearby = std::size_t{1} << 18U;
+std::vector<std::size_t> shuffled_order(std::size_t rows) {
+  constexpr std::size_t kShuffleWindow = std::size_t{1} << 18U;
   const std::size_t runs = std::min<std::size_t>(rows, 4096);
   std::vector<std::size_t> order;
   for (const std::size_t run : sgd::training_order(runs)) {
@@ -207,64 +207,65 @@ std::vector<std::size_t> mixed_order(std::size_t rows) {
       order.push_back(row);
   }
   for (std::size_t i = 0; i < rows; ++i) {
-    std::swap(order[i], order[i - sgd::row_key(i) % (i % kNearby + 1)]);
+    std::swap(order[i], order[i - sgd::row_key(i) % (i % kShuffleWindow + 1)]);
   }
   return order;
 }
 
 /// Reads a segment as the run trains on it. Threads: any.
 struct SegmentReader {
-  std::vector<sgd::TextSegment> text;
+  std::vector<sgd::TextSegment> segments;
   std::vector<sgd::SegmentSummary> summaries;
   sgd::TrainingSet layout;  ///< without rows
-  sgd::Standardization columns;
-  sgd::RowRoom room;  ///< of one thread
+  sgd::Standardization standardization;
+  sgd::SpillPolicy spill;  ///< of one thread
 
-  sgd::Loaded<sgd::TrainingRows> operator()(std::size_t index,
-                                            const sgd::IsCancelled& is_cancelled) const {
-    const sgd::TextSegment& segment = text[index];
-    const auto differs = sgd::bad_file(
+  sgd::Result<sgd::TrainingRows> operator()(std::size_t index,
+                                            const sgd::CancelCheck& is_cancelled) const {
+    const sgd::TextSegment& segment = segments[index];
+    const auto mismatch = sgd::file_error(
         segment.file, fmt::format("the rows from byte {} on are not those of the run; expected the "
                                   "same, unchanged files on all nodes",
                                   segment.first));
-    sgd::DatasetBuilder builder(room);
+    sgd::DatasetBuilder builder(spill);
     if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
       return std::unexpected(fed.error());
     sgd::Dataset rows = std::move(builder).finish(segment.file, 1);
     if (rows.fingerprint != summaries[index].fingerprint ||
         rows.row_count() != summaries[index].rows) {
-      return differs;
+      return mismatch;
     }
-    const auto laid_out = sgd::prepare_scoring(std::move(rows), layout, 1);
-    if (!laid_out || !laid_out->labels().unseen().empty()) return differs;
-    return sgd::standardized(*laid_out, mixed_order(laid_out->row_count()), columns, 1,
-                             room.new_file);
+    const auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
+    if (!remapped || !remapped->labels().unseen().empty()) return mismatch;
+    return sgd::copy_standardized(*remapped, shuffled_order(remapped->row_count()), standardization, 1,
+                             spill.create_file);
   }
 };
 
 }  // namespace
 
-std::string obstacle_to_split(const LearnOptions& learn, const sgd::RunSettings& settings) {
+std::expected<void, std::string> validate_split(const LearnOptions& learn, const sgd::RunSettings& settings) {
   const auto source = sgd::parse_data_source(learn.train, learn.from);
-  if (!source || source->kind != sgd::DataSource::Kind::kText)
-    return "the data are not svmlight text";
-  const std::vector<std::string> files = sgd::files_of(source->path);
+  if (!source || source->kind != sgd::DataSource::Kind::kSvmlight)
+    return std::unexpected("the data are not svmlight text");
+  const std::vector<std::string> files = sgd::list_files(source->path);
   std::error_code ignored;
   for (const std::string& file : files) {
     if (!std::filesystem::is_regular_file(file, ignored))
-      return "the data are not in regular files";
-    if (sgd::has_weights(file)) return "the rows have weights";
+      return std::unexpected("the data are not in regular files");
+    if (sgd::has_weight_file(file)) return std::unexpected("the rows have weights");
   }
-  if (sgd::text_segments(files).size() > sgd::kMostSegments) return "there are too many files";
-  if (learn.held_out_share()) return "--test " + learn.test + " needs all rows";
-  const std::string option(settings.option_that_needs_all_rows());
-  return option.empty() ? "" : option + " needs all rows";
+  if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments) return std::unexpected("there are too many files");
+  if (learn.holdout_fraction()) return std::unexpected("--test " + learn.test + " needs all rows");
+  const std::string option(settings.option_requiring_all_rows());
+  if (!option.empty()) return std::unexpected(option + " needs all rows");
+  return {};
 }
 
-std::string_view warning_about(const std::vector<sgd::SegmentSummary>& segments,
+std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
                                std::size_t members) {
   if (members < 2) return {};
-  const auto rows = static_cast<double>(sgd::row_count_of(segments));
+  const auto rows = static_cast<double>(sgd::count_segment_rows(segments));
   double mean = 0;
   double mean_square = 0;
   for (const sgd::SegmentSummary& segment : segments) {
@@ -285,72 +286,72 @@ std::string_view warning_about(const std::vector<sgd::SegmentSummary>& segments,
   return largest > 1.5 ? "the files are too few to give all nodes equal shares" : "";
 }
 
-std::uint64_t text_id_of(const std::vector<sgd::TextSegment>& segments) {
+std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments) {
   std::uint64_t hash = 0;
   for (const sgd::TextSegment& segment : segments) hash = sgd::mix64(hash + segment.bytes);
-  return segments.empty() ? 0 : hash % sgd::ByteReader::kMostCounted + 1;
+  return segments.empty() ? 0 : hash % sgd::ByteReader::kMaxCounter + 1;
 }
 
-DataResult<TrainingData> list_text(const LearnOptions& learn, sgd::LoadProgress* progress) {
+DataResult<TrainingData> list_text_segments(const LearnOptions& learn, sgd::LoadProgress* progress) {
   TrainingData data{.recipe = learn.recipe_text,
-                    .text = sgd::text_segments(sgd::files_of(learn.train))};
-  if (data.text.empty()) return bad_data(sgd::no_rows(learn.train));
-  if (const auto fits = check_disk(learn, 0); !fits) return std::unexpected(fits.error());
+                    .segments = sgd::split_text_files(sgd::list_files(learn.train))};
+  if (data.segments.empty()) return bad_data(sgd::no_rows_error(learn.train));
+  if (const auto fits = check_disk_space(learn, 0); !fits) return std::unexpected(fits.error());
   if (learn.test.empty()) return data;
-  const auto test = read_test(learn, progress);
+  const auto test = read_test_data(learn, progress);
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;
   return data;
 }
 
-DataResult<TrainingData> survey_text(TrainingData listed, sgd::SurveyShare share,
+DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
                                      const LearnOptions& learn, sgd::LoadProgress* progress) {
-  auto scaling = scaling_of(listed.text, learn, listed.column_warning);
+  auto scaling = estimate_scaling(listed.segments, learn, listed.feature_warning);
   if (!scaling) return bad_data(scaling.error());
-  std::vector<sgd::TextSegment> own;
-  for (std::size_t i = share.index; i < listed.text.size(); i += share.count) {
-    progress->total_bytes += own.emplace_back(listed.text[i]).bytes;
+  std::vector<sgd::TextSegment> assigned;
+  for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
+    progress->total_bytes += assigned.emplace_back(listed.segments[i]).bytes;
   }
   // Each thread has fixed segments, so that equal runs add in the same order.
-  std::vector<std::optional<Survey>> surveys(learn.threads);
-  std::vector<sgd::Loaded<sgd::SegmentSummary>> found(own.size());
+  std::vector<std::optional<StatsCollector>> collectors(learn.threads);
+  std::vector<sgd::Result<sgd::SegmentSummary>> found(assigned.size());
   std::atomic<bool> has_failed{false};
-  sgd::for_each_part(surveys.size(), learn.threads, [&](std::size_t thread) {
-    Survey& survey = surveys[thread].emplace(learn.label_kind());
-    for (std::size_t i = thread; i < own.size() && !has_failed; i += surveys.size()) {
-      found[i] = survey.read(own[i]);
+  sgd::parallel_for(collectors.size(), learn.threads, [&](std::size_t thread) {
+    StatsCollector& collector = collectors[thread].emplace(learn.label_kind());
+    for (std::size_t i = thread; i < assigned.size() && !has_failed; i += collectors.size()) {
+      found[i] = collector.read(assigned[i]);
       if (!found[i]) has_failed = true;
-      progress->bytes += own[i].bytes;
+      progress->bytes += assigned[i].bytes;
       progress->rows += found[i] ? found[i]->rows : 0;
     }
   });
-  sgd::PartSummary part{
-      .fingerprint = share.index, .test_fingerprint = listed.test_fingerprint, .share = share};
+  sgd::DataSummary summary{
+      .fingerprint = assignment.index, .test_fingerprint = listed.test_fingerprint, .assignment = assignment};
   for (const auto& segment : found) {
     if (!segment) return bad_data(segment.error());
-    part.rows += part.segments.emplace_back(*segment).rows;
+    summary.rows += summary.segments.emplace_back(*segment).rows;
   }
-  for (std::size_t i = 1; i < surveys.size(); ++i) surveys[0]->absorb(*surveys[i]);
-  if (auto done = surveys[0]->summarize(*scaling, part); !done) return bad_data(done.error());
-  if (part.labels.size() > sgd::kMostColumns ||
-      (!part.is_multilabel && learn.shape.labels.empty() &&
-       sgd::are_hardly_classes(part.labels.size(), part.rows))) {
-    return hardly_classes(learn.train, part.labels.size(), part.rows);
+  for (std::size_t i = 1; i < collectors.size(); ++i) collectors[0]->merge(*collectors[i]);
+  if (auto done = collectors[0]->summarize(*scaling, summary); !done) return bad_data(done.error());
+  if (summary.labels.size() > sgd::kMaxOutputs ||
+      (!summary.is_multilabel && learn.shape.labels.empty() &&
+       sgd::has_too_many_classes(summary.labels.size(), summary.rows))) {
+    return too_many_classes(learn.train, summary.labels.size(), summary.rows);
   }
-  listed.part = std::make_shared<const sgd::PartSummary>(std::move(part));
+  listed.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   return listed;
 }
 
-DataResult<TrainingData> lay_out_text(const TrainingData& listed, const LearnOptions& learn,
+DataResult<TrainingData> open_text_segments(const TrainingData& listed, const LearnOptions& learn,
                                       const sgd::RunConstants& constants, std::size_t members,
                                       sgd::LoadProgress* progress) {
-  if (listed.text.size() != constants.segments.size()) {
+  if (listed.segments.size() != constants.segments.size()) {
     return bad_data({.file = learn.train, .reason = "the files are not those of the run"});
   }
   auto data = learn.test.empty() ? TrainingData{} : load_test_data(learn, constants, progress);
   if (!data) return data;
-  data->text = listed.text;
+  data->segments = listed.segments;
   std::vector<std::uint64_t> rows;
   std::uint64_t nonzeros = 0;
   for (const sgd::SegmentSummary& segment : constants.segments) {
@@ -358,16 +359,16 @@ DataResult<TrainingData> lay_out_text(const TrainingData& listed, const LearnOpt
     nonzeros += segment.nonzeros;
   }
   const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
-  if (const auto fits = check_disk(learn, share_bytes); !fits) return std::unexpected(fits.error());
-  SegmentReader reader{.text = listed.text,
+  if (const auto fits = check_disk_space(learn, share_bytes); !fits) return std::unexpected(fits.error());
+  SegmentReader reader{.segments = listed.segments,
                        .summaries = constants.segments,
-                       .layout = layout_of(constants),
-                       .columns = column_change_of(constants),
-                       .room = room_for_rows()};
-  reader.room.memory /= 4 * learn.threads;  // the model and the other segments need memory, too
-  const sgd::TrainingRows no_rows({}, *sgd::encode_labels({}, constants.labels),
-                                  reader.layout.order.size());
-  data->train = {.rows = {no_rows, rows, nonzeros, std::move(reader), end_without_rows},
+                       .layout = make_empty_set(constants),
+                       .standardization = make_standardization(constants),
+                       .spill = make_spill_policy()};
+  reader.spill.memory_bytes /= 4 * learn.threads;  // the model and the other segments need memory, too
+  const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
+                                  reader.layout.feature_index.size());
+  data->train = {.rows = {no_rows_error, rows, nonzeros, std::move(reader), exit_on_read_error},
                  .labels = constants.labels,
                  .fingerprint = constants.train_fingerprint};
   const auto fits = check_memory(learn.train, *data->train, learn);

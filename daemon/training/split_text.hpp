@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,25 +23,25 @@
 namespace hogwild::daemon {
 
 /// Why the training data cannot be read in segments; empty if they can.
-[[nodiscard]] std::string obstacle_to_split(const LearnOptions& learn,
+[[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                             const sgd::RunSettings& settings);
 
 /// Why the segments are bad to divide among so many members; mostly empty.
-[[nodiscard]] std::string_view warning_about(const std::vector<sgd::SegmentSummary>& segments,
+[[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
                                              std::size_t members);
 
 /// A hash of the sizes of the segments, see sgd::RunConstants::text_id. 0 if there are none.
-[[nodiscard]] std::uint64_t text_id_of(const std::vector<sgd::TextSegment>& segments);
+[[nodiscard]] std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments);
 
 /// Step 1: returns the segments and the fingerprint of the test data, and no rows.
 /// REQUIRES: no obstacle. Errors: no text, or test data that cannot be read (exit code 3); a
 /// temporary directory that cannot be written (exit code 1).
-[[nodiscard]] DataResult<TrainingData> list_text(const LearnOptions& learn,
+[[nodiscard]] DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress);
 
 /// Step 2: returns `listed` with the summary of a share. Errors: bad lines or labels (exit code 3).
 /// Cost: one pass over the share; about 50 bytes of memory per feature and thread.
-[[nodiscard]] DataResult<TrainingData> survey_text(TrainingData listed, sgd::SurveyShare share,
+[[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
                                                    const LearnOptions& learn,
                                                    sgd::LoadProgress* progress);
 
@@ -48,7 +49,7 @@ namespace hogwild::daemon {
 /// from its summary ends the process with code 3.
 /// Errors: too little memory for the model, or too little disk for the share of one of so many
 /// `members` (exit code 1); test data that cannot be read (exit code 3).
-[[nodiscard]] DataResult<TrainingData> lay_out_text(const TrainingData& listed,
+[[nodiscard]] DataResult<TrainingData> open_text_segments(const TrainingData& listed,
                                                     const LearnOptions& learn,
                                                     const sgd::RunConstants& constants,
                                                     std::size_t members,

@@ -7,7 +7,7 @@ namespace hogwild::daemon {
 namespace {
 
 /// Evaluates `weights` on the test rows, and stores the results in `report`.
-void evaluate_test_rows(const sgd::Weights& weights, const sgd::Rule& rule,
+void evaluate_test_rows(const sgd::Weights& weights, const sgd::UpdateRule& rule,
                         const sgd::TrainingRows& test, unsigned threads,
                         sgd::EvaluationReport& report) {
   const sgd::Evaluation result =
@@ -28,30 +28,30 @@ void evaluate_test_rows(const sgd::Weights& weights, const sgd::Rule& rule,
 }  // namespace
 
 sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
-                                     const sgd::RunInfo& info, const sgd::Rule& rule,
+                                     const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                                      const TrainingData* data, unsigned threads) {
   sgd::EvaluationReport report{.number = request.number};
   const bool has_test = data != nullptr && data->test;
   if (!has_test && !request.is_final) return report;
-  const sgd::Weights weights = sgd::weights_of(request.image, rule);
+  const sgd::Weights weights = sgd::compute_weights(request.sums, rule);
   if (has_test) evaluate_test_rows(weights, rule, *data->test, threads, report);
   if (!request.is_final) return report;
-  FinalModel model{weights, request.image.examples()};
+  FinalModel model{weights, request.sums.updates()};
   if (data != nullptr && data->train) {
-    model.loss = measure_training_loss(weights, info, rule, data->train->rows, threads);
+    model.loss = measure_training_loss(weights, spec, rule, data->train->rows, threads);
   }
-  report.has_diverged = has_diverged(model, info, rule, data, threads);
+  report.has_diverged = has_diverged(model, spec, rule, data, threads);
   if (data == nullptr) return report;
   // Of private parts no node can measure the whole.
-  if (data->train && !info.settings.is_sharded) {
+  if (data->train && !spec.settings.is_sharded) {
     report.objective = sgd::objective(weights, rule, model.loss.mean);
-    if (const sgd::RowSpan calibrating = held_back(info); calibrating.count() > 0) {
+    if (const sgd::RowSpan calibrating = calibration_rows(spec); calibrating.count() > 0) {
       report.sigmoids = sgd::fit_sigmoids(weights, data->train->rows, calibrating);
     }
   }
-  if (data->test && !sgd::is_numeric(rule.loss)) {
-    const auto sigmoids = sgd::sigmoids_of(rule.loss, report.sigmoids, weights.column_count());
-    report.measures = sgd::measure(weights, *data->test, sigmoids, threads);
+  if (data->test && !sgd::is_regression(rule.loss)) {
+    const auto sigmoids = sgd::resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());
+    report.measures = sgd::compute_metrics(weights, *data->test, sigmoids, threads);
   }
   return report;
 }

@@ -11,7 +11,7 @@ namespace hogwild::daemon {
 /// Measures the state in `request` on the test rows, and on the training rows too if it is final.
 /// `data`: the run's rows that this node has, or null. Cost: a pass over them, on `threads`.
 [[nodiscard]] sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
-                                                   const sgd::RunInfo& info, const sgd::Rule& rule,
+                                                   const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                                                    const TrainingData* data, unsigned threads);
 
 }  // namespace hogwild::daemon

@@ -16,22 +16,22 @@ class TrainingSession {
  public:
   /// `rows`, `rule` and `published` must outlive it. `wake` is called from workers: when one wants
   /// a flush, when the last one has finished a round, and when the last one has left.
-  TrainingSession(const sgd::TrainingRows& rows, const sgd::Rule& rule,
-                  const sgd::PublishedSums& published, const sgd::Kernels& kernels,
-                  unsigned threads, Pinning pinning, bool by_rounds, std::function<void()> wake)
-      : own(published.layout()),
-        queue(kQueueRanges),
-        pace{.wake = wake},
-        rounds(by_rounds ? std::make_unique<sgd::RoundBoard>(threads, wake) : nullptr),
-        pool({rows, rule, published, own, queue, pace, kernels, threads, rounds.get()}, wake,
-             cpus_to_keep(pinning, threads)) {}
+  TrainingSession(const sgd::TrainingRows& rows, const sgd::UpdateRule& rule,
+                  const sgd::SharedSums& sums, const sgd::Kernels& kernels,
+                  unsigned threads, Pinning pinning, bool is_sync, std::function<void()> wake)
+      : pending(sums.layout()),
+        queue(kQueueCapacity),
+        control{.wake = wake},
+        barrier(is_sync ? std::make_unique<sgd::RoundBarrier>(threads, wake) : nullptr),
+        pool({rows, rule, sums, pending, queue, control, kernels, threads, barrier.get()}, wake,
+             select_cpus_for_pinning(pinning, threads)) {}
 
-  static constexpr std::size_t kQueueRanges = 1024;
+  static constexpr std::size_t kQueueCapacity = 1024;
 
-  sgd::OwnWork own;
+  sgd::PendingDelta pending;
   sgd::RowQueue queue;
-  sgd::Pace pace;
-  std::unique_ptr<sgd::RoundBoard> rounds;  ///< of a synchronous run, in place of the queue
+  sgd::WorkerControl control;
+  std::unique_ptr<sgd::RoundBarrier> barrier;  ///< of a synchronous run, in place of the queue
   bool is_stopping = false;
   WorkerPool pool;  ///< last, so that it ends first
 };

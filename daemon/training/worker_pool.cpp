@@ -7,17 +7,17 @@
 
 namespace hogwild::daemon {
 
-unsigned workers_for(const sgd::TrainingRows& rows, unsigned most) {
-  constexpr std::uint64_t kEnough = 500'000;  // multiplications an epoch
-  const std::uint64_t wanted = rows.nonzero_count() * rows.column_count() / kEnough;
-  return static_cast<unsigned>(std::clamp<std::uint64_t>(wanted, 1, most));
+unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers) {
+  constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // multiplications an epoch
+  const std::uint64_t wanted = rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
+  return static_cast<unsigned>(std::clamp<std::uint64_t>(wanted, 1, max_workers));
 }
 
-WorkerPool::WorkerPool(const sgd::Workplace& workplace, std::function<void()> on_all_left,
+WorkerPool::WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
                        std::vector<unsigned> cpus)
-    : workplace_(workplace), on_all_left_(std::move(on_all_left)), cpus_(std::move(cpus)) {
-  for (std::uint32_t i = 0; i < workplace.workers; ++i) {
-    workers_.push_back(std::make_unique<sgd::Worker>(workplace, i));
+    : context_(context), on_all_exited_(std::move(on_all_exited)), cpus_(std::move(cpus)) {
+  for (std::uint32_t i = 0; i < context.workers; ++i) {
+    workers_.push_back(std::make_unique<sgd::Worker>(context, i));
   }
 }
 
@@ -31,16 +31,16 @@ void WorkerPool::start() {
   running_ = static_cast<unsigned>(workers_.size());
   for (std::size_t i = 0; i < workers_.size(); ++i) {
     threads_.emplace_back([this, i] {
-      if (!cpus_.empty()) keep_to_cpu(cpus_[i % cpus_.size()]);
+      if (!cpus_.empty()) pin_to_cpu(cpus_[i % cpus_.size()]);
       workers_[i]->run();
-      if (--running_ == 0 && on_all_left_) on_all_left_();
+      if (--running_ == 0 && on_all_exited_) on_all_exited_();
     });
   }
 }
 
 void WorkerPool::stop() {
-  workplace_.queue.stop();
-  if (workplace_.rounds != nullptr) workplace_.rounds->stop();
+  context_.queue.stop();
+  if (context_.barrier != nullptr) context_.barrier->stop();
 }
 
 void WorkerPool::join() { threads_.clear(); }

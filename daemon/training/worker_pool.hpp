@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 
 /// How many workers these rows get, `most` at most. On small data a worker's unmerged updates go
 /// stale, above all if it loses its CPU. One worker is then as fast, and more exact.
-[[nodiscard]] unsigned workers_for(const sgd::TrainingRows& rows, unsigned most);
+[[nodiscard]] unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers);
 
 /// The threads that train. Workers keep their replicas and residues from one start to the next.
 ///
@@ -22,7 +22,7 @@ class WorkerPool {
  public:
   /// `on_all_left` is called by the last worker that leaves, on its thread; it may be empty.
   /// `cpus`: see cpus_to_keep().
-  WorkerPool(const sgd::Workplace& workplace, std::function<void()> on_all_left,
+  WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
              std::vector<unsigned> cpus);
   /// Stops and joins.
   ~WorkerPool();
@@ -37,11 +37,11 @@ class WorkerPool {
   void join();
 
   [[nodiscard]] std::uint64_t nonzeros() const;
-  [[nodiscard]] bool has_running() const { return running_.load() > 0; }
+  [[nodiscard]] bool is_running() const { return running_.load() > 0; }
 
  private:
-  sgd::Workplace workplace_;
-  std::function<void()> on_all_left_;
+  sgd::WorkerContext context_;
+  std::function<void()> on_all_exited_;
   std::vector<unsigned> cpus_;
   std::vector<std::unique_ptr<sgd::Worker>> workers_;
   std::atomic<unsigned> running_{0};

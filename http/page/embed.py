@@ -28,7 +28,7 @@ extern "C" {
 """
 
 
-def quoted(path):
+def checked_path(path):
     text = str(path.resolve())
     if any(c in text for c in '"\\\n'):
         sys.exit(f"{text}: a path with such characters cannot be embedded")
@@ -40,20 +40,20 @@ def main():
     symbols, declarations, rows = [], [], []
     for number, file in enumerate(files):
         content = file.read_bytes()
-        packed = output.with_name(f"{file.name}.gz")
-        packed.write_bytes(gzip.compress(content, 9, mtime=0))
-        for form, path in [("plain", file), ("packed", packed)]:
-            name = f"hogwild_asset_{number}_{form}"
+        compressed = output.with_name(f"{file.name}.gz")
+        compressed.write_bytes(gzip.compress(content, 9, mtime=0))
+        for variant, path in [("uncompressed", file), ("compressed", compressed)]:
+            name = f"hogwild_asset_{number}_{variant}"
             symbols.append(
                 f'asm(".pushsection .rodata\\n.global {name}, {name}_end\\n{name}:\\n'
-                f'.incbin \\"{quoted(path)}\\"\\n{name}_end:\\n.byte 0\\n.popsection");'
+                f'.incbin \\"{checked_path(path)}\\"\\n{name}_end:\\n.byte 0\\n.popsection");'
             )
             declarations.append(f"extern const char {name}[], {name}_end[];")
-        plain, packed_name = f"hogwild_asset_{number}_plain", f"hogwild_asset_{number}_packed"
-        tag = hashlib.sha256(content).hexdigest()[:16]
+        plain_name, compressed_name = f"hogwild_asset_{number}_uncompressed", f"hogwild_asset_{number}_compressed"
+        digest = hashlib.sha256(content).hexdigest()[:16]
         rows.append(
-            f'    {{"{file.name}", "{TYPES[file.suffix]}", "{tag}", {{{plain}, {plain}_end}}, '
-            f"{{{packed_name}, {packed_name}_end}}}},"
+            f'    {{"{file.name}", "{TYPES[file.suffix]}", "{digest}", {{{plain_name}, {plain_name}_end}}, '
+            f"{{{compressed_name}, {compressed_name}_end}}}},"
         )
     output.write_text(
         "\n".join(

@@ -17,16 +17,16 @@ constexpr std::size_t kCacheLine = 64;
 
 void* allocate_array(std::size_t bytes) {
   const std::size_t alignment = bytes >= 2 * kHugePage ? kHugePage : kCacheLine;
-  if (bytes > static_cast<std::size_t>(-1) - alignment - kArraySlack) throw std::bad_alloc();
+  if (bytes > static_cast<std::size_t>(-1) - alignment - kArrayPadding) throw std::bad_alloc();
   void* memory = nullptr;
-  if (posix_memalign(&memory, alignment, bytes + kArraySlack) != 0) throw std::bad_alloc();
+  if (posix_memalign(&memory, alignment, bytes + kArrayPadding) != 0) throw std::bad_alloc();
   // Advice: a kernel without huge pages refuses it, and nothing but speed is lost.
   if (alignment == kHugePage) madvise(memory, bytes / kHugePage * kHugePage, MADV_HUGEPAGE);
-  std::memset(static_cast<char*>(memory) + bytes, 0, kArraySlack);
+  std::memset(static_cast<char*>(memory) + bytes, 0, kArrayPadding);
   return memory;
 }
 
-void advise(std::span<const std::byte> bytes, int advice) {
+void advise_pages(std::span<const std::byte> bytes, int advice) {
   static const auto page = static_cast<std::uintptr_t>(sysconf(_SC_PAGESIZE));
   const auto begin = reinterpret_cast<std::uintptr_t>(bytes.data()) / page * page;
   const auto end = reinterpret_cast<std::uintptr_t>(bytes.data() + bytes.size());

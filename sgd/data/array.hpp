@@ -14,23 +14,23 @@
 namespace hogwild::sgd {
 
 /// Readable bytes after each Array, so that vector code may load a little more than there is.
-inline constexpr std::size_t kArraySlack = 64;
+inline constexpr std::size_t kArrayPadding = 64;
 
 /// Memory for `bytes` bytes and kArraySlack zeros, in huge pages if the system lends them and
 /// the block is large. Throws std::bad_alloc. The caller frees it with std::free.
 [[nodiscard]] void* allocate_array(std::size_t bytes);
 
 /// Tells the system how the pages of these bytes are used (madvise). It may take no notice.
-void advise(std::span<const std::byte> bytes, int advice);
+void advise_pages(std::span<const std::byte> bytes, int advice);
 
 /// For vectors of plain values that are large and read at random: their memory comes from
 /// allocate_array(), and resize() leaves what it adds without contents.
 template <class T>
-struct HugeAllocator {
+struct HugePageAllocator {
   using value_type = T;
-  HugeAllocator() = default;
+  HugePageAllocator() = default;
   template <class U>
-  HugeAllocator(const HugeAllocator<U>& /*other*/) {}
+  HugePageAllocator(const HugePageAllocator<U>& /*other*/) {}
   [[nodiscard]] T* allocate(std::size_t size) {
     return static_cast<T*>(allocate_array(size * sizeof(T)));
   }
@@ -41,7 +41,7 @@ struct HugeAllocator {
       ::new (static_cast<void*>(at)) U(std::forward<Arguments>(arguments)...);
     }
   }
-  friend bool operator==(const HugeAllocator&, const HugeAllocator&) { return true; }
+  friend bool operator==(const HugePageAllocator&, const HugePageAllocator&) { return true; }
 };
 
 /// A fixed run of plain values that starts without contents, so that the thread that fills a part
@@ -61,7 +61,7 @@ class Array {
         size_(size) {}
   /// Values that `owner` keeps alive, such as those of a mapped file. Unless that is mapped to be
   /// written, only const members may be used.
-  [[nodiscard]] static Array of(std::span<const T> values, std::shared_ptr<const void> owner) {
+  [[nodiscard]] static Array view(std::span<const T> values, std::shared_ptr<const void> owner) {
     assert(owner != nullptr);
     Array array;
     array.data_ = {const_cast<T*>(values.data()), Free{std::move(owner)}};
@@ -82,7 +82,7 @@ class Array {
   }
 
   /// Whether the memory is not shared with an owner.
-  [[nodiscard]] bool is_own() const { return !data_.get_deleter().owner; }
+  [[nodiscard]] bool owns_memory() const { return !data_.get_deleter().owner; }
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] T* data() { return data_.get(); }
   [[nodiscard]] const T* data() const { return data_.get(); }
@@ -94,7 +94,7 @@ class Array {
   /// Forgets what lies after the first `size` values. REQUIRES: size <= size().
   void truncate(std::size_t size) {
     assert(size <= size_);
-    if (size_ != 0) std::memset(static_cast<void*>(data() + size), 0, kArraySlack);
+    if (size_ != 0) std::memset(static_cast<void*>(data() + size), 0, kArrayPadding);
     size_ = size;
   }
 

@@ -13,12 +13,12 @@
 namespace hogwild::sgd {
 
 /// Bytes whose hash is computed in one go, so that several threads share a long text.
-inline constexpr std::size_t kHashBlock = std::size_t{1} << 20U;
+inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
 
 /// A hash of `bytes` that detects damage, but not intended changes. It is part of the cache's
 /// format.
 /// Cost: one pass over the bytes.
-[[nodiscard]] inline std::uint64_t hash_block(std::span<const std::byte> bytes) {
+[[nodiscard]] inline std::uint64_t hash_chunk(std::span<const std::byte> bytes) {
   constexpr std::size_t kLanes = 8;
   constexpr std::uint64_t kFactor = 0x9e3779b185ebca87U;
   std::uint64_t lane[kLanes] = {1, 2, 3, 4, 5, 6, 7, 8};
@@ -37,16 +37,16 @@ inline constexpr std::size_t kHashBlock = std::size_t{1} << 20U;
   if (at < bytes.size()) std::memcpy(rest, bytes.data() + at, bytes.size() - at);
   add(rest);
   std::uint64_t hash = mix64(bytes.size());
-  for (const std::uint64_t one : lane) hash = mix64(hash ^ one);
+  for (const std::uint64_t state : lane) hash = mix64(hash ^ state);
   return hash;
 }
 
 /// A hash of any number of bytes: of blocks of kHashBlock, each with its place.
 [[nodiscard]] inline std::uint64_t hash_bytes(std::span<const std::byte> bytes, unsigned threads) {
   std::atomic<std::uint64_t> sum{mix64(bytes.size())};
-  for_each_range(bytes.size(), kHashBlock, threads, [&](std::size_t first, std::size_t last) {
+  parallel_for_ranges(bytes.size(), kHashChunkBytes, threads, [&](std::size_t first, std::size_t last) {
     // Relaxed: a sum does not depend on the order, and joining the threads publishes it.
-    sum.fetch_add(mix64(hash_block(bytes.subspan(first, last - first)) + first),
+    sum.fetch_add(mix64(hash_chunk(bytes.subspan(first, last - first)) + first),
                   std::memory_order_relaxed);
   });
   return sum.load();

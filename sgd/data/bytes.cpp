@@ -24,35 +24,35 @@ std::uint64_t ByteReader::long_varint() {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
     const std::uint8_t byte = u8();
-    const std::uint64_t part = byte & 0x7fU;
-    if (shift == 63 && part > 1) break;  // more than 64 bits
-    value |= part << shift;
+    const std::uint64_t payload = byte & 0x7fU;
+    if (shift == 63 && payload > 1) break;  // more than 64 bits
+    value |= payload << shift;
     if ((byte & 0x80U) == 0) return ok_ ? value : 0;
   }
   fail();
   return 0;
 }
 
-bool ByteReader::small_varints(unsigned count, std::array<std::uint8_t, 16>& out) {
+bool ByteReader::try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out) {
   if (in_.size() < out.size()) return false;  // near the end they go one by one
   std::memcpy(out.data(), in_.data(), out.size());
   constexpr std::uint64_t kOnes = 0x0101'0101'0101'0101U;
   constexpr std::uint64_t kHigh = kOnes << 7U;
   std::array<std::uint64_t, 2> words;
   std::memcpy(words.data(), out.data(), out.size());
-  std::uint64_t others = 0;  // bytes that are long or zero, of those that count
+  std::uint64_t rejected = 0;  // bytes that are long or zero, of those that count
   for (unsigned i = 0; i < 2; ++i) {
-    const unsigned own = std::clamp(count, 8 * i, 8 * i + 8) - 8 * i;
-    const std::uint64_t mask = own == 8 ? ~std::uint64_t{0} : (std::uint64_t{1} << 8 * own) - 1;
+    const unsigned used = std::clamp(count, 8 * i, 8 * i + 8) - 8 * i;
+    const std::uint64_t mask = used == 8 ? ~std::uint64_t{0} : (std::uint64_t{1} << 8 * used) - 1;
     const std::uint64_t word = (words[i] & mask) | (kOnes & ~mask);
-    others |= (word | (word - kOnes)) & kHigh;  // a byte of 0 borrows into its highest bit
+    rejected |= (word | (word - kOnes)) & kHigh;  // a byte of 0 borrows into its highest bit
   }
-  if (others != 0) return false;
+  if (rejected != 0) return false;
   in_ = in_.subspan(count);
   return true;
 }
 
-bool ByteReader::rest_is_zero() const {
+bool ByteReader::has_only_zeros_left() const {
   return std::all_of(in_.begin(), in_.end(), [](std::byte byte) { return byte == std::byte{0}; });
 }
 

@@ -59,22 +59,22 @@ class ByteReader {
     return value;
   }
   /// A varint of at most kMostCounted, so that sums of a few never wrap.
-  [[nodiscard]] std::uint64_t counted() {
+  [[nodiscard]] std::uint64_t counter() {
     const std::uint64_t value = varint();
-    if (value <= kMostCounted) return value;
+    if (value <= kMaxCounter) return value;
     fail();
     return 0;
   }
-  static constexpr std::uint64_t kMostCounted = std::uint64_t{1} << 48U;
+  static constexpr std::uint64_t kMaxCounter = std::uint64_t{1} << 48U;
   [[nodiscard]] std::int64_t zigzag() {
     const std::uint64_t value = varint();
     return static_cast<std::int64_t>((value >> 1U) ^ (~(value & 1U) + 1U));
   }
   /// `count` varints of one byte each, none of them 0, into the first bytes of `out`; false, and
   /// nothing read, if the next ones are others. REQUIRES: 1 <= count <= 16.
-  [[nodiscard]] bool small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
+  [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Whether only zero bytes are left.
-  [[nodiscard]] bool rest_is_zero() const;
+  [[nodiscard]] bool has_only_zeros_left() const;
   template <typename T>
   T fixed() {
     T value{};
@@ -105,7 +105,7 @@ class ByteReader {
   [[nodiscard]] bool ok() const { return ok_; }
   /// True when all was read and nothing failed.
   [[nodiscard]] bool done() const { return ok_ && in_.empty(); }
-  [[nodiscard]] std::size_t left() const { return in_.size(); }
+  [[nodiscard]] std::size_t remaining() const { return in_.size(); }
   void fail() {
     ok_ = false;
     in_ = {};

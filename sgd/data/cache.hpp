@@ -28,18 +28,18 @@ namespace hogwild::sgd {
 /// numbering of features or of a hash is a new version.
 enum class CacheSection : std::size_t {
   kStarts,       ///< u64, rows + 1: where each row begins in the next two
-  kRanks,        ///< u32, nonzeros: in a row by ascending feature
+  kIndices,        ///< u32, nonzeros: in a row by ascending feature
   kValues,       ///< f32, nonzeros: scaled
   kFeatures,     ///< u32, ranks: the feature of each rank
   kMeanSquares,  ///< f64, ranks
   kLabels,       ///< f32, labels: what the file calls the classes
-  kSigns,        ///< f32, rows if there are two classes, or numbers; else none
+  kTargets,        ///< f32, rows if there are two classes, or numbers; else none
   kLabelStarts,  ///< u64, rows + 1 if there are more, else none
   kPositives,    ///< u32, positives: columns
   kWeights,      ///< f32, rows if they do not all count alike, else none
   kSource,       ///< bytes: how to make the data again, `synth:…`, or nothing
   kNames,        ///< bytes: TrainingSet::names
-  kRowHashes,    ///< u64, one per stretch: stretch_hash()
+  kBlockHashes,    ///< u64, one per stretch: stretch_hash()
   kCount
 };
 
@@ -64,9 +64,9 @@ struct CacheHeader {
   std::uint64_t source_bytes{};
   std::uint64_t names_bytes{};
   double median_norm{};
-  double largest_norm{};
+  double max_norm{};
   float scale{};
-  std::uint32_t ranks{};
+  std::uint32_t index_count{};
   std::uint32_t feature_count{};  ///< the largest id
   std::uint32_t labels{};         ///< 0: they are numbers
   std::uint32_t is_multilabel{};
@@ -78,26 +78,26 @@ static_assert(std::is_trivially_copyable_v<CacheHeader>);
 static_assert(sizeof(CacheHeader) == 112 + 8 * kCacheSections + 8);
 
 /// Whether a section is checked by kRowHashes; its own hash is then 0.
-[[nodiscard]] constexpr bool has_row_hashes(std::size_t section) {
-  return section == static_cast<std::size_t>(CacheSection::kRanks) ||
+[[nodiscard]] constexpr bool has_block_hashes(std::size_t section) {
+  return section == static_cast<std::size_t>(CacheSection::kIndices) ||
          section == static_cast<std::size_t>(CacheSection::kValues);
 }
 
 /// Where a section lies.
-struct CachePlace {
+struct SectionExtent {
   std::uint64_t offset = 0;
   std::uint64_t bytes = 0;
 };
 
 /// The places of all sections, and the size of the file.
 struct CacheLayout {
-  std::array<CachePlace, kCacheSections> place{};
+  std::array<SectionExtent, kCacheSections> extents{};
   std::uint64_t file_bytes = 0;
 
   /// None if the counts are more than any file can hold.
-  [[nodiscard]] static std::optional<CacheLayout> of(const CacheHeader& header);
-  [[nodiscard]] const CachePlace& operator[](CacheSection section) const {
-    return place[static_cast<std::size_t>(section)];
+  [[nodiscard]] static std::optional<CacheLayout> from_header(const CacheHeader& header);
+  [[nodiscard]] const SectionExtent& operator[](CacheSection section) const {
+    return extents[static_cast<std::size_t>(section)];
   }
   /// A section of the file that is mapped at `file`.
   template <class T>
@@ -107,15 +107,15 @@ struct CacheLayout {
     return {reinterpret_cast<const T*>(file + offset), bytes / sizeof(T)};
   }
   /// The rows of that file. They keep `owner` alive.
-  [[nodiscard]] SparseRows rows_in(const char* file,
+  [[nodiscard]] CsrMatrix view_rows(const char* file,
                                    const std::shared_ptr<const void>& owner) const;
 };
 
 /// The hash that belongs into `header`.
-[[nodiscard]] std::uint64_t header_hash_of(const CacheHeader& header);
+[[nodiscard]] std::uint64_t hash_header(const CacheHeader& header);
 
 /// The hash of the entries of stretch `index`: kStretchRows rows.
-[[nodiscard]] std::uint64_t stretch_hash(const SparseRows& rows, std::uint64_t index);
+[[nodiscard]] std::uint64_t hash_checksum_block(const CsrMatrix& rows, std::uint64_t index);
 
 /// Maps and checks a cache (`.hwd`), and returns the set that it was made of, to the bit.
 ///
@@ -128,9 +128,9 @@ struct CacheLayout {
 /// Errors, with the reason: not a cache, of another version or byte order, cut short, damaged.
 /// Cost: one reading of the file. With `on_damage`,
 /// entries of rows are read and checked only when they are first used. `progress` may be null.
-[[nodiscard]] Loaded<TrainingSet> open_cache(const std::string& path, unsigned threads,
+[[nodiscard]] Result<TrainingSet> open_cache(const std::string& path, unsigned threads,
                                              LoadProgress* progress = nullptr,
-                                             const OnDamage& on_damage = {});
+                                             const CorruptionHandler& on_corruption = {});
 
 /// True if a file that begins with `bytes` is a cache, perhaps a damaged one.
 [[nodiscard]] inline bool looks_like_cache(std::string_view bytes) {
@@ -138,7 +138,7 @@ struct CacheLayout {
 }
 
 /// Writes a training set as a cache. Errors: those of the sink.
-[[nodiscard]] Written write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink);
+[[nodiscard]] WriteResult write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink);
 
 /// Makes a whole cache of a file in which the rows of `set` have been laid out, see
 /// TrainingBuilder::finish(). Throws std::system_error.
@@ -148,11 +148,11 @@ void complete_cache(const TrainingSet& set, unsigned threads, int file);
 /// memory. Equal sets give equal bytes, on every node.
 ///
 /// Views its set, which outlives it. Threads: const, any.
-class CacheImage {
+class VirtualCacheFile {
  public:
   /// `feature_count` and `names` stand in for those of the set. Cost: a hash of all rows,
   /// unless they are those of a cache.
-  CacheImage(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
+  VirtualCacheFile(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
              unsigned threads);
 
   [[nodiscard]] std::uint64_t file_bytes() const { return layout_.file_bytes; }
@@ -162,10 +162,10 @@ class CacheImage {
   /// The bytes from `offset` on. REQUIRES: offset + out.size() <= file_bytes().
   void read(std::uint64_t offset, std::span<std::byte> out) const;
   /// Writes the bytes [first, last) in pieces.
-  [[nodiscard]] Written write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const;
+  [[nodiscard]] WriteResult write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const;
 
  private:
-  std::vector<std::uint64_t> row_hashes_;
+  std::vector<std::uint64_t> block_hashes_;
   CacheHeader header_{};
   CacheLayout layout_;
   std::array<std::span<const std::byte>, kCacheSections> sections_;
@@ -173,6 +173,6 @@ class CacheImage {
 
 /// CacheImage::id() of the cache that begins with `bytes`, or nothing if they are too few or
 /// begin no cache.
-[[nodiscard]] std::optional<std::uint64_t> cache_id(std::span<const std::byte> bytes);
+[[nodiscard]] std::optional<std::uint64_t> read_cache_id(std::span<const std::byte> bytes);
 
 }  // namespace hogwild::sgd

@@ -25,8 +25,8 @@ class Codec {
   [[nodiscard]] bool is_reading() const { return reader_ != nullptr; }
   [[nodiscard]] bool ok() const { return !is_reading() || reader_->ok(); }
   /// Refuses the bytes unless `holds()`. It may rely on all earlier limits and checks.
-  void check(const auto& holds) {
-    if (is_reading() && ok() && !holds()) reader_->fail();
+  void check(const auto& predicate) {
+    if (is_reading() && ok() && !predicate()) reader_->fail();
   }
 
   /// One byte that must have this value.
@@ -46,21 +46,21 @@ class Codec {
   }
   /// A varint of at most `most`.
   template <typename T>
-  void bounded(T& value, auto most) {
+  void bounded(T& value, auto max) {
     if (!is_reading()) return writer_->varint(static_cast<std::uint64_t>(value));
     const std::uint64_t read = reader_->varint();
-    check([&] { return read <= static_cast<std::uint64_t>(most); });
+    check([&] { return read <= static_cast<std::uint64_t>(max); });
     value = static_cast<T>(ok() ? read : 0);
   }
   /// Varints of at most ByteReader::kMostCounted.
-  void counted(std::same_as<std::uint64_t> auto&... values) {
-    (bounded(values, ByteReader::kMostCounted), ...);
+  void counter(std::same_as<std::uint64_t> auto&... values) {
+    (bounded(values, ByteReader::kMaxCounter), ...);
   }
   /// A signed varint between -`most` and `most`.
-  void zigzag(std::int32_t& value, std::int32_t most) {
+  void zigzag(std::int32_t& value, std::int32_t max) {
     if (!is_reading()) return writer_->zigzag(value);
     const std::int64_t read = reader_->zigzag();
-    check([&] { return -most <= read && read <= most; });
+    check([&] { return -max <= read && read <= max; });
     value = static_cast<std::int32_t>(ok() ? read : 0);
   }
   /// The bits of one byte, lowest first. The bit of an optional shows whether it has a value.
@@ -68,8 +68,8 @@ class Codec {
     static_assert(sizeof...(bits) <= 8);
     unsigned byte = 0;
     if (!is_reading()) {
-      unsigned place = 0;
-      ((byte |= (bits ? 1U : 0U) << place++), ...);
+      unsigned bit = 0;
+      ((byte |= (bits ? 1U : 0U) << bit++), ...);
       return writer_->u8(static_cast<std::uint8_t>(byte));
     }
     byte = reader_->u8();
@@ -83,37 +83,37 @@ class Codec {
     values = reader_->raw<Values>(count);
   }
   /// The size of a vector or a string, and its bytes.
-  void array(auto& values, std::uint64_t most) { raw(values, size_of(values, most)); }
+  void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
   /// The size of a vector, and `code(*this, value, context...)` of each value.
-  void list(auto& values, std::uint64_t most, auto&&... context) {
-    const std::uint64_t count = size_of(values, most);
+  void list(auto& values, std::uint64_t max, auto&&... context) {
+    const std::uint64_t count = code_size(values, max);
     for (std::uint64_t i = 0; i < count && ok(); ++i) {
       code(*this, is_reading() ? values.emplace_back() : values[i], context...);
     }
   }
   /// At most `most` pairs of texts, none longer than `longest`.
   template <typename Pairs>
-  void texts(Pairs& pairs, std::size_t most, std::size_t longest) {
-    std::vector<TextPair> all(pairs.begin(), pairs.end());
-    list(all, most, longest);
+  void string_pairs(Pairs& pairs, std::size_t max, std::size_t max_length) {
+    std::vector<StringPair> all(pairs.begin(), pairs.end());
+    list(all, max, max_length);
     if (is_reading()) pairs = Pairs(all.begin(), all.end());
   }
 
  private:
-  using TextPair = std::pair<std::string, std::string>;
-  friend void code(Codec& codec, TextPair& pair, std::size_t longest) {
-    codec.array(pair.first, longest);
-    codec.array(pair.second, longest);
+  using StringPair = std::pair<std::string, std::string>;
+  friend void code(Codec& codec, StringPair& pair, std::size_t max_length) {
+    codec.array(pair.first, max_length);
+    codec.array(pair.second, max_length);
   }
-  friend void code(Codec& codec, std::uint64_t& count) { codec.counted(count); }
+  friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
 
   static void set(bool& flag, bool is_set) { flag = is_set; }
   static void set(auto& optional, bool is_set) {
     if (is_set) optional.emplace();
   }
-  std::uint64_t size_of(const auto& values, std::uint64_t most) {
+  std::uint64_t code_size(const auto& values, std::uint64_t max) {
     std::uint64_t size = values.size();
-    bounded(size, most);
+    bounded(size, max);
     return size;
   }
 

@@ -22,10 +22,10 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kRowStep = 4096;
-constexpr std::uint32_t kMostFeatures = 0x7fffffffU;
+constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 
 /// What stands at the beginning of a file.
-struct Header {
+struct CsrHeader {
   std::array<char, 8> magic;
   std::uint64_t rows;
   std::uint64_t nonzeros;
@@ -41,72 +41,72 @@ struct CsrArrays {
   std::span<const float> weights;  ///< may be empty
 
   /// What is wrong with a row; empty if nothing is. REQUIRES: starts ascend within the arrays.
-  [[nodiscard]] std::string complaint(std::size_t row) const {
-    std::uint64_t least = 0;  // of the next feature
+  [[nodiscard]] std::expected<void, std::string> validate_row(std::size_t row) const {
+    std::uint64_t min_feature = 0;  // of the next feature
     for (std::uint64_t i = starts[row]; i < starts[row + 1]; ++i) {
       const std::uint32_t feature = features[i];
-      if (feature >= kMostFeatures)
-        return fmt::format("feature {}; expected less than {}", feature, kMostFeatures);
-      if (feature < least) {
-        return fmt::format("feature {} after {}; expected ascending features, each once", feature,
-                           least - 1);
+      if (feature >= kMaxFeatures)
+        return std::unexpected(fmt::format("feature {}; expected less than {}", feature, kMaxFeatures));
+      if (feature < min_feature) {
+        return std::unexpected(fmt::format("feature {} after {}; expected ascending features, each once", feature,
+                           min_feature - 1));
       }
       if (!std::isfinite(values[i])) {
-        return fmt::format("the value of feature {} is {}; expected a finite number", feature,
-                           values[i]);
+        return std::unexpected(fmt::format("the value of feature {} is {}; expected a finite number", feature,
+                           values[i]));
       }
-      least = std::uint64_t{feature} + 1;
+      min_feature = std::uint64_t{feature} + 1;
     }
     if (!std::isinf(labels[row])) return {};
-    return fmt::format("label {}; expected a finite number, or NaN for none", labels[row]);
+    return std::unexpected(fmt::format("label {}; expected a finite number, or NaN for none", labels[row]));
   }
 
   /// Rows [first, last), which `file` keeps alive.
-  [[nodiscard]] Dataset part(std::size_t first, std::size_t last, const MappedFile& file) const {
+  [[nodiscard]] Dataset make_batch(std::size_t first, std::size_t last, const MappedFile& file) const {
     const std::uint64_t begin = starts[first];
     const std::uint64_t size = starts[last] - begin;
-    Array<std::uint64_t> part_starts(last - first + 1);
-    std::ranges::transform(starts.subspan(first, part_starts.size()), part_starts.data(),
+    Array<std::uint64_t> batch_starts(last - first + 1);
+    std::ranges::transform(starts.subspan(first, batch_starts.size()), batch_starts.data(),
                            [begin](std::uint64_t start) { return start - begin; });
-    Dataset part;
+    Dataset batch;
     for (std::size_t row = first; row < last; ++row) {
       if (starts[row] == starts[row + 1]) continue;
-      part.feature_count = std::max(part.feature_count, features[starts[row + 1] - 1] + 1);
+      batch.feature_count = std::max(batch.feature_count, features[starts[row + 1] - 1] + 1);
     }
-    part.rows = SparseRows(std::move(part_starts),
-                           Array<std::uint32_t>::of(features.subspan(begin, size), file),
-                           Array<float>::of(values.subspan(begin, size), file));
-    part.label.assign(labels.data() + first, labels.data() + last);
-    if (!weights.empty()) part.weight.assign(weights.data() + first, weights.data() + last);
-    return part;
+    batch.rows = CsrMatrix(std::move(batch_starts),
+                           Array<std::uint32_t>::view(features.subspan(begin, size), file),
+                           Array<float>::view(values.subspan(begin, size), file));
+    batch.label.assign(labels.data() + first, labels.data() + last);
+    if (!weights.empty()) batch.weight.assign(weights.data() + first, weights.data() + last);
+    return batch;
   }
 };
 
 /// Finds the arrays. Errors: the file size does not match the header, or the rows are not
 /// consecutive.
-Loaded<CsrArrays> arrays_of(const std::string& path, std::string_view file) {
-  Header header;
+Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) {
+  CsrHeader header;
   if (!file.starts_with(kCsrMagic)) {
-    return bad_file(
+    return file_error(
         path,
         "not a file of compressed sparse rows; expected the first bytes 89 48 57 52 0d 0a 1a 0a");
   }
-  if (file.size() < sizeof header) return bad_file(path, "ends within its header");
+  if (file.size() < sizeof header) return file_error(path, "ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.has_weights > 1) {
-    return bad_file(path,
+    return file_error(path,
                     fmt::format("its fourth number is {}; expected 1 for rows with weights, else 0",
                                 header.has_weights));
   }
   // No product overflows: each count is less than the size of the file.
   const std::uint64_t rest = file.size() - sizeof header;
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
-  const std::uint64_t short_numbers = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
-  if (!is_possible || rest != 8 * (header.rows + 1) + 4 * short_numbers) {
-    return bad_file(path, fmt::format("has {} bytes, which do not fit {} rows of {} values in all",
+  const std::uint64_t four_byte_items = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
+  if (!is_possible || rest != 8 * (header.rows + 1) + 4 * four_byte_items) {
+    return file_error(path, fmt::format("has {} bytes, which do not fit {} rows of {} values in all",
                                       file.size(), header.rows, header.nonzeros));
   }
-  if (header.rows == 0) return bad_file(path, "no rows; expected at least one");
+  if (header.rows == 0) return file_error(path, "no rows; expected at least one");
   const char* at = file.data() + sizeof header;
   // Written from arrays of T, and a mapped file begins at a page: the objects are there.
   const auto next = [&at]<class T>(std::span<const T>& array, std::size_t size) {
@@ -121,7 +121,7 @@ Loaded<CsrArrays> arrays_of(const std::string& path, std::string_view file) {
   next(arrays.weights, header.has_weights != 0 ? header.rows : 0);
   if (arrays.starts.front() != 0 || arrays.starts.back() != header.nonzeros ||
       !std::ranges::is_sorted(arrays.starts)) {
-    return bad_file(path,
+    return file_error(path,
                     "its row offsets do not ascend from 0 to " + std::to_string(header.nonzeros));
   }
   return arrays;
@@ -129,26 +129,26 @@ Loaded<CsrArrays> arrays_of(const std::string& path, std::string_view file) {
 
 }  // namespace
 
-Checked feed_csr_file(const std::string& path, unsigned threads, LoadProgress* progress,
+Result<void> feed_csr_file(const std::string& path, unsigned threads, LoadProgress* progress,
                       RowSink& sink) {
-  const auto file = Input(path, progress).map();
+  const auto file = InputFile(path, progress).map();
   if (!file) return std::unexpected(file.error());
-  const auto arrays = arrays_of(path, **file);
+  const auto arrays = locate_arrays(path, **file);
   if (!arrays) return std::unexpected(arrays.error());
-  const auto feed = [&](std::size_t first, std::size_t last, Turn& turn) -> Checked {
+  const auto feed = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) -> Result<void> {
     for (std::size_t row = first; row < last; ++row) {
-      if (const std::string complaint = arrays->complaint(row); !complaint.empty()) {
-        return bad_file(path, fmt::format("row {}, counted from 0: {}", row, complaint));
+      if (const auto valid = arrays->validate_row(row); !valid) {
+        return file_error(path, fmt::format("row {}, counted from 0: {}", row, valid.error()));
       }
     }
-    if (turn.await()) turn.pass();
-    sink.take(arrays->part(first, last, *file), first);
+    if (ticket.wait()) ticket.release();
+    sink.take(arrays->make_batch(first, last, *file), first);
     if (progress == nullptr) return {};
     progress->rows += last - first;
     progress->bytes += 8 * (arrays->starts[last] - arrays->starts[first]);
     return {};
   };
-  return for_each_range_in_turn(arrays->labels.size(), kRowStep, threads, feed);
+  return parallel_for_ranges_ordered(arrays->labels.size(), kRowStep, threads, feed);
 }
 
 }  // namespace hogwild::sgd

@@ -32,7 +32,7 @@ inline constexpr std::string_view kCsrMagic = "\x89HWR\r\n\x1a\n";
 /// Feeds the rows of a file, which is mapped. `progress` may be null.
 /// Errors: what is wrong with the file, and in which row. `sink` then has some of the rows.
 /// Cost: one pass over the rows beside what `sink` does.
-[[nodiscard]] Checked feed_csr_file(const std::string& path, unsigned threads,
+[[nodiscard]] Result<void> feed_csr_file(const std::string& path, unsigned threads,
                                     LoadProgress* progress, RowSink& sink);
 
 }  // namespace hogwild::sgd

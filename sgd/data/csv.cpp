@@ -25,13 +25,13 @@ CsvReader::CsvReader(std::string_view text, std::string name, char delimiter)
   text_ = text_.substr(0, text_.find_first_of("\r\n", last + 1));
 }
 
-bool CsvReader::next(RawRecord& record) {
+bool CsvReader::next(TableRecord& record) {
   record.fields.clear();
-  record.places.clear();
+  record.positions.clear();
   while (at_ < text_.size() && is_at_line_end()) skip_line_end();
   if (at_ == text_.size()) return false;
   for (;;) {
-    record.places.push_back(place());
+    record.positions.push_back(position());
     read_field(record.fields.emplace_back());
     if (at_ == text_.size() || text_[at_] != delimiter_) break;
     ++at_;
@@ -50,7 +50,7 @@ void CsvReader::read_field(std::string& field) {
 }
 
 void CsvReader::read_quoted(std::string& field) {
-  const TextPlace opening = place();
+  const TextPosition opening = position();
   ++at_;
   for (;;) {
     if (at_ == text_.size()) {
@@ -71,7 +71,7 @@ void CsvReader::read_quoted(std::string& field) {
   }
   skip_blanks();
   if (at_ == text_.size() || text_[at_] == delimiter_ || is_at_line_end()) return;
-  fail(place(), "text behind the closing quote; expected the delimiter or the line's end");
+  fail(position(), "text behind the closing quote; expected the delimiter or the line's end");
 }
 
 void CsvReader::skip_blanks() {
@@ -84,8 +84,8 @@ void CsvReader::skip_line_end() {
   line_start_ = at_;
 }
 
-void CsvReader::fail(TextPlace place, std::string reason) {
-  if (status_) status_ = bad_place(name_, place, std::move(reason));
+void CsvReader::fail(TextPosition position, std::string reason) {
+  if (status_) status_ = error_at(name_, position, std::move(reason));
   at_ = text_.size();
 }
 
@@ -99,20 +99,20 @@ void append_field(std::string_view field, std::string& out) {
   out += '"';
 }
 
-char delimiter_of(std::string_view text, char wanted) {
-  constexpr std::string_view kUsual = ",;\t|";
-  std::array<std::size_t, kUsual.size()> counts{};
+char detect_delimiter(std::string_view text, char preferred) {
+  constexpr std::string_view kCandidates = ",;\t|";
+  std::array<std::size_t, kCandidates.size()> counts{};
   bool is_quoted = false;
   for (const char c : text) {
     if (c == '"') is_quoted = !is_quoted;
     if (is_quoted) continue;
-    if (c == wanted) return wanted;
+    if (c == preferred) return preferred;
     if (c == '\n' || c == '\r') break;
-    if (const std::size_t at = kUsual.find(c); at != std::string_view::npos) ++counts[at];
+    if (const std::size_t at = kCandidates.find(c); at != std::string_view::npos) ++counts[at];
   }
-  const auto most = std::ranges::max_element(counts);
-  const char usual = kUsual[static_cast<std::size_t>(most - counts.begin())];
-  return *most == 0 && wanted != '\0' ? wanted : usual;
+  const auto max_count = std::ranges::max_element(counts);
+  const char most_frequent = kCandidates[static_cast<std::size_t>(max_count - counts.begin())];
+  return *max_count == 0 && preferred != '\0' ? preferred : most_frequent;
 }
 
 }  // namespace hogwild::sgd

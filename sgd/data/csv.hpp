@@ -11,9 +11,9 @@
 namespace hogwild::sgd {
 
 /// The fields of a record of raw data, and where each begins.
-struct RawRecord {
+struct TableRecord {
   std::vector<std::string> fields{};
-  std::vector<TextPlace> places{};
+  std::vector<TextPosition> positions{};
 };
 
 /// Reads comma-separated values (RFC 4180) record by record, also as spreadsheets write them.
@@ -29,11 +29,11 @@ class CsvReader {
   CsvReader(std::string_view text, std::string name, char delimiter);
 
   /// The next record; false at the end and after an error.
-  [[nodiscard]] bool next(RawRecord& record);
+  [[nodiscard]] bool next(TableRecord& record);
   /// Errors: the first place that is not as expected.
-  [[nodiscard]] const Checked& status() const { return status_; }
+  [[nodiscard]] const Result<void>& status() const { return status_; }
   /// Ends the reading with an error, unless it has one. Line 0 stands for the whole file.
-  void fail(TextPlace place, std::string reason);
+  void fail(TextPosition position, std::string reason);
 
  private:
   void read_field(std::string& field);
@@ -41,7 +41,7 @@ class CsvReader {
   [[nodiscard]] bool is_at_line_end() const { return text_[at_] == '\n' || text_[at_] == '\r'; }
   void skip_blanks();
   void skip_line_end();
-  [[nodiscard]] TextPlace place() const { return {line_, at_ - line_start_ + 1}; }
+  [[nodiscard]] TextPosition position() const { return {line_, at_ - line_start_ + 1}; }
 
   // Fixed after construction.
   std::string_view text_;  ///< without what is left out at its end
@@ -51,7 +51,7 @@ class CsvReader {
   std::size_t at_ = 0;
   std::uint64_t line_ = 1;
   std::size_t line_start_ = 0;
-  Checked status_;
+  Result<void> status_;
 };
 
 /// Appends a field as CSV has it: in quotes if it needs them, whatever the delimiter.
@@ -59,6 +59,6 @@ void append_field(std::string_view field, std::string& out);
 
 /// What stands between the fields of a table: `wanted` if its first line has it; else the most
 /// frequent there of comma, semicolon, tab and bar.
-[[nodiscard]] char delimiter_of(std::string_view text, char wanted = '\0');
+[[nodiscard]] char detect_delimiter(std::string_view text, char preferred = '\0');
 
 }  // namespace hogwild::sgd

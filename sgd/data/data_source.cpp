@@ -16,106 +16,108 @@ namespace {
 
 using Kind = DataSource::Kind;
 
-constexpr std::string_view kSourceForms =
+constexpr std::string_view kSourceSyntax =
     "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
     "lyrl2004:DIR[?topic=T&part=train|test]";
 
 /// Takes one `key=value` into `source`. Returns what is wrong with it, or nothing.
-std::string take_setting(std::string_view key, std::string_view value, DataSource& source) {
-  constexpr std::uint64_t kMostRows = 100'000'000;
+std::expected<void, std::string> parse_setting(std::string_view key, std::string_view value, DataSource& source) {
+  constexpr std::uint64_t kMaxRows = 100'000'000;
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   const auto number = parse_number<std::uint64_t>(value);
   if (key == "part") {
-    source.part = value == "test" ? DataPart::kTest : DataPart::kTrain;
-    return value == "test" || value == "train" ? "" : "part must be train or test";
+    source.split = value == "test" ? DataSplit::kTest : DataSplit::kTrain;
+    if (value == "test" || value == "train") return {};
+    return std::unexpected("part must be train or test");
   }
   if (key == "n" && is_synthetic) {
     source.rows = number.value_or(0);
-    if (source.rows >= 1 && source.rows <= kMostRows) return {};
-    return fmt::format("n must be a number of rows from 1 to {}", kMostRows);
+    if (source.rows >= 1 && source.rows <= kMaxRows) return {};
+    return std::unexpected(fmt::format("n must be a number of rows from 1 to {}", kMaxRows));
   }
   if (key == "seed" && is_synthetic) {
     source.seed = number.value_or(0);
-    return number ? "" : "seed must be a whole number from 0 to 2^64 - 1";
+    if (number) return {};
+    return std::unexpected("seed must be a whole number from 0 to 2^64 - 1");
   }
   if (key == "topic" && !is_synthetic) {
     source.topic = value;
     if (!value.empty()) return {};
-    return "topic must be the name of one, such as CCAT; without it every topic is a label";
+    return std::unexpected("topic must be the name of one, such as CCAT; without it every topic is a label");
   }
-  return fmt::format("\"{}\" is unknown; expected {} or part", key,
-                     is_synthetic ? "n, seed" : "topic");
+  return std::unexpected(fmt::format("\"{}\" is unknown; expected {} or part", key,
+                     is_synthetic ? "n, seed" : "topic"));
 }
 
 /// The same for all of `NAME?key=value&key=value…`.
-std::string take_settings(std::string_view text, DataSource& source) {
+std::expected<void, std::string> parse_settings(std::string_view text, DataSource& source) {
   // A directory whose name has a question mark needs one more after it.
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
-  if (is_synthetic && source.path != "rcv1") return "the only synthetic set is synth:rcv1";
-  if (source.path.empty()) return fmt::format("no directory; {}", kSourceForms);
+  if (is_synthetic && source.path != "rcv1") return std::unexpected("the only synthetic set is synth:rcv1");
+  if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
   text.remove_prefix(std::min(source.path.size() + 1, text.size()));
   for (std::set<std::string_view> seen; !text.empty();) {
     std::string_view value = take_until(text, '&');
     const std::string_view key = take_until(value, '=');
-    if (!seen.insert(key).second) return fmt::format("\"{}\" is given twice", key);
-    if (auto complaint = take_setting(key, value, source); !complaint.empty()) return complaint;
+    if (!seen.insert(key).second) return std::unexpected(fmt::format("\"{}\" is given twice", key));
+    if (auto parsed = parse_setting(key, value, source); !parsed) return parsed;
   }
-  if (source.rows == 0) source.rows = source.part == DataPart::kTrain ? 200'000 : 23'149;
+  if (source.rows == 0) source.rows = source.split == DataSplit::kTrain ? 200'000 : 23'149;
   return {};
 }
 
-DataSource file_source(const std::string& path, std::optional<RawForm> raw) {
-  const std::string lower = lower_cased(files_of(path).front());
+DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
+  const std::string lower = to_lower(list_files(path).front());
   std::string_view name = lower;
-  for (const std::string_view packed : {".gz", ".bz2", ".zst"}) {
-    if (name.ends_with(packed)) name.remove_suffix(packed.size());
+  for (const std::string_view suffix : {".gz", ".bz2", ".zst"}) {
+    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
   }
-  if (!raw && (name.ends_with(".csv") || name.ends_with(".tsv"))) raw = RawForm::kCsv;
-  const std::string beginning = mappable_beginning(path, 4);
+  if (!format && (name.ends_with(".csv") || name.ends_with(".tsv"))) format = InputFormat::kCsv;
+  const std::string prefix = read_file_prefix(path, 4);
   const auto is_named = [&](std::string_view end) {
-    return !beginning.empty() && path.ends_with(end);
+    return !prefix.empty() && path.ends_with(end);
   };
-  const Kind kind = looks_like_cache(beginning) || is_named(".hwd") ? Kind::kCache
-                    : raw                                           ? Kind::kRaw
-                    : looks_like_csr(beginning) || is_named(".csr") ? Kind::kCsr
-                                                                    : Kind::kText;
-  return {.kind = kind, .text = path, .path = path, .raw = raw};
+  const Kind kind = looks_like_cache(prefix) || is_named(".hwd") ? Kind::kCache
+                    : format                                           ? Kind::kCsvOrText
+                    : looks_like_csr(prefix) || is_named(".csr") ? Kind::kCsr
+                                                                    : Kind::kSvmlight;
+  return {.kind = kind, .text = path, .path = path, .format = format};
 }
 
 }  // namespace
 
 std::string DataSource::name() const {
-  const char* const of = part == DataPart::kTrain ? "train" : "test";
+  const char* const split_name = split == DataSplit::kTrain ? "train" : "test";
   if (kind == Kind::kSynthetic)
-    return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, of);
+    return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, split_name);
   if (kind != Kind::kLyrl2004) return path;
   return fmt::format("lyrl2004:{}?{}part={}", path, topic.empty() ? "" : "topic=" + topic + "&",
-                     of);
+                     split_name);
 }
 
 std::expected<DataSource, std::string> parse_data_source(std::string_view text,
-                                                         std::optional<RawForm> raw,
-                                                         DataPart default_part) {
-  const auto refuse = [&](std::string_view reason) {
+                                                         std::optional<InputFormat> format,
+                                                         DataSplit default_split) {
+  const auto fail = [&](std::string_view reason) {
     return std::unexpected(fmt::format("\"{}\": {}", text, reason));
   };
-  if (text.empty()) return refuse(kSourceForms);
-  if (text.contains('\0')) return refuse("a path has no zero byte");
+  if (text.empty()) return fail(kSourceSyntax);
+  if (text.contains('\0')) return fail("a path has no zero byte");
   const bool is_synthetic = text.starts_with("synth:");
-  if (!is_synthetic && !text.starts_with("lyrl2004:")) return file_source(std::string(text), raw);
+  if (!is_synthetic && !text.starts_with("lyrl2004:")) return file_source(std::string(text), format);
   DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
                     .text = std::string(text),
-                    .part = default_part};
-  const std::string complaint = take_settings(text.substr(text.find(':') + 1), source);
-  if (!complaint.empty()) return refuse(complaint);
+                    .split = default_split};
+  const auto parsed = parse_settings(text.substr(text.find(':') + 1), source);
+  if (!parsed) return fail(parsed.error());
   return source;
 }
 
 bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
 
-std::string explained(const DataError& error, const DataSource& source) {
-  if (source.kind != Kind::kText) return error.message();
+std::string explain_error(const DataError& error, const DataSource& source) {
+  if (source.kind != Kind::kSvmlight) return error.message();
   if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
   if (error.line != 1 || error.column != 1 || error.cause != DataError::Cause::kSvmlightSyntax) {
     return error.message();

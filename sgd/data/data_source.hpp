@@ -15,20 +15,20 @@ namespace hogwild::sgd {
 /// A DATA argument, understood but not yet opened.
 struct DataSource {
   enum class Kind : std::uint8_t {
-    kText,  ///< svmlight text, plain or packed; see files_of(). `PATH.weight` weighs its rows
-    kRaw,   ///< the same of CSV or lines of text
+    kSvmlight,  ///< svmlight text, plain or packed; see files_of(). `PATH.weight` weighs its rows
+    kCsvOrText,   ///< the same of CSV or lines of text
     kCache,
     kCsr,
     kSynthetic,  ///< `synth:rcv1`, which every node can make by itself
     kLyrl2004,   ///< a directory with the files of RCV1-v2
   };
 
-  Kind kind = Kind::kText;
+  Kind kind = Kind::kSvmlight;
   std::string text{};            ///< as it was given
   std::string path{};            ///< "-" is standard input
-  std::optional<RawForm> raw{};  ///< what the user or the name suggests, even if it is a cache
+  std::optional<InputFormat> format{};  ///< what the user or the name suggests, even if it is a cache
   // Of `synth:` and `lyrl2004:`.
-  DataPart part = DataPart::kTrain;
+  DataSplit split = DataSplit::kTrain;
   std::uint64_t rows = 0;  ///< by default 200,000, and 23,149 of the test part
   std::uint64_t seed = 1;
   std::string topic{};  ///< empty: every topic is a label
@@ -43,8 +43,8 @@ struct DataSource {
 /// the first one decides. Caches and CSR files are known by their first bytes, or by the endings
 /// `.hwd` and `.csr`. The error has what is wrong and what would be right.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
-    std::string_view text, std::optional<RawForm> raw = {},
-    DataPart default_part = DataPart::kTrain);
+    std::string_view text, std::optional<InputFormat> format = {},
+    DataSplit default_split = DataSplit::kTrain);
 
 /// Whether a DATA argument names a cache.
 [[nodiscard]] bool is_cache_file(const std::string& path);
@@ -52,7 +52,7 @@ struct DataSource {
 /// The message of an error in reading `source`. If already the first label is none, the file as a
 /// whole has another form: the message then names the option that reads it. A row without a label
 /// may have a weight in its place.
-[[nodiscard]] std::string explained(const DataError& error, const DataSource& source);
+[[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
 /// Feeds RCV1-v2 as its authors distribute it (Lewis, Yang, Rose, Li 2004, on-line appendices 8 and
 /// 13), from a directory with the original file names, each as it is or with `.gz` after it:
@@ -70,7 +70,7 @@ struct DataSource {
 /// qrels do not name (with the nearest that they do); a document that they do not name: in RCV1-v2
 /// every document has a topic, so the files do not belong together.
 /// Throws std::bad_alloc if memory is short.
-[[nodiscard]] Checked feed_lyrl2004(const DataSource& source, unsigned threads,
+[[nodiscard]] Result<void> feed_lyrl2004(const DataSource& source, unsigned threads,
                                     LoadProgress* progress, RowSink& sink);
 
 /// Feeds `synth:rcv1`, a data set of the shape of RCV1: 47,236 features, about 76 nonzeros per row

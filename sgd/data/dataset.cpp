@@ -16,19 +16,19 @@ void LineNumbers::skip(std::uint64_t row, std::uint64_t count) {
   skipped_.back().total = total;
 }
 
-void LineNumbers::append(const LineNumbers& part, std::uint64_t first_row) {
+void LineNumbers::append(const LineNumbers& batch, std::uint64_t first_row) {
   std::uint64_t before = 0;
-  for (const Skipped& skipped : part.skipped_) {
+  for (const Skipped& skipped : batch.skipped_) {
     skip(first_row + skipped.row, skipped.total - std::exchange(before, skipped.total));
   }
 }
 
-std::uint64_t LineNumbers::line_of(std::uint64_t row) const {
+std::uint64_t LineNumbers::line_number(std::uint64_t row) const {
   const auto after = std::ranges::upper_bound(skipped_, row, {}, &Skipped::row);
   return row + 1 + (after == skipped_.begin() ? 0 : std::prev(after)->total);
 }
 
-DataError located_in(const std::vector<SourceFile>& files, DataError error) {
+DataError locate_error(const std::vector<SourceFile>& files, DataError error) {
   const auto after = std::ranges::lower_bound(files, error.line, {}, &SourceFile::lines_before);
   if (after == files.begin()) return error;  // it is of no line
   error.file = std::prev(after)->name;
@@ -36,13 +36,13 @@ DataError located_in(const std::vector<SourceFile>& files, DataError error) {
   return error;
 }
 
-std::vector<std::uint64_t> row_hashes(const Dataset& dataset) {
+std::vector<std::uint64_t> hash_rows(const Dataset& dataset) {
   const auto bits = [](float value) -> std::uint64_t {
     return std::bit_cast<std::uint32_t>(value);
   };
   const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 is 0
   std::vector<std::uint64_t> hashes(dataset.row_count());
-  for (const auto [row, label] : dataset.further_label) hashes[row] += label_hash(label);
+  for (const auto [row, label] : dataset.extra_labels) hashes[row] += label_hash(label);
   for (std::size_t row = 0; row < hashes.size(); ++row) {
     const auto features = dataset.rows.features(row);
     const auto values = dataset.rows.values(row);
@@ -56,10 +56,10 @@ std::vector<std::uint64_t> row_hashes(const Dataset& dataset) {
   return hashes;
 }
 
-std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row) {
+std::uint64_t partial_fingerprint(const Dataset& batch, std::uint64_t first_row) {
   std::uint64_t sum = 0;
-  for (std::size_t row = 0; std::uint64_t hash : row_hashes(part)) {
-    const float weight = part.weight.empty() ? 1.0F : part.weight[row];
+  for (std::size_t row = 0; std::uint64_t hash : hash_rows(batch)) {
+    const float weight = batch.weight.empty() ? 1.0F : batch.weight[row];
     if (weight != 1.0F) hash += mix64(~std::uint64_t{std::bit_cast<std::uint32_t>(weight)});
     sum += mix64(hash + (first_row + row++) * 0x9e3779b97f4a7c15U);
   }

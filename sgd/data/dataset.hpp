@@ -14,7 +14,7 @@
 namespace hogwild::sgd {
 
 /// Which part of a data set that has two.
-enum class DataPart : std::uint8_t { kTrain, kTest };
+enum class DataSplit : std::uint8_t { kTrain, kTest };
 
 /// On which line of its file a row stood: lines that are empty or only a comment are not rows.
 ///
@@ -26,13 +26,13 @@ class LineNumbers {
   void skip(std::uint64_t row, std::uint64_t count);
   /// Notes those of another part of the file, which begins with row `first_row` of this one.
   /// REQUIRES: as skip().
-  void append(const LineNumbers& part, std::uint64_t first_row);
+  void append(const LineNumbers& batch, std::uint64_t first_row);
   /// Lines that are no rows.
   [[nodiscard]] std::uint64_t skipped() const {
     return skipped_.empty() ? 0 : skipped_.back().total;
   }
   /// The line of `row`, from 1. Cost: a binary search.
-  [[nodiscard]] std::uint64_t line_of(std::uint64_t row) const;
+  [[nodiscard]] std::uint64_t line_number(std::uint64_t row) const;
 
  private:
   struct Skipped {
@@ -49,17 +49,17 @@ struct SourceFile {
 };
 
 /// `error`, whose line counts from the first of `files`, with the file and the line in it.
-[[nodiscard]] DataError located_in(const std::vector<SourceFile>& files, DataError error);
+[[nodiscard]] DataError locate_error(const std::vector<SourceFile>& files, DataError error);
 
 /// The label of a row that has none.
 inline constexpr float kNoLabel = std::numeric_limits<float>::quiet_NaN();
 
 /// The second or a later label of a row, as in `3,17 5:1`.
-struct FurtherLabel {
+struct ExtraLabel {
   std::uint64_t row;
   float label;
 
-  friend bool operator==(const FurtherLabel&, const FurtherLabel&) = default;
+  friend bool operator==(const ExtraLabel&, const ExtraLabel&) = default;
 };
 
 /// Labelled sparse rows as their source gives them: in its order, with its numbers.
@@ -68,9 +68,9 @@ struct FurtherLabel {
 /// rows are laid out for training by prepare_training().
 struct Dataset {
   std::string name{};                         ///< path, "-", or synth:… in full; for messages
-  SparseRows rows{};                          ///< feature j is the file's id j + 1
+  CsrMatrix rows{};                          ///< feature j is the file's id j + 1
   std::vector<float> label{};                 ///< one per row; kNoLabel if it has none
-  std::vector<FurtherLabel> further_label{};  ///< by row; empty if no row has several labels
+  std::vector<ExtraLabel> extra_labels{};  ///< by row; empty if no row has several labels
   std::vector<std::uint64_t> record_hash{};   ///< of a part of raw data: one per row, of its record
   std::vector<float> weight{};                ///< how much each row counts; empty: all alike
   std::uint32_t feature_count = 0;            ///< the largest id
@@ -82,8 +82,8 @@ struct Dataset {
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   [[nodiscard]] std::uint64_t line_count() const { return row_count() + lines.skipped(); }
   /// The labels of a row but its first one. Cost: a binary search.
-  [[nodiscard]] std::span<const FurtherLabel> further_labels_of(std::uint64_t row) const {
-    return std::ranges::equal_range(further_label, row, {}, &FurtherLabel::row);
+  [[nodiscard]] std::span<const ExtraLabel> find_extra_labels(std::uint64_t row) const {
+    return std::ranges::equal_range(extra_labels, row, {}, &ExtraLabel::row);
   }
 };
 
@@ -91,14 +91,14 @@ struct Dataset {
 ///
 ///   mix64(Σ over entries mix64(feature·2³² + bits of value)
 ///         + Σ over labels mix64(~(bits of label)) + entries)
-[[nodiscard]] std::vector<std::uint64_t> row_hashes(const Dataset& dataset);
+[[nodiscard]] std::vector<std::uint64_t> hash_rows(const Dataset& dataset);
 
 /// What the rows of `part`, the first of them at `first_row`, add to the fingerprint of their set.
 ///
 /// A fingerprint is mix64(rows) plus, for each row i, mix64(its hash + i·0x9e3779b97f4a7c15), all
 /// modulo 2⁶⁴. A weight other than 1 adds mix64(~(its bits)) to the hash. So it depends on the rows
 /// and their order, but not on threads or on the form of the file. It is not secure.
-[[nodiscard]] std::uint64_t fingerprint_terms(const Dataset& part, std::uint64_t first_row);
+[[nodiscard]] std::uint64_t partial_fingerprint(const Dataset& batch, std::uint64_t first_row);
 
 /// Takes the rows of a source as they come, part by part.
 class RowSink {
@@ -108,7 +108,7 @@ class RowSink {
   /// Takes consecutive rows of the source, of which the first is row `first_row`. Line numbers in
   /// `part` start at its own beginning; its name and fingerprint have no meaning. Several threads
   /// call it at once, with parts in any order, each row once. Throws std::bad_alloc.
-  virtual void take(Dataset part, std::uint64_t first_row) = 0;
+  virtual void take(Dataset batch, std::uint64_t first_row) = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -19,11 +19,11 @@ namespace hogwild::sgd {
 
 namespace {
 
-std::string unreadable() { return "cannot be read: " + std::generic_category().message(errno); }
+std::string describe_read_error() { return "cannot be read: " + std::generic_category().message(errno); }
 
 }  // namespace
 
-std::vector<std::string> files_of(const std::string& path) {
+std::vector<std::string> list_files(const std::string& path) {
   namespace fs = std::filesystem;
   std::vector<std::string> files;
   std::error_code error;
@@ -44,32 +44,32 @@ std::vector<std::string> files_of(const std::string& path) {
     globfree(&found);
   }
   std::erase_if(files, [&](const std::string& file) {
-    return file.ends_with(kWeightEnding) &&
-           fs::exists(file.substr(0, file.size() - kWeightEnding.size()), error);
+    return file.ends_with(kWeightSuffix) &&
+           fs::exists(file.substr(0, file.size() - kWeightSuffix.size()), error);
   });
   if (files.empty()) files.push_back(path);
   return files;
 }
 
-bool has_weights(const std::string& file) {
+bool has_weight_file(const std::string& file) {
   std::error_code error;
-  return exists(std::filesystem::symlink_status(file + std::string(kWeightEnding), error));
+  return exists(std::filesystem::symlink_status(file + std::string(kWeightSuffix), error));
 }
 
-std::uint64_t size_of(const std::string& file) {
+std::uint64_t regular_file_size(const std::string& file) {
   std::error_code error;
   const auto size = std::filesystem::file_size(file, error);
   return error ? 0 : size;
 }
 
-std::string mappable_beginning(const std::string& path, std::size_t size) {
-  if (path == "-" || size_of(path) == 0) return {};
+std::string read_file_prefix(const std::string& path, std::size_t size) {
+  if (path == "-" || regular_file_size(path) == 0) return {};
   std::string bytes(size, '\0');
-  bytes.resize(Input(path).read(bytes));
+  bytes.resize(InputFile(path).read(bytes));
   return bytes;
 }
 
-Input::Input(std::string path, LoadProgress* progress)
+InputFile::InputFile(std::string path, LoadProgress* progress)
     : name_(std::move(path)),
       progress_(progress),
       descriptor_(name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC)) {
@@ -85,22 +85,22 @@ Input::Input(std::string path, LoadProgress* progress)
   }
 }
 
-Input::~Input() {
+InputFile::~InputFile() {
   if (descriptor_ > STDIN_FILENO) close(descriptor_);
 }
 
-void Input::fail(std::string reason) {
-  if (status_) status_ = bad_file(name_, std::move(reason));
+void InputFile::fail(std::string reason) {
+  if (status_) status_ = file_error(name_, std::move(reason));
 }
 
-Loaded<MappedFile> Input::map() const {
+Result<MappedFile> InputFile::map() const {
   if (!status_) return std::unexpected(status_.error());
   if (size_ == 0) {
-    return bad_file(name_,
+    return file_error(name_,
                     "cannot be mapped; expected the name of a regular file that is not empty");
   }
   void* const memory = mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, descriptor_, 0);
-  if (memory == MAP_FAILED) return bad_file(name_, unreadable());
+  if (memory == MAP_FAILED) return file_error(name_, describe_read_error());
   const auto unmap = [memory](const std::string_view* bytes) {
     munmap(memory, bytes->size());
     delete bytes;
@@ -109,13 +109,13 @@ Loaded<MappedFile> Input::map() const {
 }
 
 /// The first beginning of a line from `offset` on, or the end of the file.
-std::uint64_t Input::line_from(std::uint64_t offset) {
+std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
   if (offset == 0) return 0;
   for (--offset;;) {
     char page[4096];
     const ssize_t got = pread(descriptor_, page, sizeof page, static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) fail(unreadable());
+    if (got < 0) fail(describe_read_error());
     if (got <= 0) return offset;
     const std::string_view bytes(page, static_cast<std::size_t>(got));
     if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
@@ -123,48 +123,48 @@ std::uint64_t Input::line_from(std::uint64_t offset) {
   }
 }
 
-void Input::keep_lines(std::uint64_t first, std::uint64_t last) {
-  const std::uint64_t begin = line_from(first);
-  left_ = std::max(line_from(last), begin) - begin;
-  if (lseek(descriptor_, static_cast<off_t>(begin), SEEK_SET) < 0) fail(unreadable());
+void InputFile::restrict_to_lines(std::uint64_t first, std::uint64_t last) {
+  const std::uint64_t begin = find_line_start(first);
+  remaining_ = std::max(find_line_start(last), begin) - begin;
+  if (lseek(descriptor_, static_cast<off_t>(begin), SEEK_SET) < 0) fail(describe_read_error());
 }
 
-std::string_view Input::peek(std::size_t wanted) {
-  assert(wanted <= kBufferBytes);
+std::string_view InputFile::peek(std::size_t min_bytes) {
+  assert(min_bytes <= kBufferBytes);
   buffer_.resize(kBufferBytes);
-  for (std::size_t got = 1; ahead_.size() < wanted && got > 0;) {
-    if (!ahead_.empty()) std::memmove(buffer_.data(), ahead_.data(), ahead_.size());
-    got = read_file(std::span(buffer_).subspan(ahead_.size()));
-    ahead_ = {buffer_.data(), ahead_.size() + got};
+  for (std::size_t got = 1; unread_.size() < min_bytes && got > 0;) {
+    if (!unread_.empty()) std::memmove(buffer_.data(), unread_.data(), unread_.size());
+    got = read_file(std::span(buffer_).subspan(unread_.size()));
+    unread_ = {buffer_.data(), unread_.size() + got};
   }
-  return ahead_;
+  return unread_;
 }
 
-void Input::take(std::size_t count) {
-  assert(count <= ahead_.size());
-  ahead_.remove_prefix(count);
+void InputFile::consume(std::size_t count) {
+  assert(count <= unread_.size());
+  unread_.remove_prefix(count);
 }
 
-std::size_t Input::read(std::span<char> room) {
-  if (ahead_.empty()) return read_file(room);
-  const std::size_t count = ahead_.copy(room.data(), room.size());
-  take(count);
+std::size_t InputFile::read(std::span<char> buffer) {
+  if (unread_.empty()) return read_file(buffer);
+  const std::size_t count = unread_.copy(buffer.data(), buffer.size());
+  consume(count);
   return count;
 }
 
-std::size_t Input::read_file(std::span<char> room) {
+std::size_t InputFile::read_file(std::span<char> buffer) {
   if (!status_) return 0;
   ssize_t got = -1;
   do {
-    got = ::read(descriptor_, room.data(), std::min<std::uint64_t>(room.size(), left_));
+    got = ::read(descriptor_, buffer.data(), std::min<std::uint64_t>(buffer.size(), remaining_));
   } while (got < 0 && errno == EINTR);
-  if (got < 0) fail(unreadable());
+  if (got < 0) fail(describe_read_error());
   struct stat now {};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
     fail("became shorter while it was read");
   }
   const auto count = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
-  left_ -= count;
+  remaining_ -= count;
   read_bytes_ += count;
   if (progress_ != nullptr) progress_->bytes += count;
   return count;

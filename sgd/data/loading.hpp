@@ -32,46 +32,45 @@ struct DataError {
 
 /// The outcome of work on data.
 template <class T>
-using Loaded = std::expected<T, DataError>;
-using Checked = Loaded<void>;
+using Result = std::expected<T, DataError>;
 
 /// The failure of a file as a whole.
-[[nodiscard]] inline std::unexpected<DataError> bad_file(std::string file, std::string reason) {
+[[nodiscard]] inline std::unexpected<DataError> file_error(std::string file, std::string reason) {
   return std::unexpected(DataError{.file = std::move(file), .reason = std::move(reason)});
 }
 
 /// Where something is in a text, both from 1; the column in bytes.
-struct TextPlace {
+struct TextPosition {
   std::uint64_t line = 1;
   std::uint64_t column = 1;
 };
 
 /// The failure at a place of a file.
-[[nodiscard]] inline std::unexpected<DataError> bad_place(std::string file, TextPlace place,
+[[nodiscard]] inline std::unexpected<DataError> error_at(std::string file, TextPosition position,
                                                           std::string reason) {
-  return std::unexpected(DataError{std::move(file), place.line, place.column, std::move(reason)});
+  return std::unexpected(DataError{std::move(file), position.line, position.column, std::move(reason)});
 }
 
 /// The outcome of writing. The error is a message for the user.
-using Written = std::expected<void, std::string>;
+using WriteResult = std::expected<void, std::string>;
 
 /// Takes the next bytes of a file. An error ends the writing. Threads: any, one at a time.
-using ByteSink = std::function<Written(std::string_view)>;
+using ByteSink = std::function<WriteResult(std::string_view)>;
 
 /// A sink that never fails. `text` must outlive it.
-[[nodiscard]] inline ByteSink appending_to(std::string& text) {
+[[nodiscard]] inline ByteSink make_string_sink(std::string& text) {
   return [&text](std::string_view bytes) {
     text += bytes;
-    return Written();
+    return WriteResult();
   };
 }
 
 /// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must
 /// not return.
-using OnDamage = std::function<void(const DataError&)>;
+using CorruptionHandler = std::function<void(const DataError&)>;
 
 /// Asked now and then during long work: whether its result is no longer needed. May be empty.
-using IsCancelled = std::function<bool()>;
+using CancelCheck = std::function<bool()>;
 
 /// The progress of loading a data set, for display.
 /// Threads: any. The counters are independent of each other.

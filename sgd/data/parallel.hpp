@@ -20,26 +20,26 @@ namespace hogwild::sgd {
 /// throws first is thrown again here, after the running parts ended; the others are not started.
 /// Cost: a thread start (about 20 µs) for each thread but the first.
 template <class Work>
-void for_each_part(std::size_t parts, unsigned threads, const Work& work) {
+void parallel_for(std::size_t task_count, unsigned threads, const Work& work) {
   std::atomic<std::size_t> next{0};
   std::atomic<bool> failed{false};
   std::exception_ptr failure;
   const auto run = [&] {
     // Relaxed: the counter only hands out parts; joining the threads publishes their results.
-    for (std::size_t part = next.fetch_add(1, std::memory_order_relaxed); part < parts;
-         part = next.fetch_add(1, std::memory_order_relaxed)) {
+    for (std::size_t task = next.fetch_add(1, std::memory_order_relaxed); task < task_count;
+         task = next.fetch_add(1, std::memory_order_relaxed)) {
       try {
-        work(part);
+        work(task);
       } catch (...) {
         if (!failed.exchange(true)) failure = std::current_exception();
-        next.store(parts, std::memory_order_relaxed);
+        next.store(task_count, std::memory_order_relaxed);
       }
     }
   };
   {
     std::vector<std::jthread> helpers;
-    const std::size_t wanted = std::min<std::size_t>(threads, parts);
-    for (std::size_t i = 1; i < wanted; ++i) helpers.emplace_back(run);
+    const std::size_t thread_count = std::min<std::size_t>(threads, task_count);
+    for (std::size_t i = 1; i < thread_count; ++i) helpers.emplace_back(run);
     run();
   }
   if (failure) std::rethrow_exception(failure);
@@ -47,39 +47,39 @@ void for_each_part(std::size_t parts, unsigned threads, const Work& work) {
 
 /// Calls for_each_part() on ranges of at most `step` of [0, size): work(first, last).
 template <class Work>
-void for_each_range(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
-  for_each_part((size + step - 1) / step, threads,
-                [&](std::size_t part) { work(part * step, std::min(size, (part + 1) * step)); });
+void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
+  parallel_for((size + step - 1) / step, threads,
+                [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
 }
 
 /// The place of a piece among those of for_each_in_turn(). Between await() and pass(), its thread
 /// may use what all pieces share. Threads: const members from any.
-class Turn {
+class OrderedTicket {
  public:
   /// The piece that has the turn, or kFailed.
   using Current = std::atomic<std::uint32_t>;
   static constexpr std::uint32_t kFailed = 0xffffffffU;
 
-  Turn(Current& current, std::uint32_t piece, std::size_t thread)
-      : current_(current), piece_(piece), thread_(thread) {}
+  OrderedTicket(Current& current, std::uint32_t position, std::size_t thread)
+      : current_(current), position_(position), thread_(thread) {}
 
   /// The thread that works on the piece, from 0.
   [[nodiscard]] std::size_t thread() const { return thread_; }
   /// Whether await() would return at once.
-  [[nodiscard]] bool is_due() const { return current_ >= piece_; }
+  [[nodiscard]] bool is_ready() const { return current_ >= position_; }
   /// Waits until all earlier pieces have passed. False if another piece has failed.
-  [[nodiscard]] bool await() const {
-    for (std::uint32_t seen = current_; seen < piece_; seen = current_) current_.wait(seen);
+  [[nodiscard]] bool wait() const {
+    for (std::uint32_t seen = current_; seen < position_; seen = current_) current_.wait(seen);
     return current_ != kFailed;
   }
   /// Gives the turn to the next piece. REQUIRES: await() was true, and this piece will not fail.
-  void pass() {
-    if (auto own = piece_; current_.compare_exchange_strong(own, own + 1)) current_.notify_all();
+  void release() {
+    if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1)) current_.notify_all();
   }
 
  private:
   Current& current_;
-  std::uint32_t piece_;
+  std::uint32_t position_;
   std::size_t thread_;
 };
 
@@ -90,35 +90,35 @@ class Turn {
 /// without a queue, and each thread holds one piece. Returns the error of the first piece that
 /// fails, with any number of threads. Throws what `next` or `work` throws.
 template <class Next, class Work>
-[[nodiscard]] auto for_each_in_turn(unsigned threads, Next next, const Work& work) {
-  decltype(work(*next(), std::declval<Turn&>())) outcome;
-  Turn::Current current{0};
+[[nodiscard]] auto parallel_for_ordered(unsigned threads, Next next, const Work& work) {
+  decltype(work(*next(), std::declval<OrderedTicket&>())) outcome;
+  OrderedTicket::Current current{0};
   const auto fail = [&current] {
-    current = Turn::kFailed;
+    current = OrderedTicket::kFailed;
     current.notify_all();
   };
-  std::mutex fetching;  // of the next two
+  std::mutex fetch_mutex;  // of the next two
   std::uint32_t fetched = 0;
-  bool is_over = false;
+  bool is_done = false;
   const auto work_on_next = [&](std::size_t thread) {
-    std::unique_lock lock(fetching);
-    if (std::exchange(is_over, true)) return false;  // it stays so if next() throws
-    auto piece = next();
-    if (!piece) return false;
-    is_over = false;
-    Turn turn(current, fetched++, thread);
+    std::unique_lock lock(fetch_mutex);
+    if (std::exchange(is_done, true)) return false;  // it stays so if next() throws
+    auto item = next();
+    if (!item) return false;
+    is_done = false;
+    OrderedTicket ticket(current, fetched++, thread);
     lock.unlock();
-    auto worked = work(std::move(*piece), turn);
-    if (!turn.await()) return false;
-    if (worked) {
-      turn.pass();
+    auto result = work(std::move(*item), ticket);
+    if (!ticket.wait()) return false;
+    if (result) {
+      ticket.release();
       return true;
     }
-    outcome = std::move(worked);
+    outcome = std::move(result);
     fail();
     return false;
   };
-  for_each_part(threads, threads, [&](std::size_t thread) {
+  parallel_for(threads, threads, [&](std::size_t thread) {
     try {
       while (work_on_next(thread)) continue;
     } catch (...) {
@@ -131,14 +131,14 @@ template <class Next, class Work>
 
 /// Calls for_each_in_turn() on ranges of at most `step` of [0, size): work(first, last, turn).
 template <class Work>
-[[nodiscard]] auto for_each_range_in_turn(std::size_t size, std::size_t step, unsigned threads,
+[[nodiscard]] auto parallel_for_ranges_ordered(std::size_t size, std::size_t step, unsigned threads,
                                           const Work& work) {
   std::size_t at = 0;
-  return for_each_in_turn(
+  return parallel_for_ordered(
       static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1)),
       [&] { return at < size ? std::optional(std::exchange(at, at + step)) : std::nullopt; },
-      [&](std::size_t first, Turn& turn) {
-        return work(first, std::min(size, first + step), turn);
+      [&](std::size_t first, OrderedTicket& ticket) {
+        return work(first, std::min(size, first + step), ticket);
       });
 }
 

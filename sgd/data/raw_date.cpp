@@ -18,7 +18,7 @@ constexpr std::array<std::string_view, 12> kMonths{"january",   "february", "mar
                                                    "september", "october",  "november", "december"};
 
 /// A number, or the name of a month.
-struct Part {
+struct DateField {
   int value = 0;
   std::size_t digits = 0;  ///< 0: a name
 
@@ -27,26 +27,26 @@ struct Part {
 };
 
 /// Takes up to `most` digits from the front; none are no part.
-std::optional<Part> take_number(std::string_view& text, std::size_t most) {
-  Part part;
-  while (part.digits < most && !text.empty() && is_digit(text.front())) {
-    part.value = 10 * part.value + (text.front() - '0');
-    ++part.digits;
+std::optional<DateField> take_number(std::string_view& text, std::size_t max_digits) {
+  DateField field;
+  while (field.digits < max_digits && !text.empty() && is_digit(text.front())) {
+    field.value = 10 * field.value + (text.front() - '0');
+    ++field.digits;
     text.remove_prefix(1);
   }
-  return part.digits > 0 ? std::optional(part) : std::nullopt;
+  return field.digits > 0 ? std::optional(field) : std::nullopt;
 }
 
 /// `Aug`, `August` or `Sept`.
-std::optional<Part> take_month(std::string_view& text) {
+std::optional<DateField> take_month(std::string_view& text) {
   const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
   if (length < 3 || length > kMonths[8].size()) return std::nullopt;
-  const std::string word = lower_cased(text.substr(0, length));
+  const std::string word = to_lower(text.substr(0, length));
   const auto found = std::ranges::find_if(
       kMonths, [&](std::string_view month) { return month.starts_with(word); });
   if (found == kMonths.end()) return std::nullopt;
   text.remove_prefix(length);
-  return Part{.value = static_cast<int>(found - kMonths.begin()) + 1};
+  return DateField{.value = static_cast<int>(found - kMonths.begin()) + 1};
 }
 
 bool take(std::string_view& text, std::string_view any_of) {
@@ -56,53 +56,53 @@ bool take(std::string_view& text, std::string_view any_of) {
 }
 
 /// What is between two parts, where a blank may follow a mark; zero if nothing is.
-char take_mark(std::string_view& text) {
-  const char mark = text.empty() ? '\0' : text.front();
+char take_separator(std::string_view& text) {
+  const char separator = text.empty() ? '\0' : text.front();
   if (!take(text, "-/., ")) return '\0';
-  if (mark != ' ') take(text, " ");
-  return mark;
+  if (separator != ' ') take(text, " ");
+  return separator;
 }
 
 /// Year, month and day.
-using Parts = std::array<Part, 3>;
+using DateFields = std::array<DateField, 3>;
 
-std::optional<Parts> in_order(const Parts& part, std::size_t count, char mark, DateOrder order) {
-  constexpr Part kFirst{.value = 1, .digits = 1};
-  const auto [a, b, c] = part;
+std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_t count, char separator, DateOrder order) {
+  constexpr DateField kFirst{.value = 1, .digits = 1};
+  const auto [a, b, c] = fields;
   if (count == 2) {
-    if (a.is_long_year() && mark != '.') return Parts{a, b, kFirst};
-    if (b.is_long_year() && mark != '.') return Parts{b, a, kFirst};
+    if (a.is_long_year() && separator != '.') return DateFields{a, b, kFirst};
+    if (b.is_long_year() && separator != '.') return DateFields{b, a, kFirst};
     return std::nullopt;
   }
-  if (a.is_long_year()) return Parts{a, b, c};
+  if (a.is_long_year()) return DateFields{a, b, c};
   // 1.2.24 is rather a version.
-  const bool is_short_year = c.digits == 2 && (mark != '.' || (a.digits == 2 && b.digits == 2));
+  const bool is_short_year = c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
   if (!c.is_long_year() && !is_short_year) return std::nullopt;
   const bool is_month_first =
-      a.is_name() || (!b.is_name() && mark != '.' && order == DateOrder::kMonthFirst);
-  return is_month_first ? Parts{c, a, b} : Parts{c, b, a};
+      a.is_name() || (!b.is_name() && separator != '.' && order == DateOrder::kMonthFirst);
+  return is_month_first ? DateFields{c, a, b} : DateFields{c, b, a};
 }
 
 /// Moves a date from the front of `text`.
-std::optional<double> take_days(std::string_view& text, DateOrder order) {
-  Parts part;
+std::optional<double> take_date(std::string_view& text, DateOrder order) {
+  DateFields fields;
   std::size_t count = 0;
-  char mark = '\0';  // the first one
-  while (count < part.size()) {
+  char separator = '\0';  // the first one
+  while (count < fields.size()) {
     if (count > 0) {
-      const char next = take_mark(text);
+      const char next = take_separator(text);
       if (next == '\0') break;
-      if (count == 1) mark = next;
+      if (count == 1) separator = next;
     }
     auto taken = take_number(text, 4);
     if (!taken) taken = take_month(text);
     if (!taken) return std::nullopt;
-    part[count++] = *taken;
+    fields[count++] = *taken;
   }
   if (count < 2) return std::nullopt;
-  const auto names = std::ranges::count_if(part.begin(), part.begin() + count, &Part::is_name);
-  if (names > 1 || (names == 0 && (mark == ' ' || mark == ','))) return std::nullopt;
-  const auto found = in_order(part, count, mark, order);
+  const auto names = std::ranges::count_if(fields.begin(), fields.begin() + count, &DateField::is_name);
+  if (names > 1 || (names == 0 && (separator == ' ' || separator == ','))) return std::nullopt;
+  const auto found = to_year_month_day(fields, count, separator, order);
   if (!found) return std::nullopt;
   const auto& [year, month, day] = *found;
   if ((names == 1 && !month.is_name()) || month.digits > 2 || day.digits > 2) return std::nullopt;
@@ -134,11 +134,11 @@ std::optional<double> take_clock(std::string_view& text) {
 }
 
 /// All of `text` as a part of a day, in universal time if a zone is named.
-std::optional<double> day_part(std::string_view text) {
+std::optional<double> parse_time_of_day(std::string_view text) {
   auto hours = take_clock(text);
   if (!hours) return std::nullopt;
   take(text, " ");
-  if (const std::string half = lower_cased(text.substr(0, 3)); half == "am" || half == "pm") {
+  if (const std::string half = to_lower(text.substr(0, 3)); half == "am" || half == "pm") {
     if (*hours < 1.0 || *hours >= 13.0) return std::nullopt;
     if (*hours >= 12.0) *hours -= 12.0;
     if (half == "pm") *hours += 12.0;
@@ -153,19 +153,19 @@ std::optional<double> day_part(std::string_view text) {
   take(text, ":");
   const auto zone_minute = take_number(text, 2);
   if (!zone_hour || !text.empty()) return std::nullopt;
-  return (*hours + sign * (zone_hour->value + zone_minute.value_or(Part{}).value / 60.0)) / 24.0;
+  return (*hours + sign * (zone_hour->value + zone_minute.value_or(DateField{}).value / 60.0)) / 24.0;
 }
 
 }  // namespace
 
-std::optional<double> raw_date(std::string_view text, DateOrder order) {
-  text = trimmed(text);
+std::optional<double> parse_date(std::string_view text, DateOrder order) {
+  text = trim(text);
   if (text.empty()) return std::nullopt;
-  if (text.find(':') <= 2) return day_part(text);
-  const auto days = take_days(text, order);
+  if (text.find(':') <= 2) return parse_time_of_day(text);
+  const auto days = take_date(text, order);
   if (!days || text.empty()) return days;
   if (!take(text, " T")) return std::nullopt;
-  const auto time = day_part(text);
+  const auto time = parse_time_of_day(text);
   return time ? std::optional(*days + *time) : std::nullopt;
 }
 

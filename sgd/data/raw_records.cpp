@@ -11,55 +11,55 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr TextPlace kWholeFile{0, 0};
+constexpr TextPosition kWholeFile{0, 0};
 
 /// Whether there are letters beyond ASCII, and not one of them is UTF-8: German text as old
 /// programs write it. Text with a few damaged letters is not meant.
-bool is_of_one_byte_letters(std::string_view text) {
-  bool has_others = false;
+bool looks_like_single_byte_encoding(std::string_view text) {
+  bool has_non_ascii = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
     if (byte < 0x80) continue;
     const bool is_utf8 = byte >= 0xc2 && byte <= 0xf4 && i + 1 < text.size() &&
                          (static_cast<unsigned char>(text[i + 1]) & 0xc0U) == 0x80U;
     if (is_utf8) return false;
-    has_others = true;
+    has_non_ascii = true;
   }
-  return has_others;
+  return has_non_ascii;
 }
 
 }  // namespace
 
-RawRecords::RawRecords(const Recipe& recipe, const Text& text, std::string name)
+TableReader::TableReader(const Recipe& recipe, const TextBuffer& text, std::string name)
     : recipe_(recipe),
-      is_csv_(recipe.form == RawForm::kCsv),
-      reader_(text.view(), std::move(name), delimiter_of(text.view(), recipe.delimiter)),
+      is_csv_(recipe.format == InputFormat::kCsv),
+      reader_(text.view(), std::move(name), detect_delimiter(text.view(), recipe.delimiter)),
       rest_(text.view()) {
   if (is_csv_) read_header();
 }
 
-void RawRecords::read_header() {
-  RawRecord header;
+void TableReader::read_header() {
+  TableRecord header;
   if (!read_fields(header)) {
     return reader_.fail(kWholeFile, "the file is empty; expected a header and rows");
   }
-  if (is_of_one_byte_letters(rest_)) {
+  if (looks_like_single_byte_encoding(rest_)) {
     return reader_.fail(kWholeFile,
                         "the text is not UTF-8 but probably Windows-1252; save it as \"CSV "
                         "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
   }
   header_ = std::move(header.fields);
   for (std::size_t i = 0; i < header_.size(); ++i) {
-    if (header_[i].empty() || field_of(header_[i]) == i) continue;
-    return reader_.fail(header.places[i],
+    if (header_[i].empty() || find_field(header_[i]) == i) continue;
+    return reader_.fail(header.positions[i],
                         "a column \"" + header_[i] + "\" a second time; expected each once");
   }
 }
 
-bool RawRecords::next(RawRecord& record) {
+bool TableReader::next(TableRecord& record) {
   if (is_csv_ ? read_fields(record) : read_line(record)) {
     has_records_ = true;
-    if (is_csv_) fit_to_header(record);
+    if (is_csv_) resize_to_header(record);
     return status().has_value();
   }
   if (has_records_) return false;
@@ -68,23 +68,23 @@ bool RawRecords::next(RawRecord& record) {
   return false;
 }
 
-bool RawRecords::read_line(RawRecord& record) {
+bool TableReader::read_line(TableRecord& record) {
   std::string_view line;
   for (; line.empty() && !rest_.empty(); ++line_) line = take_line(rest_);
   if (line.empty()) return false;
-  record.places = {{line_, 1}, {line_, line.find('\t') + 2}};  // npos + 2 is 1
+  record.positions = {{line_, 1}, {line_, line.find('\t') + 2}};  // npos + 2 is 1
   record.fields.resize(2);
   record.fields[0] = line.contains('\t') ? take_until(line, '\t') : "";
   record.fields[1] = line;
   return true;
 }
 
-bool RawRecords::read_fields(RawRecord& record) {
+bool TableReader::read_fields(TableRecord& record) {
   record.fields.reserve(header_.size());
-  record.places.reserve(header_.size());
+  record.positions.reserve(header_.size());
   while (reader_.next(record)) {
     for (std::string& field : record.fields) {
-      if (const auto text = trimmed(field); text.size() < field.size()) field = std::string(text);
+      if (const auto text = trim(field); text.size() < field.size()) field = std::string(text);
     }
     if (!is_header(record)) return true;
   }
@@ -93,7 +93,7 @@ bool RawRecords::read_fields(RawRecord& record) {
 
 /// Of two columns or more: one alone may have its name as a value. The second file may begin with a
 /// byte order mark.
-bool RawRecords::is_header(const RawRecord& record) const {
+bool TableReader::is_header(const TableRecord& record) const {
   if (header_.size() < 2 || record.fields.size() != header_.size()) return false;
   std::string_view first = record.fields.front();
   if (first.starts_with(kByteOrderMark)) first.remove_prefix(kByteOrderMark.size());
@@ -102,52 +102,52 @@ bool RawRecords::is_header(const RawRecord& record) const {
 }
 
 /// Spreadsheets leave out empty fields at the end of a record, or write more of them.
-void RawRecords::fit_to_header(RawRecord& record) {
+void TableReader::resize_to_header(TableRecord& record) {
   std::vector<std::string>& fields = record.fields;
   while (fields.size() > header_.size() && fields.back().empty()) fields.pop_back();
   const std::size_t count = fields.size();
   const auto is_unnamed = [](const std::string& name) { return name.empty(); };
   if (count > header_.size() || !std::all_of(header_.begin() + static_cast<std::ptrdiff_t>(count),
                                              header_.end(), is_unnamed)) {
-    const TextPlace place = record.places[std::min(count - 1, header_.size())];
+    const TextPosition position = record.positions[std::min(count - 1, header_.size())];
     return reader_.fail(
-        place, fmt::format("{} fields; expected {}, as in the header", count, header_.size()));
+        position, fmt::format("{} fields; expected {}, as in the header", count, header_.size()));
   }
   fields.resize(header_.size());
-  record.places.resize(header_.size(), record.places.back());
+  record.positions.resize(header_.size(), record.positions.back());
 }
 
-std::size_t RawRecords::field_of(const std::string& name) const {
+std::size_t TableReader::find_field(const std::string& name) const {
   const auto found = std::ranges::find(header_, name);
   return found == header_.end() ? kNoField : static_cast<std::size_t>(found - header_.begin());
 }
 
-std::size_t RawRecords::label_field() const {
+std::size_t TableReader::label_field() const {
   if (!is_csv_) return 0;
-  return recipe_.label_column.empty() ? kNoField : field_of(recipe_.label_column);
+  return recipe_.label_column.empty() ? kNoField : find_field(recipe_.label_column);
 }
 
-std::vector<FoundColumn> RawRecords::columns() const {
-  static const RecipeColumn kOfLines{.kind = ColumnKind::kText};
-  if (!is_csv_) return {{kOfLines, 1}};
+std::vector<FoundColumn> TableReader::columns() const {
+  static const RecipeColumn kTextLineColumn{.kind = ColumnKind::kText};
+  if (!is_csv_) return {{kTextLineColumn, 1}};
   std::vector<FoundColumn> found;
   for (const RecipeColumn& column : recipe_.columns) {
-    if (const auto field = field_of(column.name); field != kNoField)
+    if (const auto field = find_field(column.name); field != kNoField)
       found.push_back({column, field});
   }
   return found;
 }
 
-std::string misfit_text(std::string_view value, const RecipeColumn& column) {
+std::string format_invalid_value(std::string_view value, const RecipeColumn& column) {
   const bool is_date = column.kind == ColumnKind::kDate;
-  return fmt::format(R"(found {} in the {} column "{}"; expected a {}, or nothing)", shown(value),
+  return fmt::format(R"(found {} in the {} column "{}"; expected a {}, or nothing)", quote_value(value),
                      is_date ? "date" : "numeric", column.name, is_date ? "date" : "number");
 }
 
-std::string names_of(const std::vector<std::string>& header, std::string_view wanted) {
-  auto names = wanted.empty() ? header : near_names(wanted, header, header.size());
-  const std::size_t nameless = std::erase(names, "");
-  const bool may_be_title = names.size() <= std::max<std::size_t>(1, nameless);
+std::string format_column_names(const std::vector<std::string>& header, std::string_view wanted) {
+  auto names = wanted.empty() ? header : find_similar_names(wanted, header, header.size());
+  const std::size_t unnamed = std::erase(names, "");
+  const bool may_be_title = names.size() <= std::max<std::size_t>(1, unnamed);
   return fmt::format(
       "{}{}", fmt::join(names, ", "),
       may_be_title ? "; if that is a title, delete the lines above the column names" : "");

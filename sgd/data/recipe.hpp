@@ -19,7 +19,7 @@
 namespace hogwild::sgd {
 
 /// What raw data is: `LABEL<TAB>TEXT` lines, or comma-separated values with a header.
-enum class RawForm : std::uint8_t { kText, kCsv };
+enum class InputFormat : std::uint8_t { kText, kCsv };
 
 /// What a term counts in a text, which is then scaled to length 1.
 enum class TermWeight : std::uint8_t { kTfIdf, kCounts, kBinary };
@@ -27,13 +27,13 @@ enum class TermWeight : std::uint8_t { kTfIdf, kCounts, kBinary };
 enum class ColumnKind : std::uint8_t { kNumeric, kCategorical, kText, kIgnored, kWeight, kDate };
 
 /// Their words in options, recipes and messages.
-inline constexpr std::array<std::string_view, 2> kRawForms{"text", "csv"};
-inline constexpr std::array<std::string_view, 3> kTermWeights{"tf-idf", "counts", "binary"};
-inline constexpr std::array<std::string_view, 6> kColumnKinds{"numeric", "categorical", "text",
+inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
+inline constexpr std::array<std::string_view, 3> kTermWeightNames{"tf-idf", "counts", "binary"};
+inline constexpr std::array<std::string_view, 6> kColumnKindNames{"numeric", "categorical", "text",
                                                               "ignored", "weight",      "date"};
 
 template <std::size_t N, typename Enum>
-[[nodiscard]] std::string spelled(const std::array<std::string_view, N>& words, Enum value) {
+[[nodiscard]] std::string enum_name(const std::array<std::string_view, N>& words, Enum value) {
   return std::string(words[static_cast<std::size_t>(value)]);
 }
 
@@ -46,28 +46,28 @@ struct RecipeColumn {
   double deviation = 0.0;   ///< its standard deviation
   bool is_lenient = false;  ///< what is no number there, or no date, is missing
   std::string unit{};       ///< that may stand after each number, see unit_of()
-  DateOrder order = DateOrder::kMonthFirst;
+  DateOrder date_order = DateOrder::kMonthFirst;
 
   /// Whether one feature has all of its values that are there.
   [[nodiscard]] bool is_number() const {
     return kind == ColumnKind::kNumeric || kind == ColumnKind::kDate;
   }
   /// A value as a number; `mark` is before the decimals of numbers.
-  [[nodiscard]] std::optional<double> number_of(std::string_view value, char mark) const;
+  [[nodiscard]] std::optional<double> parse_value(std::string_view value, char decimal_separator) const;
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;
 };
 
 /// What a user specifies about raw data before anything is known of it.
 struct RecipeOptions {
-  RawForm form = RawForm::kText;
+  InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;
   unsigned ngrams = 1;
   TermWeight weight = TermWeight::kTfIdf;
   char delimiter = '\0';            ///< of CSV; zero: found in the first line, see delimiter_of()
   std::string label_column{};       ///< of CSV; empty: "label", or none if there is no such column
   bool needs_labels = false;        ///< a row without a label is an error
-  bool labels_are_numbers = false;  ///< to be predicted, not classes
+  bool is_regression = false;  ///< to be predicted, not classes
   std::vector<std::string> classes{};  ///< all that there are, ascending; empty: those of the rows
   std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< what is not to be found out
 };
@@ -91,19 +91,19 @@ struct RecipeOptions {
 ///
 /// **Labels** are the numbers that they are; names are numbered from 1 in their order.
 struct Recipe {
-  RawForm form = RawForm::kText;
+  InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< 1 to 24
   unsigned ngrams = 1;      ///< 1 to 5
   TermWeight weight = TermWeight::kTfIdf;
   char delimiter = ',';
-  char decimal_mark = '.';              ///< of the numbers in CSV, or ','
+  char decimal_separator = '.';              ///< of the numbers in CSV, or ','
   std::string label_column{};           ///< of CSV; empty if it had none
   std::string label_unit{};             ///< after labels that are numbers to predict
   std::vector<RecipeColumn> columns{};  ///< of CSV, without the label's
   std::vector<std::string> classes{};   ///< names of labels 1, 2, …; empty if they are numbers
-  std::uint64_t texts = 0;              ///< N
+  std::uint64_t document_count = 0;              ///< N
   /// Features and df, by feature; those without are of no fitted text.
-  std::vector<std::pair<std::uint32_t, std::uint32_t>> frequency{};
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> document_frequency{};
 
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
@@ -115,7 +115,7 @@ struct Recipe {
 /// have the decimal mark that makes more columns numeric. Errors: text that is malformed; no rows;
 /// labels or columns that are not there; no number in a column that is to be numeric.
 /// What was decided for the user is appended to `notes`, a line each.
-[[nodiscard]] Loaded<Recipe> fit_recipe(const RecipeOptions& options, const Text& text,
+[[nodiscard]] Result<Recipe> fit_recipe(const RecipeOptions& options, const TextBuffer& text,
                                         const std::string& name, std::vector<std::string>& notes);
 
 /// Feeds raw data to `sink` as rows, features numbered from 0 (id 1). CSV is read by the names of
@@ -123,22 +123,22 @@ struct Recipe {
 /// label that the recipe has no number for is the one after the last. With `notes`, rows without a
 /// label are left out, and a note counts them. Errors: text that is malformed; no rows;
 /// a column that is missing; what is no number in a numeric one.
-[[nodiscard]] Checked feed_raw(const Recipe& recipe, const Text& text, const std::string& name,
+[[nodiscard]] Result<void> feed_table(const Recipe& recipe, const TextBuffer& text, const std::string& name,
                                unsigned threads, RowSink& sink,
                                std::vector<std::string>* notes = nullptr);
 /// The same as a data set.
-[[nodiscard]] Loaded<Dataset> transform(const Recipe& recipe, const Text& text,
+[[nodiscard]] Result<Dataset> apply_recipe(const Recipe& recipe, const TextBuffer& text,
                                         const std::string& name, unsigned threads);
 
 /// The recipe as lines of text, for files and models. Equal recipes give equal bytes.
-[[nodiscard]] std::string to_text(const Recipe& recipe);
+[[nodiscard]] std::string format_recipe(const Recipe& recipe);
 /// The names of the labels 1, 2, … that the text of a recipe has; none without a recipe, or if
 /// labels are numbers. Cheap: it reads no frequencies.
-[[nodiscard]] std::vector<std::string> classes_of(std::string_view recipe_text);
+[[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);
 /// Reads to_text(). Errors: at the first line that is not as expected.
-[[nodiscard]] Loaded<Recipe> parse_recipe(std::string_view text, const std::string& name);
+[[nodiscard]] Result<Recipe> parse_recipe(std::string_view text, const std::string& name);
 /// Reads the file. Errors: it cannot be read, or is no recipe.
-[[nodiscard]] Loaded<Recipe> load_recipe(const std::string& path);
+[[nodiscard]] Result<Recipe> load_recipe(const std::string& path);
 
 /// The names of the features of raw data: `COLUMN`, `COLUMN=VALUE`, `COLUMN:term` or `term`.
 ///
@@ -150,7 +150,7 @@ using FeatureNames = std::unordered_map<std::uint32_t, std::string>;
 /// If the hash gives several names one feature, that feature gets the name that most of its values
 /// come from (Boyer and Moore's vote, so that one pass is enough). At most 2^20 features get names,
 /// the first ones in the text; long names are cut.
-[[nodiscard]] FeatureNames name_features(const Recipe& recipe, const Text& text);
+[[nodiscard]] FeatureNames name_features(const Recipe& recipe, const TextBuffer& text);
 
 /// The names of `features`, with a zero byte after each: TrainingSet::names. Ranks
 /// that are added later have none.

@@ -15,13 +15,13 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::size_t kMostNames = std::size_t{1} << 20U;
-constexpr std::size_t kLongestName = 100;
+constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
+constexpr std::size_t kMaxNameBytes = 100;
 
 /// The beginning of `name`, without a part of a letter (UTF-8) at its end and without zero bytes.
-std::string shortened(std::string_view name) {
-  if (name.size() > kLongestName) {
-    std::size_t end = kLongestName;
+std::string truncate_name(std::string_view name) {
+  if (name.size() > kMaxNameBytes) {
+    std::size_t end = kMaxNameBytes;
     while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
     name = name.substr(0, end);
   }
@@ -31,32 +31,32 @@ std::string shortened(std::string_view name) {
 }
 
 /// Boyer and Moore's vote for each feature.
-class Election {
+class MajorityVote {
  public:
-  explicit Election(unsigned hash_bits)
-      : hash_bits_(hash_bits), seat_(std::size_t{1} << hash_bits, kEmpty) {}
+  explicit MajorityVote(unsigned hash_bits)
+      : hash_bits_(hash_bits), slots_(std::size_t{1} << hash_bits, kEmpty) {}
 
   void vote(std::string_view name) {
     const std::uint32_t feature = hashed_feature(name, hash_bits_);
-    std::uint32_t& seat = seat_[feature];
-    if (seat == kDecided) return;
-    if (seat == kEmpty) {
-      if (leaders_.size() == kMostNames) return;
-      seat = static_cast<std::uint32_t>(leaders_.size());
-      leaders_.push_back({.feature = feature});
+    std::uint32_t& slot = slots_[feature];
+    if (slot == kDecided) return;
+    if (slot == kEmpty) {
+      if (candidates_.size() == kMaxNames) return;
+      slot = static_cast<std::uint32_t>(candidates_.size());
+      candidates_.push_back({.feature = feature});
     }
-    Leader& leader = leaders_[seat];
-    if (leader.lead > 0 && leader.name != name) {
-      --leader.lead;
+    NameCandidate& candidate = candidates_[slot];
+    if (candidate.lead > 0 && candidate.name != name) {
+      --candidate.lead;
       return;
     }
-    if (leader.lead == 0) leader.name = name;
-    if (++leader.lead == kEnough) seat = kDecided;
+    if (candidate.lead == 0) candidate.name = name;
+    if (++candidate.lead == kWinningLead) slot = kDecided;
   }
 
   [[nodiscard]] FeatureNames result() const {
     FeatureNames names;
-    for (const Leader& leader : leaders_) names.emplace(leader.feature, shortened(leader.name));
+    for (const NameCandidate& candidate : candidates_) names.emplace(candidate.feature, truncate_name(candidate.name));
     return names;
   }
 
@@ -64,40 +64,40 @@ class Election {
   static constexpr std::uint32_t kEmpty = 0xffffffffU;
   static constexpr std::uint32_t kDecided = 0xfffffffeU;
   /// With such a lead a name has won: frequent words cost no more than a look.
-  static constexpr std::uint32_t kEnough = 16;
+  static constexpr std::uint32_t kWinningLead = 16;
 
-  struct Leader {
+  struct NameCandidate {
     std::uint32_t feature = 0;
     std::uint32_t lead = 0;
     std::string name{};
   };
   unsigned hash_bits_;
-  std::vector<std::uint32_t> seat_;  ///< of each feature: its leader's place in leaders_
-  std::vector<Leader> leaders_;
+  std::vector<std::uint32_t> slots_;  ///< of each feature: its leader's place in leaders_
+  std::vector<NameCandidate> candidates_;
 };
 
 }  // namespace
 
-FeatureNames name_features(const Recipe& recipe, const Text& text) {
-  RawRecords records(recipe, text);
+FeatureNames name_features(const Recipe& recipe, const TextBuffer& text) {
+  TableReader records(recipe, text);
   const std::vector<FoundColumn> columns = records.columns();
-  Election election(recipe.hash_bits);
-  Terms terms(recipe.ngrams);
+  MajorityVote votes(recipe.hash_bits);
+  Tokenizer tokenizer(recipe.ngrams);
   std::string name;
-  for (RawRecord record; records.next(record);) {
+  for (TableRecord record; records.next(record);) {
     for (const auto& [column, field] : columns) {
       const std::string& value = record.fields[field];
       if (column.kind == ColumnKind::kText) {
-        terms.for_each(column.name, value, [&](std::string_view term) { election.vote(term); });
+        tokenizer.for_each(column.name, value, [&](std::string_view term) { votes.vote(term); });
       } else if (column.kind == ColumnKind::kCategorical) {
-        election.vote(name.assign(column.name).append(1, '=').append(value));
+        votes.vote(name.assign(column.name).append(1, '=').append(value));
       } else if (column.is_number()) {
-        const bool is_no_date = column.kind == ColumnKind::kDate && !raw_date(value, column.order);
-        election.vote(is_no_date ? name.assign(column.name).append(1, '=') : column.name);
+        const bool is_no_date = column.kind == ColumnKind::kDate && !parse_date(value, column.date_order);
+        votes.vote(is_no_date ? name.assign(column.name).append(1, '=') : column.name);
       }
     }
   }
-  return election.result();
+  return votes.result();
 }
 
 std::string join_names(const FeatureNames& names, std::span<const std::uint32_t> features) {

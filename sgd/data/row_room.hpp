@@ -14,19 +14,19 @@ namespace hogwild::sgd {
 
 /// Makes a file without a name, open for reading and writing, for the caller to close. Throws
 /// std::system_error.
-using NewFile = std::function<int()>;
+using TempFileFactory = std::function<int()>;
 
 /// Where rows are while they are read: in memory, and on disk what is too much for it.
-struct RowRoom {
-  std::uint64_t memory = std::uint64_t{1} << 62U;         ///< bytes that rows may take
-  NewFile new_file{};                                     ///< for all others
-  std::uint64_t expected = 0;                             ///< bytes of all rows, if that is known
-  std::uint64_t least_written = std::uint64_t{1} << 17U;  ///< bytes that are worth a write
-  OnDamage on_damage{};  ///< for rows that are read only when they are used
+struct SpillPolicy {
+  std::uint64_t memory_bytes = std::uint64_t{1} << 62U;         ///< bytes that rows may take
+  TempFileFactory create_file{};                                     ///< for all others
+  std::uint64_t expected_bytes = 0;                             ///< bytes of all rows, if that is known
+  std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;  ///< bytes that are worth a write
+  CorruptionHandler on_corruption{};  ///< for rows that are read only when they are used
 
   /// Returns `new_file` if rows of so many bytes do not fit into the memory, else nothing.
-  [[nodiscard]] NewFile file_for(std::uint64_t bytes) const {
-    return bytes > memory ? new_file : NewFile();
+  [[nodiscard]] TempFileFactory factory_if_too_large(std::uint64_t bytes) const {
+    return bytes > memory_bytes ? create_file : TempFileFactory();
   }
 };
 
@@ -37,11 +37,11 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 /// Rows without contents, which are written where `file` is mapped: at their places in a cache.
 /// They keep the mapping alive, not the descriptor. Throws std::system_error if the disk has no
 /// room for them, and std::bad_alloc.
-[[nodiscard]] SparseRows rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
+[[nodiscard]] CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
 
 /// The same in a `new_file` of their own; in memory if that is empty.
-[[nodiscard]] SparseRows new_rows(std::uint64_t rows, std::uint64_t nonzeros,
-                                  const NewFile& new_file);
+[[nodiscard]] CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
+                                  const TempFileFactory& create_file);
 
 /// Memory that grows at its end without being copied: pages are moved to another address.
 ///
@@ -49,35 +49,35 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 /// comes in steps of up to 64 KiB: a page fault for each page would take longer than filling it.
 /// Its beginning may wait in a file, if memory is short. Throws std::bad_alloc, and
 /// std::system_error for what the disk does not take.
-class GrowingMemory {
+class SpillBuffer {
  public:
-  GrowingMemory() = default;
-  GrowingMemory(const GrowingMemory&) = delete;
-  GrowingMemory& operator=(const GrowingMemory&) = delete;
-  ~GrowingMemory() { clear(); }
+  SpillBuffer() = default;
+  SpillBuffer(const SpillBuffer&) = delete;
+  SpillBuffer& operator=(const SpillBuffer&) = delete;
+  ~SpillBuffer() { clear(); }
 
   /// REQUIRES: `bytes` are not in this memory, and gather() was not called.
   void append(std::span<const std::byte> bytes) {
     if (bytes.empty()) return;
-    if (held_ + bytes.size() > populated_) grow(held_ + bytes.size());
-    std::memcpy(static_cast<char*>(data_) + held_, bytes.data(), bytes.size());
-    held_ += bytes.size();
+    if (resident_ + bytes.size() > populated_) grow(resident_ + bytes.size());
+    std::memcpy(static_cast<char*>(data_) + resident_, bytes.data(), bytes.size());
+    resident_ += bytes.size();
   }
-  [[nodiscard]] std::size_t byte_count() const { return filed_ + held_; }
+  [[nodiscard]] std::size_t byte_count() const { return spilled_ + resident_; }
   /// Bytes that are in memory.
-  [[nodiscard]] std::size_t held() const { return held_; }
+  [[nodiscard]] std::size_t resident_bytes() const { return resident_; }
   /// Moves all bytes to a file, which is made by `new_file` if there is none yet.
-  void move_to_file(const NewFile& new_file);
+  void spill_to_file(const TempFileFactory& create_file);
   /// Makes all bytes readable at data(), those of a file by mapping it.
-  void gather();
+  void map_all();
   /// Brings what gather() has mapped back into memory: random access would take a seek for each
   /// page.
-  void bring_back();
+  void load_into_memory();
   /// Gives all of it back.
   void clear();
   /// Gives its pages to `room`, which has then no contents, and the rest back. Fresh pages would
   /// have to be zeroed. Throws std::bad_alloc, and `room` must not be used any more.
-  void give_to(std::span<std::byte> room);
+  void donate_pages(std::span<std::byte> destination);
   [[nodiscard]] const void* data() const { return data_; }
 
  private:
@@ -86,17 +86,17 @@ class GrowingMemory {
   void* data_ = nullptr;
   std::size_t capacity_ = 0;   ///< bytes of addresses
   std::size_t populated_ = 0;  ///< bytes that have memory, or were to have it
-  std::size_t held_ = 0;
-  std::size_t filed_ = 0;  ///< bytes in the file, before those held
+  std::size_t resident_ = 0;
+  std::size_t spilled_ = 0;  ///< bytes in the file, before those held
   int file_ = -1;          ///< owned
 };
 
 /// Plain values in such memory.
 template <class T>
-struct GrowingArray : GrowingMemory {
+struct SpillArray : SpillBuffer {
   static_assert(std::is_trivially_copyable_v<T>);
 
-  void append(std::span<const T> values) { GrowingMemory::append(std::as_bytes(values)); }
+  void append(std::span<const T> values) { SpillBuffer::append(std::as_bytes(values)); }
   [[nodiscard]] std::size_t size() const { return byte_count() / sizeof(T); }
   /// REQUIRES: if some were moved to a file, they have been gathered.
   [[nodiscard]] std::span<const T> span() const { return {static_cast<const T*>(data()), size()}; }

@@ -12,28 +12,28 @@ namespace hogwild::sgd {
 namespace {
 
 /// A column of more words than that on average is text.
-constexpr double kFewWords = 3.0;
+constexpr double kMaxCategoryWords = 3.0;
 /// Values of which so few rows have each are learned badly.
-constexpr std::size_t kFewRowsOfValue = 5;
-constexpr std::size_t kFewValues = 50;
-constexpr std::size_t kMostSampled = 1'000;
+constexpr std::size_t kMinRowsPerValue = 5;
+constexpr std::size_t kMinRareValues = 50;
+constexpr std::size_t kMaxSampled = 1'000;
 /// If so many values are different, all are.
-constexpr std::size_t kMostCompared = 10'000;
+constexpr std::size_t kMaxCompared = 10'000;
 
 }  // namespace
 
-void SeenNumbers::add(std::optional<double> number, const std::string& value, TextPlace place) {
+void NumberStats::add(std::optional<double> number, const std::string& value, TextPosition position) {
   if (!number) {
-    if (!misfit && !is_missing(value)) misfit = Misfit{value, place};
+    if (!first_invalid && !is_missing(value)) first_invalid = InvalidValue{value, position};
     return;
   }
   if (count == 0) first = *number;
-  counts_up = counts_up && *number == first + static_cast<double>(count);
-  ascends = ascends && *number == std::floor(*number) && (count == 0 || *number > last);
+  is_consecutive = is_consecutive && *number == first + static_cast<double>(count);
+  is_ascending = is_ascending && *number == std::floor(*number) && (count == 0 || *number > last);
   last = *number;
-  if (std::abs(*number) > std::abs(largest)) {
-    largest = *number;
-    largest_line = place.line;
+  if (std::abs(*number) > std::abs(extreme)) {
+    extreme = *number;
+    extreme_line = position.line;
   }
   ++count;
   const double before = *number - mean;
@@ -41,19 +41,19 @@ void SeenNumbers::add(std::optional<double> number, const std::string& value, Te
   squares += before * (*number - mean);
 }
 
-bool SeenNumbers::has_extreme() const {
-  if (count < kFewRows) return false;
+bool NumberStats::has_extreme() const {
+  if (count < kMinRowsToInfer) return false;
   const auto others = static_cast<double>(count - 1);
-  const double own = (largest - mean) * (largest - mean) * (others + 1) / others;
-  return own > squares / 4 && own > 10 * 10 * (squares - own) / others;
+  const double contribution = (extreme - mean) * (extreme - mean) * (others + 1) / others;
+  return contribution > squares / 4 && contribution > 10 * 10 * (squares - contribution) / others;
 }
 
-void SeenColumn::add(const std::string& value, TextPlace place) {
+void ColumnStats::add(const std::string& value, TextPosition position) {
   if (value.empty()) return;
   ++count_;
-  if (!has_equal_ && different_.size() < kMostCompared && !different_.insert(value).second) {
-    has_equal_ = true;
-    different_ = {};
+  if (!has_duplicate_ && distinct_.size() < kMaxCompared && !distinct_.insert(value).second) {
+    has_duplicate_ = true;
+    distinct_ = {};
   }
   words_ += 1 + static_cast<std::uint64_t>(std::count(value.begin(), value.end(), ' '));
   has_comma_ = has_comma_ || value.find(',') != std::string::npos;
@@ -62,61 +62,61 @@ void SeenColumn::add(const std::string& value, TextPlace place) {
     digits_ = fits ? value.size() : 0;
     has_leading_zero_ = has_leading_zero_ || value.front() == '0';
   }
-  auto point = raw_number(value, '.');
-  auto comma = raw_number(value, ',');
+  auto point = parse_formatted_number(value, '.');
+  auto comma = parse_formatted_number(value, ',');
   std::optional<double> month_first;
   std::optional<double> day_first;
   if (!point && !comma) {
-    month_first = raw_date(value, DateOrder::kMonthFirst);
-    day_first = raw_date(value, DateOrder::kDayFirst);
+    month_first = parse_date(value, DateOrder::kMonthFirst);
+    day_first = parse_date(value, DateOrder::kDayFirst);
     // After plain numbers, "12o" is a typo.
     const bool is_first = unit_.empty() && with_point_.count == 0 && with_comma_.count == 0;
-    if (is_first && !month_first && !day_first) unit_ = unit_of(value);
-    const std::string_view number = without_unit(value, unit_);
+    if (is_first && !month_first && !day_first) unit_ = find_unit(value);
+    const std::string_view number = strip_unit(value, unit_);
     if (number.size() < value.size()) {
-      point = raw_number(number, '.');
-      comma = raw_number(number, ',');
+      point = parse_formatted_number(number, '.');
+      comma = parse_formatted_number(number, ',');
     }
   }
-  with_point_.add(point, value, place);
-  with_comma_.add(comma, value, place);
-  month_first_.add(month_first, value, place);
-  day_first_.add(day_first, value, place);
-  if (with_point_.misfit && with_comma_.misfit && sampled_ < kMostSampled) {
+  with_point_.add(point, value, position);
+  with_comma_.add(comma, value, position);
+  month_first_.add(month_first, value, position);
+  day_first_.add(day_first, value, position);
+  if (with_point_.first_invalid && with_comma_.first_invalid && sampled_ < kMaxSampled) {
     ++sampled_;
     sample_.insert(std::hash<std::string>{}(value));
   }
 }
 
-DateOrder SeenColumn::order(char mark) const {
+DateOrder ColumnStats::date_order(char decimal_separator) const {
   const bool is_day_first = day_first_.count > month_first_.count ||
-                            (day_first_.count == month_first_.count && mark == ',');
+                            (day_first_.count == month_first_.count && decimal_separator == ',');
   return is_day_first ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
 }
 
-bool SeenColumn::has_unclear_order() const {
-  return month_first_.are_all() && day_first_.are_all() &&
+bool ColumnStats::has_ambiguous_date_order() const {
+  return month_first_.is_all_valid() && day_first_.is_all_valid() &&
          (month_first_.mean != day_first_.mean || month_first_.squares != day_first_.squares);
 }
 
-ColumnKind SeenColumn::kind(char mark) const {
+ColumnKind ColumnStats::kind(char decimal_separator) const {
   if (has_codes()) {
-    return has_equal_ || count_ < kFewRows ? ColumnKind::kCategorical : ColumnKind::kIgnored;
+    return has_duplicate_ || count_ < kMinRowsToInfer ? ColumnKind::kCategorical : ColumnKind::kIgnored;
   }
-  if (numbers(mark).are_all()) {
-    return numbers(mark).are_row_numbers() ? ColumnKind::kIgnored : ColumnKind::kNumeric;
+  if (numbers(decimal_separator).is_all_valid()) {
+    return numbers(decimal_separator).looks_like_row_numbers() ? ColumnKind::kIgnored : ColumnKind::kNumeric;
   }
-  if (dates(mark).are_all()) return ColumnKind::kDate;
-  if (!numbers(mark).misfit) return ColumnKind::kIgnored;  // not a value
+  if (dates(decimal_separator).is_all_valid()) return ColumnKind::kDate;
+  if (!numbers(decimal_separator).first_invalid) return ColumnKind::kIgnored;  // not a value
   const double mean_words = static_cast<double>(words_) / static_cast<double>(count_);
-  if (mean_words > kFewWords) return ColumnKind::kText;
-  if (has_equal_ || count_ < kFewRows) return ColumnKind::kCategorical;
+  if (mean_words > kMaxCategoryWords) return ColumnKind::kText;
+  if (has_duplicate_ || count_ < kMinRowsToInfer) return ColumnKind::kCategorical;
   // Categories of one row each show nothing about other rows, but their words may.
   return mean_words > 1.0 ? ColumnKind::kText : ColumnKind::kIgnored;
 }
 
-bool SeenColumn::has_rare_values() const {
-  return sample_.size() > kFewValues && sample_.size() * kFewRowsOfValue > sampled_;
+bool ColumnStats::has_rare_values() const {
+  return sample_.size() > kMinRareValues && sample_.size() * kMinRowsPerValue > sampled_;
 }
 
 }  // namespace hogwild::sgd

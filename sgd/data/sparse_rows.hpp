@@ -18,17 +18,17 @@ namespace hogwild::sgd {
 /// Threads: const members from any; filling from several threads that write different rows.
 /// Invariant, once filled: starts() ascends from 0 to nonzero_count(); inside a row features ascend
 /// and none comes twice.
-class SparseRows {
+class CsrMatrix {
  public:
   /// No rows.
-  SparseRows() = default;
+  CsrMatrix() = default;
   /// Room for rows of `nonzeros` entries in all, to be filled through the three spans.
-  SparseRows(std::size_t rows, std::size_t nonzeros)
+  CsrMatrix(std::size_t rows, std::size_t nonzeros)
       : start_(rows + 1), feature_(nonzeros), value_(nonzeros) {
     start_[0] = 0;
   }
   /// Rows that are there. REQUIRES: the invariant.
-  SparseRows(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
+  CsrMatrix(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
       : start_(std::move(starts)), feature_(std::move(features)), value_(std::move(values)) {}
 
   [[nodiscard]] std::size_t row_count() const { return start_.size() == 0 ? 0 : start_.size() - 1; }
@@ -51,23 +51,23 @@ class SparseRows {
 
   /// Where each row begins in feature() and value(), and after the last row their size.
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_.span(); }
-  [[nodiscard]] std::span<const std::uint32_t> feature() const { return feature_.span(); }
-  [[nodiscard]] std::span<const float> value() const { return value_.span(); }
+  [[nodiscard]] std::span<const std::uint32_t> all_features() const { return feature_.span(); }
+  [[nodiscard]] std::span<const float> all_values() const { return value_.span(); }
   [[nodiscard]] std::span<std::uint64_t> starts() { return start_.span(); }
-  [[nodiscard]] std::span<std::uint32_t> feature() { return feature_.span(); }
-  [[nodiscard]] std::span<float> value() { return value_.span(); }
+  [[nodiscard]] std::span<std::uint32_t> all_features() { return feature_.span(); }
+  [[nodiscard]] std::span<float> all_values() { return value_.span(); }
 
   /// The first entry of the rows [first, first + count), and the number of their entries. Rows
   /// after the last one are left out. REQUIRES: first <= row_count().
-  [[nodiscard]] std::pair<std::size_t, std::size_t> entries_of(std::size_t first,
+  [[nodiscard]] std::pair<std::size_t, std::size_t> entry_range(std::size_t first,
                                                                std::size_t count) const {
     return {start_[first], start_[std::min(first + count, row_count())] - start_[first]};
   }
 
   /// Whether the arrays may be written to: they are not those of a file.
-  [[nodiscard]] bool is_own() const { return value_.is_own(); }
+  [[nodiscard]] bool owns_memory() const { return value_.owns_memory(); }
   /// Where each row begins, and nothing else.
-  [[nodiscard]] SparseRows without_entries() && { return {std::move(start_), {}, {}}; }
+  [[nodiscard]] CsrMatrix without_entries() && { return {std::move(start_), {}, {}}; }
   /// Forgets the rows and entries after the first ones.
   /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
   void truncate(std::size_t rows, std::size_t nonzeros) {
@@ -84,7 +84,7 @@ class SparseRows {
 };
 
 /// The Euclidean length of a row.
-[[nodiscard]] inline double norm_of(std::span<const float> values) {
+[[nodiscard]] inline double l2_norm(std::span<const float> values) {
   // Four sums, so that no addition waits for the one before it.
   double squares[4] = {};
   std::size_t i = 0;

@@ -61,7 +61,7 @@ class SvmlightParser {
         value_(feature_.size()),
         rows_{.name = name} {}
 
-  Loaded<Dataset> run() && {
+  Result<Dataset> run() && {
     for (const char* at = text_.data(); at < end_;) {
       at = read_line(skip_blanks(at));
       if (at == nullptr) return std::unexpected(std::move(error_));
@@ -74,7 +74,7 @@ class SvmlightParser {
 
  private:
   const char* read_line(const char* at) {
-    if (const char* const next = line_after(at)) {
+    if (const char* const next = skip_line_end(at)) {
       rows_.lines.skip(rows_.label.size(), 1);
       return next;
     }
@@ -84,7 +84,7 @@ class SvmlightParser {
   }
 
   /// Where the next line begins, when `at` is at the end of what counts in this one; else null.
-  [[gnu::noinline]] const char* line_after(const char* at) const {
+  [[gnu::noinline]] const char* skip_line_end(const char* at) const {
     if (at == end_) return at;
     if (*at == '\n') return at + 1;
     if (*at == '\r') {
@@ -103,23 +103,23 @@ class SvmlightParser {
     if (*std::find_if_not(at, end_, is_digit) == ':' ||
         std::string_view(at, end_).starts_with(kQid))
       return at;
-    std::vector<FurtherLabel>& further = rows_.further_label;
-    for (const std::size_t begin = further.size();; ++at) {
+    std::vector<ExtraLabel>& extra = rows_.extra_labels;
+    for (const std::size_t begin = extra.size();; ++at) {
       const Decimal label = read_decimal(at, end_);
       if (label.state == DecimalState::kNotANumber) {
         return expect(at, "a label (a number such as +1, -1 or 0)");
       }
       if (label.state == DecimalState::kTooLarge) {
-        return fail(at, "label " + quote(at) + "; expected a number that a 32-bit float can hold");
+        return fail(at, "label " + describe_token(at) + "; expected a number that a 32-bit float can hold");
       }
-      const FurtherLabel next{row, label.value};
+      const ExtraLabel next{row, label.value};
       if (std::isnan(first)) {
         first = label.value;
       } else if (first == label.value ||
-                 std::ranges::count(std::span(further).subspan(begin), next) > 0) {
-        return fail(at, "label " + quote(at) + " appears twice; expected it once per row");
+                 std::ranges::count(std::span(extra).subspan(begin), next) > 0) {
+        return fail(at, "label " + describe_token(at) + " appears twice; expected it once per row");
       } else {
-        further.push_back(next);
+        extra.push_back(next);
       }
       at = label.end;
       if (ends_token(*at)) return at;
@@ -156,7 +156,7 @@ class SvmlightParser {
         id = digits.value;
         colon = at + digits.count;
         if (*colon != ':' || digits.count == 0 || id == 0) {
-          if ((next_line = line_after(at)) != nullptr) break;
+          if ((next_line = skip_line_end(at)) != nullptr) break;
           std::uint32_t long_id = 0;
           if ((colon = read_long_id(at, long_id)) == nullptr) return nullptr;
           id = long_id;
@@ -165,7 +165,7 @@ class SvmlightParser {
       }
       const Decimal number = reader.read(colon + 1, end_);
       if (number.state != DecimalState::kOk) [[unlikely]]
-        return refuse_value(colon + 1, id);
+        return fail_value(colon + 1, id);
       steps |= id - last_id - 1;
       last_id = id;
       features[count] = id - 1;
@@ -186,16 +186,16 @@ class SvmlightParser {
     if (*colon != ':') return expect(colon, "a colon after a feature id");
     id = parse_number<std::uint32_t>({at, colon}).value_or(kMaxId + 1);
     if (id >= 1 && id <= kMaxId) return colon;
-    return fail(at, "feature id " + quote(at) + "; expected an id from 1 to 2147483647" +
+    return fail(at, "feature id " + describe_token(at) + "; expected an id from 1 to 2147483647" +
                         (id == 0 ? " (ids start at 1)" : "") +
                         (id == 0 && std::isnan(rows_.label.back()) ? kWeightHint : ""));
   }
 
-  [[gnu::noinline]] const char* refuse_value(const char* at, std::uint32_t id) {
+  [[gnu::noinline]] const char* fail_value(const char* at, std::uint32_t id) {
     const std::string feature = "feature " + std::to_string(id);
     const Decimal read = read_decimal(at, end_);
     if (read.state == DecimalState::kTooLarge) {
-      return fail(at, "value " + quote(at) + " of " + feature +
+      return fail(at, "value " + describe_token(at) + " of " + feature +
                           " is too large; expected one that is finite in a 32-bit float");
     }
     return read.state == DecimalState::kNotANumber
@@ -232,22 +232,22 @@ class SvmlightParser {
 
   const char* fail(const char* at, std::string reason) {
     error_ =
-        error_in(rows_.name, text_, static_cast<std::size_t>(at - text_.data()), std::move(reason));
+        error_at_offset(rows_.name, text_, static_cast<std::size_t>(at - text_.data()), std::move(reason));
     return nullptr;
   }
 
   const char* expect(const char* at, const std::string& wanted) {
-    fail(at, "found " + quote(at) + "; expected " + wanted);
+    fail(at, "found " + describe_token(at) + "; expected " + wanted);
     error_.cause = DataError::Cause::kSvmlightSyntax;
     return nullptr;
   }
 
   /// The word at `at`, as a message shows it.
-  [[nodiscard]] std::string quote(const char* at) const {
+  [[nodiscard]] std::string describe_token(const char* at) const {
     if (at == end_) return "the end of the file";
-    if (*at != '#' && line_after(at) != nullptr) return "the end of the line";
+    if (*at != '#' && skip_line_end(at) != nullptr) return "the end of the line";
     if (*at == ' ' || *at == '\t') return "a blank";
-    return shown({at, std::find_if(at + 1, end_, ends_token)}, /*is_ascii=*/true, 24);
+    return quote_value({at, std::find_if(at + 1, end_, ends_token)}, /*is_ascii=*/true, 24);
   }
 
   // Fixed after construction.
@@ -265,52 +265,52 @@ class SvmlightParser {
 };
 
 void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
-  constexpr auto kForm = std::chars_format::general;
+  constexpr auto kFormat = std::chars_format::general;
   const bool has_label = !std::isnan(dataset.label[row]);
-  if (has_label) append_number(dataset.label[row], out, kForm);
-  for (const FurtherLabel& further : dataset.further_labels_of(row)) {
-    append_number(further.label, out += ',', kForm);
+  if (has_label) append_number(dataset.label[row], out, kFormat);
+  for (const ExtraLabel& extra : dataset.find_extra_labels(row)) {
+    append_number(extra.label, out += ',', kFormat);
   }
   const auto features = dataset.rows.features(row);
   const auto values = dataset.rows.values(row);
   for (std::size_t i = 0; i < features.size(); ++i) {
     append_number(features[i] + 1, out += ' ');
-    append_number(values[i], out += ':', kForm);
+    append_number(values[i], out += ':', kFormat);
   }
   out += has_label || !features.empty() ? "\n" : " 1:0\n";  // an empty line is no row
 }
 
 }  // namespace
 
-Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name) {
+Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name) {
   return SvmlightParser(text.view(), name).run();
 }
 
-Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name) {
+Result<Dataset> parse_svmlight(const TextBuffer& text, const std::string& name) {
   auto rows = parse_svmlight_lines(text, name);
-  if (rows && rows->row_count() == 0) return std::unexpected(no_rows(name));
+  if (rows && rows->row_count() == 0) return std::unexpected(no_rows_error(name));
   return rows;
 }
 
-DataError no_rows(const std::string& name) {
+DataError no_rows_error(const std::string& name) {
   return {.file = name, .reason = "no rows; expected svmlight text"};
 }
 
-Written write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {
+WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {
   const bool has_signs = std::ranges::find(dataset.label, -1.0F) != dataset.label.end();
-  const auto write_rows = [&](std::size_t first, std::size_t last, Turn& turn) {
+  const auto write_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
     std::string text;
     for (std::size_t row = first; row < last; ++row) {
       if (has_signs && dataset.label[row] == 1.0F) text += '+';
       append_line(dataset, row, text);
     }
-    return turn.await() ? write(text) : Written();
+    return ticket.wait() ? write(text) : WriteResult();
   };
   // Each thread holds the text of one range, so wide rows get short ranges.
   constexpr std::size_t kEntriesPerRange = 1 << 17;
-  const std::size_t row_entries = 1 + dataset.rows.feature().size() / (1 + dataset.row_count());
+  const std::size_t row_entries = 1 + dataset.rows.all_features().size() / (1 + dataset.row_count());
   const auto rows = std::clamp<std::size_t>(kEntriesPerRange / row_entries, 1, 1024);
-  return for_each_range_in_turn(dataset.row_count(), rows, threads, write_rows);
+  return parallel_for_ranges_ordered(dataset.row_count(), rows, threads, write_rows);
 }
 
 }  // namespace hogwild::sgd

@@ -28,13 +28,13 @@ inline constexpr const char* kWeightHint =
 /// Rows come out with ascending features, and without a fingerprint. Lines count from the beginning
 /// of `text`. Errors: the first bad line.
 /// Cost: one pass; bench/start_to_model.py measures it.
-[[nodiscard]] Loaded<Dataset> parse_svmlight_lines(const Text& text, const std::string& name);
+[[nodiscard]] Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name);
 
 /// The same for a whole text. Error, too: no row.
-[[nodiscard]] Loaded<Dataset> parse_svmlight(const Text& text, const std::string& name);
+[[nodiscard]] Result<Dataset> parse_svmlight(const TextBuffer& text, const std::string& name);
 
 /// What is wrong with a text that has no row.
-[[nodiscard]] DataError no_rows(const std::string& name);
+[[nodiscard]] DataError no_rows_error(const std::string& name);
 
 /// Writes a data set as svmlight text that parses to the same data set, bit for bit.
 ///
@@ -42,7 +42,7 @@ inline constexpr const char* kWeightHint =
 /// (std::to_chars, general; of `synth:` sets these are their six digits). A label 1 is written +1
 /// if the set has a label -1. A row with neither a label nor a feature, which no text gives,
 /// gets the entry 1:0.
-[[nodiscard]] Written write_svmlight(const Dataset& dataset, unsigned threads,
+[[nodiscard]] WriteResult write_svmlight(const Dataset& dataset, unsigned threads,
                                      const ByteSink& write);
 
 }  // namespace hogwild::sgd

@@ -71,7 +71,7 @@ class AliasTable {
  public:
   /// REQUIRES: at least one weight; all positive and finite.
   explicit AliasTable(std::span<const double> weights)
-      : columns_(weights.size(), {.share = 1.0F, .alias = 0}) {
+      : columns_(weights.size(), {.probability = 1.0F, .alias = 0}) {
     const auto size = static_cast<std::uint32_t>(weights.size());
     const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
     std::vector<double> filled(size);
@@ -82,14 +82,14 @@ class AliasTable {
       (filled[i] < 1.0 ? small : large).push_back(i);
     }
     while (!small.empty() && !large.empty()) {
-      const std::uint32_t taker = small.back();
-      const std::uint32_t giver = large.back();
+      const std::uint32_t underfull = small.back();
+      const std::uint32_t overfull = large.back();
       small.pop_back();
-      columns_[taker] = {.share = static_cast<float>(filled[taker]), .alias = giver};
-      filled[giver] -= 1.0 - filled[taker];
-      if (filled[giver] < 1.0) {
+      columns_[underfull] = {.probability = static_cast<float>(filled[underfull]), .alias = overfull};
+      filled[overfull] -= 1.0 - filled[underfull];
+      if (filled[overfull] < 1.0) {
         large.pop_back();
-        small.push_back(giver);
+        small.push_back(overfull);
       }
     }
   }
@@ -99,12 +99,12 @@ class AliasTable {
     const auto column = static_cast<std::uint32_t>(((bits >> 32U) * columns_.size()) >> 32U);
     const float coin = static_cast<float>(static_cast<std::uint32_t>(bits)) * 0x1p-32F;
     const Column& at = columns_[column];
-    return coin < at.share ? column : at.alias;
+    return coin < at.probability ? column : at.alias;
   }
 
  private:
   struct Column {
-    float share;  ///< of the column that is its own index's
+    float probability;  ///< of the column that is its own index's
     std::uint32_t alias;
   };
   std::vector<Column> columns_;
@@ -119,7 +119,7 @@ constexpr double kEffectSize = 1.0;     // kappa
 constexpr double kLabelFlip = 0.04;
 constexpr double kPositive = 0.474;
 constexpr double kRepeat = 0.35;  // chance that a term comes once more
-constexpr std::uint32_t kMostRepeats = 50;
+constexpr std::uint32_t kMaxRepeats = 50;
 
 // Streams of random numbers. The first three are those of documents.
 constexpr std::uint64_t kTrainStream = 0;
@@ -141,8 +141,8 @@ class FeatureSet {
   }
 
   /// Calls take(feature) for each, and is empty then.
-  template <class Take>
-  void drain(const Take& take) {
+  template <class Visit>
+  void drain(const Visit& visit) {
     const auto for_each_bit = [](std::uint64_t& bits, std::uint32_t index, const auto& call) {
       for (auto left = std::exchange(bits, 0); left != 0; left &= left - 1) {
         call(index * 64 + static_cast<std::uint32_t>(std::countr_zero(left)));
@@ -150,7 +150,7 @@ class FeatureSet {
     };
     for (std::uint32_t high = 0; high < summary_.size(); ++high) {
       for_each_bit(summary_[high], high,
-                   [&](std::uint32_t i) { for_each_bit(words_[i], i, take); });
+                   [&](std::uint32_t i) { for_each_bit(words_[i], i, visit); });
     }
   }
 
@@ -167,19 +167,19 @@ using ClassEffect = std::array<float, 2>;
 std::vector<double> term_intensities() {
   constexpr std::array kRank{1.,   2.,  5.,  10., 20., 50., 100.,  200.,
                              500., 1e3, 2e3, 5e3, 1e4, 2e4, 47236.};
-  constexpr std::array kShare{.56,   .43,  .38,   .29,   .247,  .164,   .1205, .0765,
+  constexpr std::array kFraction{.56,   .43,  .38,   .29,   .247,  .164,   .1205, .0765,
                               .0375, .018, .0066, .0015, .0004, .00011, .00004};
   std::vector<double> intensities(kTerms);
   std::size_t knot = 0;
   for (std::uint32_t i = 0; i < kTerms; ++i) {
     const double rank = i + 1.0;
     while (knot + 2 < kRank.size() && rank > kRank[knot + 1]) ++knot;
-    const auto step = [knot](const auto& of) {
-      return std::log(of[knot + 1]) - std::log(of[knot]);
+    const auto step = [knot](const auto& knots) {
+      return std::log(knots[knot + 1]) - std::log(knots[knot]);
     };
     const double along = (std::log(rank) - std::log(kRank[knot])) / step(kRank);
-    const double share = std::exp(std::log(kShare[knot]) + along * step(kShare));
-    intensities[i] = -std::log(1.0 - share);
+    const double probability = std::exp(std::log(kFraction[knot]) + along * step(kFraction));
+    intensities[i] = -std::log(1.0 - probability);
   }
   return intensities;
 }
@@ -223,33 +223,33 @@ AliasTable topic_table(std::uint64_t seed, std::uint32_t topic, std::span<const 
 }
 
 /// What all documents of a seed have in common.
-struct World {
+struct Corpus {
   std::vector<AliasTable> topics;
-  std::vector<std::uint32_t> feature_of_rank;
+  std::vector<std::uint32_t> feature_by_rank;
 };
 
-World make_world(std::uint64_t seed, unsigned threads) {
+Corpus make_corpus(std::uint64_t seed, unsigned threads) {
   const std::vector<double> intensities = term_intensities();
   const std::vector<ClassEffect> effects = class_effects(seed);
   const double one = 1.0;
-  World world{.topics = std::vector<AliasTable>(kTopics, AliasTable(std::span(&one, 1))),
-              .feature_of_rank = shuffled_features(seed)};
-  for_each_part(kTopics, threads, [&](std::size_t topic) {
-    world.topics[topic] =
+  Corpus corpus{.topics = std::vector<AliasTable>(kTopics, AliasTable(std::span(&one, 1))),
+              .feature_by_rank = shuffled_features(seed)};
+  parallel_for(kTopics, threads, [&](std::size_t topic) {
+    corpus.topics[topic] =
         topic_table(seed, static_cast<std::uint32_t>(topic), intensities, effects);
   });
-  return world;
+  return corpus;
 }
 
 /// What is drawn first for a document; `random` goes on to its terms.
-struct Opening {
+struct DocumentDraft {
   Xoshiro256 random;
   float label;
   std::uint32_t topic;
   std::size_t terms;  ///< different ones
 };
 
-Opening open_document(std::uint64_t seed, std::uint64_t stream, std::uint64_t index) {
+DocumentDraft begin_document(std::uint64_t seed, std::uint64_t stream, std::uint64_t index) {
   Xoshiro256 random(seed, stream, index);
   const bool is_positive = random.uniform() < kPositive;
   const bool is_flipped = random.uniform() < kLabelFlip;
@@ -264,28 +264,28 @@ Opening open_document(std::uint64_t seed, std::uint64_t stream, std::uint64_t in
 /// Draws terms until there are `document.terms` different ones; calls add(feature, times) for each.
 /// `seen` must be empty; the features stay in it.
 template <class Add>
-void draw_terms(Opening& document, const World& world, FeatureSet& seen, const Add& add) {
-  const AliasTable& table = world.topics[document.topic];
+void draw_terms(DocumentDraft& document, const Corpus& corpus, FeatureSet& seen, const Add& add) {
+  const AliasTable& table = corpus.topics[document.topic];
   for (std::size_t drawn = 0; drawn < document.terms;) {
     const std::uint32_t rank = table.draw(document.random.next());
-    const std::uint32_t feature = world.feature_of_rank[rank];
+    const std::uint32_t feature = corpus.feature_by_rank[rank];
     if (!seen.insert(feature)) continue;
     std::uint32_t times = 1;
-    while (times < kMostRepeats && document.random.uniform() < kRepeat) ++times;
+    while (times < kMaxRepeats && document.random.uniform() < kRepeat) ++times;
     add(feature, times);
     ++drawn;
   }
 }
 
 /// The weight of each feature by how rare it is in the calibration documents.
-std::vector<float> inverse_frequencies(const World& world, std::uint64_t seed, unsigned threads) {
+std::vector<float> inverse_frequencies(const Corpus& corpus, std::uint64_t seed, unsigned threads) {
   constexpr std::size_t kStep = 512;
   std::vector<std::uint32_t> frequency(kTerms);
-  for_each_range(kCalibrationRows, kStep, threads, [&](std::size_t first, std::size_t last) {
+  parallel_for_ranges(kCalibrationRows, kStep, threads, [&](std::size_t first, std::size_t last) {
     FeatureSet seen;
     for (std::size_t row = first; row < last; ++row) {
-      Opening document = open_document(seed, kCalibrationStream, row);
-      draw_terms(document, world, seen, [](std::uint32_t, std::uint32_t) {});
+      DocumentDraft document = begin_document(seed, kCalibrationStream, row);
+      draw_terms(document, corpus, seen, [](std::uint32_t, std::uint32_t) {});
       seen.drain([&](std::uint32_t feature) {
         // Relaxed: only the totals matter, and they are read after the threads have ended.
         std::atomic_ref(frequency[feature]).fetch_add(1, std::memory_order_relaxed);
@@ -304,41 +304,41 @@ std::vector<float> inverse_frequencies(const World& world, std::uint64_t seed, u
 
 void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink) {
   constexpr std::size_t kStep = 512;
-  const std::uint64_t stream = source.part == DataPart::kTrain ? kTrainStream : kTestStream;
-  const World world = make_world(source.seed, threads);
-  const std::vector<float> inverse_frequency = inverse_frequencies(world, source.seed, threads);
-  std::array<float, kMostRepeats + 1> repeat_weight{};
-  for (std::uint32_t times = 1; times <= kMostRepeats; ++times) {
+  const std::uint64_t stream = source.split == DataSplit::kTrain ? kTrainStream : kTestStream;
+  const Corpus corpus = make_corpus(source.seed, threads);
+  const std::vector<float> inverse_frequency = inverse_frequencies(corpus, source.seed, threads);
+  std::array<float, kMaxRepeats + 1> repeat_weight{};
+  for (std::uint32_t times = 1; times <= kMaxRepeats; ++times) {
     repeat_weight[times] = 1.0F + static_cast<float>(std::log(static_cast<double>(times)));
   }
-  for_each_range(source.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
-    std::vector<Opening> documents;
+  parallel_for_ranges(source.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
+    std::vector<DocumentDraft> documents;
     std::uint64_t terms = 0;
     for (std::size_t row = first; row < last; ++row) {
-      terms += documents.emplace_back(open_document(source.seed, stream, row)).terms;
+      terms += documents.emplace_back(begin_document(source.seed, stream, row)).terms;
     }
-    Dataset part{.rows = SparseRows(documents.size(), terms)};
+    Dataset batch{.rows = CsrMatrix(documents.size(), terms)};
     FeatureSet seen;
     Array<float> weight(kTerms);
     std::uint64_t entry = 0;
-    for (Opening& document : documents) {
+    for (DocumentDraft& document : documents) {
       double square_sum = 0.0;
-      draw_terms(document, world, seen, [&](std::uint32_t feature, std::uint32_t times) {
+      draw_terms(document, corpus, seen, [&](std::uint32_t feature, std::uint32_t times) {
         weight[feature] = repeat_weight[times] * inverse_frequency[feature];
         square_sum += static_cast<double>(weight[feature]) * static_cast<double>(weight[feature]);
       });
-      const std::span values = part.rows.value().subspan(entry, document.terms);
+      const std::span values = batch.rows.all_values().subspan(entry, document.terms);
       seen.drain([&](std::uint32_t feature) {
-        part.rows.feature()[entry] = feature;
-        part.rows.value()[entry++] = weight[feature];
+        batch.rows.all_features()[entry] = feature;
+        batch.rows.all_values()[entry++] = weight[feature];
       });
       const auto factor = static_cast<float>(1.0 / std::sqrt(square_sum));
       for (float& value : values) value = round_to_six_digits(value * factor);
-      part.label.push_back(document.label);
-      part.rows.starts()[part.label.size()] = entry;
+      batch.label.push_back(document.label);
+      batch.rows.starts()[batch.label.size()] = entry;
     }
-    part.feature_count = std::ranges::max(part.rows.feature()) + 1;
-    sink.take(std::move(part), first);
+    batch.feature_count = std::ranges::max(batch.rows.all_features()) + 1;
+    sink.take(std::move(batch), first);
   });
 }
 

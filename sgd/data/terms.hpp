@@ -44,20 +44,20 @@ namespace hogwild::sgd {
 }
 
 /// Finds the terms of texts. Recipe defines what a term is. Threads: one.
-class Terms {
+class Tokenizer {
  public:
-  explicit Terms(unsigned ngrams) : ngrams_(ngrams) {}
+  explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
 
   /// Calls take(name) for each term of `text`: `COLUMN:term`, or `term` if `column` is empty.
-  template <typename Take>
-  void for_each(std::string_view column, std::string_view text, Take take) {
+  template <typename Visit>
+  void for_each(std::string_view column, std::string_view text, Visit visit) {
     read(text);
     for (std::size_t first = 0; first + 1 < starts_.size(); ++first) {
       for (std::size_t end = first + 1; end <= std::min(first + ngrams_, starts_.size() - 1);
            ++end) {
         const auto term =
             std::string_view(words_).substr(starts_[first], starts_[end] - starts_[first] - 1);
-        take(column.empty() ? term : named_.assign(column).append(1, ':').append(term));
+        visit(column.empty() ? term : name_buffer_.assign(column).append(1, ':').append(term));
       }
     }
   }
@@ -84,7 +84,7 @@ class Terms {
   unsigned ngrams_;
   std::string words_;  ///< in lower case, a blank after each: n words in a row are one view
   std::vector<std::size_t> starts_;  ///< of each word, and then the end
-  std::string named_;
+  std::string name_buffer_;
 };
 
 }  // namespace hogwild::sgd

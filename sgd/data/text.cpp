@@ -10,8 +10,8 @@
 
 namespace hogwild::sgd {
 
-Text Text::copy_of(std::string_view bytes) {
-  Text text;
+TextBuffer TextBuffer::copy_of(std::string_view bytes) {
+  TextBuffer text;
   text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
   const std::size_t last_line_end = bytes.ends_with("\r\n") ? 2 : bytes.ends_with('\n') ? 1 : 0;
   const std::span lines(text.data(), text.size() - last_line_end);
@@ -19,7 +19,7 @@ Text Text::copy_of(std::string_view bytes) {
   return text;
 }
 
-void Text::resize(std::size_t size) {
+void TextBuffer::resize(std::size_t size) {
   const std::size_t needed = size + kTextPadding;
   if (needed < size) throw std::bad_alloc();
   if (needed > capacity_) {
@@ -34,22 +34,22 @@ void Text::resize(std::size_t size) {
   std::memset(data() + size, 0, kTextPadding);
 }
 
-void Text::append(std::string_view bytes) {
+void TextBuffer::append(std::string_view bytes) {
   resize(size_ + bytes.size());
   bytes.copy(data() + size_ - bytes.size(), bytes.size());
 }
 
-std::string shown(std::string_view text, bool is_ascii, std::size_t longest) {
+std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_t max_length) {
   std::string quoted = "\"";
-  for (const char c : text.substr(0, longest)) {
+  for (const char c : text.substr(0, max_length)) {
     const auto byte = static_cast<unsigned char>(c);
-    const bool is_plain = byte >= ' ' && (byte < 0x7f || (byte > 0x7f && !is_ascii));
+    const bool is_plain = byte >= ' ' && (byte < 0x7f || (byte > 0x7f && !escape_non_ascii));
     quoted += is_plain ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
   }
-  return quoted + (text.size() > longest ? "…\"" : "\"");
+  return quoted + (text.size() > max_length ? "…\"" : "\"");
 }
 
-DataError error_in(std::string file, std::string_view text, std::size_t offset,
+DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
                    std::string reason) {
   const std::string_view before = text.substr(0, offset);
   const std::size_t line_start = before.rfind('\n') + 1;  // npos + 1 is 0

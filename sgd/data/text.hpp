@@ -20,12 +20,12 @@ inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 /// Bytes in memory that grows without a copy: realloc moves the pages of large blocks.
 ///
 /// Invariant: kTextPadding zero bytes follow view(). Throws std::bad_alloc.
-class Text {
+class TextBuffer {
  public:
-  Text() { resize(0); }
+  TextBuffer() { resize(0); }
   /// A copy of `bytes`, without a byte order mark. If they have no LF before their
   /// end, lines end in CR: each CR then becomes LF.
-  [[nodiscard]] static Text copy_of(std::string_view bytes);
+  [[nodiscard]] static TextBuffer copy_of(std::string_view bytes);
 
   [[nodiscard]] std::string_view view() const { return {data_.get(), size_}; }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -59,11 +59,11 @@ class Text {
 
 /// Text in quotes, as messages show it: cut after `longest` bytes, and with \xNN for control
 /// characters. If it `is_ascii`, all other bytes are shown so too.
-[[nodiscard]] std::string shown(std::string_view text, bool is_ascii = false,
-                                std::size_t longest = 32);
+[[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
+                                std::size_t max_length = 32);
 
 /// An error at byte `offset` of `text`, with its line and column.
-[[nodiscard]] DataError error_in(std::string file, std::string_view text, std::size_t offset,
+[[nodiscard]] DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
                                  std::string reason);
 
 }  // namespace hogwild::sgd

@@ -29,20 +29,20 @@ namespace hogwild::sgd {
 /// wait in files. The final rows are then laid out in the mapping of a file. Beside the buckets,
 /// each row takes about 20 bytes of memory. Source: Rao 1961 and Sandelius 1962 shuffle so.
 /// Threads: take() from several; finish() when they have ended.
-class TrainingBuilder : public RowSink {
+class TrainingSetBuilder : public RowSink {
  public:
   /// Without a kind, labels are numbers only if they cannot be classes.
-  explicit TrainingBuilder(std::optional<LabelKind> kind = LabelKind::kClasses, RowRoom room = {});
+  explicit TrainingSetBuilder(std::optional<LabelKind> kind = LabelKind::kClasses, SpillPolicy spill = {});
 
   /// Throws std::system_error if rows have to wait on disk and it takes no more.
-  void take(Dataset part, std::uint64_t first_row) override;
+  void take(Dataset batch, std::uint64_t first_row) override;
 
   /// The training set of all rows taken. Any number of threads gives the same bits. If there is a
   /// `file`, the rows are laid out in it, at their places in a cache, and mapped.
   /// Errors: labels that cannot be trained on (find_labels()), not a single feature in any row, or
   /// more weights than a model may have.
   /// Cost: one pass over the rows, and the memory of FeatureOrder::Numbering.
-  [[nodiscard]] Loaded<TrainingSet> finish(std::string name, unsigned threads,
+  [[nodiscard]] Result<TrainingSet> finish(std::string name, unsigned threads,
                                            std::optional<int> file = std::nullopt,
                                            LoadProgress* progress = nullptr) &&;
 
@@ -55,28 +55,28 @@ class TrainingBuilder : public RowSink {
     };
 
     std::mutex mutex;  ///< of all below, while rows are taken
-    GrowingArray<std::uint32_t> feature;
-    GrowingArray<float> value;
-    GrowingArray<Row> row;
+    SpillArray<std::uint32_t> feature;
+    SpillArray<float> value;
+    SpillArray<Row> row;
     // Where it begins among the final rows.
     std::uint64_t first_row = 0;
     std::uint64_t first_entry = 0;
 
-    [[nodiscard]] std::array<GrowingMemory*, 3> memories() { return {&feature, &value, &row}; }
+    [[nodiscard]] std::array<SpillBuffer*, 3> buffers() { return {&feature, &value, &row}; }
     /// Copies the rows to their places in `rows`, and their indices to the same places in `source`.
-    void copy_in_order(SparseRows& rows, std::span<std::size_t> source);
+    void copy_shuffled(CsrMatrix& rows, std::span<std::size_t> source);
   };
 
   [[nodiscard]] RowScale find_scale() const;
-  [[nodiscard]] FeatureOrder::Numbering begin_numbering(const Dataset& noted,
+  [[nodiscard]] FeatureIndex::Builder make_index_builder(const Dataset& metadata,
                                                         unsigned threads) const;
 
   // Fixed after construction.
   std::optional<LabelKind> kind_;
-  RowRoom room_;
+  SpillPolicy spill_;
   unsigned bucket_bits_;  ///< leading bits of keys
 
-  RowNotes notes_;
+  MetadataCollector metadata_;
   std::atomic<std::uint64_t> taken_bytes_{0};
   std::vector<Bucket> buckets_;
 };

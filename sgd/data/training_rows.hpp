@@ -22,16 +22,16 @@
 namespace hogwild::sgd {
 
 /// Rows that are hashed together: what is read from a disk at once, and whole blocks of training.
-inline constexpr std::uint64_t kStretchRows = 256;
+inline constexpr std::uint64_t kChecksumBlockRows = 256;
 
 /// Checks the rows of a mapped cache when they are first read, so that opening it reads few of
 /// them. Threads: const, any.
-struct RowCheck {
+struct RowVerifier {
   std::vector<std::uint64_t> hashes;  ///< of each stretch, as it was written
   /// Returns only if the stretch is what was written, and safe to train on.
-  std::function<void(std::uint64_t stretch)> check_stretch{};
+  std::function<void(std::uint64_t block)> verify_block{};
   /// Relaxed: the rows do not change, so a thread may read what another one has checked.
-  mutable std::vector<std::atomic<bool>> is_checked = std::vector<std::atomic<bool>>(hashes.size());
+  mutable std::vector<std::atomic<bool>> is_verified = std::vector<std::atomic<bool>>(hashes.size());
 };
 
 /// Rows as the learner reads them: features are ranks, in no order; values are scaled; each
@@ -47,20 +47,20 @@ class TrainingRows {
  public:
   /// Returns the rows of a segment in a mapped file, of which the system keeps in memory what fits.
   /// It may throw, and may fail if it is cancelled.
-  using MakeSegment = std::function<Loaded<TrainingRows>(std::size_t segment, const IsCancelled&)>;
+  using SegmentLoader = std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
 
   /// No rows.
-  TrainingRows() : TrainingRows(SparseRows(), RowLabels(), 0) {}
+  TrainingRows() : TrainingRows(CsrMatrix(), RowLabels(), 0) {}
   /// REQUIRES: labels for each row; every feature < feature_count.
-  TrainingRows(SparseRows rows, RowLabels labels, std::uint32_t feature_count,
-               std::shared_ptr<const RowCheck> check = {});
+  TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t feature_count,
+               std::shared_ptr<const RowVerifier> verifier = {});
   /// Two classes: a sign per row.
-  TrainingRows(SparseRows rows, std::vector<float> sign, std::uint32_t feature_count)
-      : TrainingRows(std::move(rows), RowLabels(std::move(sign)), feature_count) {}
+  TrainingRows(CsrMatrix rows, std::vector<float> target, std::uint32_t feature_count)
+      : TrainingRows(std::move(rows), RowLabels(std::move(target)), feature_count) {}
   /// Lazy rows, with the labels and the number of features of `like`. If `like` has no rows, only
   /// the results of find() have labels. `on_damage` gets the reason if a segment cannot be made.
-  TrainingRows(const TrainingRows& like, std::span<const std::uint64_t> segment_rows,
-               std::uint64_t nonzeros, MakeSegment make, OnDamage on_damage);
+  TrainingRows(const TrainingRows& reference, std::span<const std::uint64_t> segment_rows,
+               std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption);
 
   [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzero_count_; }
@@ -68,26 +68,26 @@ class TrainingRows {
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
   /// A row among rows that are in three arrays.
-  struct Place {
+  struct Location {
     const TrainingRows& rows;
     std::uint64_t row;
   };
   /// Makes a lazy row, so that find() does not block. False if that was cancelled.
-  [[nodiscard]] bool load(std::uint64_t row, const IsCancelled& is_cancelled) const;
+  [[nodiscard]] bool load(std::uint64_t row, const CancelCheck& is_cancelled) const;
   /// Returns where a row is. The next rows follow it, up to the end of `rows`.
-  [[nodiscard]] Place find(std::uint64_t row) const;
+  [[nodiscard]] Location find(std::uint64_t row) const;
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {
-    const Place place = find_checked(row);
-    return place.rows.rows_->features(place.row);
+    const Location location = find_verified(row);
+    return location.rows.rows_->features(location.row);
   }
   [[nodiscard]] std::span<const float> values(std::uint64_t row) const {
-    const Place place = find_checked(row);
-    return place.rows.rows_->values(place.row);
+    const Location location = find_verified(row);
+    return location.rows.rows_->values(location.row);
   }
   /// Columns of a model of these rows: 1 for two classes.
-  [[nodiscard]] std::uint32_t column_count() const { return labels_->column_count(); }
+  [[nodiscard]] std::uint32_t output_count() const { return labels_->output_count(); }
   /// +1 or −1. REQUIRES: column_count() == 1.
-  [[nodiscard]] float sign(std::uint64_t row) const { return labels_->sign(row); }
+  [[nodiscard]] float target(std::uint64_t row) const { return labels_->target(row); }
   /// The positive columns of a row, ascending, none or several. REQUIRES: column_count() > 1.
   [[nodiscard]] std::span<const std::uint32_t> positives(std::uint64_t row) const {
     return labels_->positives(row);
@@ -95,36 +95,36 @@ class TrainingRows {
   /// How much each row counts beside the others; empty if all count alike.
   [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
   /// The same rows as three arrays. REQUIRES: they are not lazy. Cost: all have to be checked.
-  [[nodiscard]] const SparseRows& sparse() const {
-    check(0, row_count());
-    return unchecked();
+  [[nodiscard]] const CsrMatrix& sparse() const {
+    verify(0, row_count());
+    return unverified();
   }
   /// The same without a check, for rows that went through check(), or for what is no entry.
-  [[nodiscard]] const SparseRows& unchecked() const {
+  [[nodiscard]] const CsrMatrix& unverified() const {
     assert(!lazy_);
     return *rows_;
   }
   /// Whether the entries are in memory that neither a file nor a copy of this object shares.
-  [[nodiscard]] bool is_own() const { return rows_.use_count() == 1 && rows_->is_own(); }
+  [[nodiscard]] bool owns_memory() const { return rows_.use_count() == 1 && rows_->owns_memory(); }
   /// All values, to change them in place. REQUIRES: is_own().
-  [[nodiscard]] std::span<float> own_values() {
-    assert(is_own());
-    return rows_->value();
+  [[nodiscard]] std::span<float> mutable_values() {
+    assert(owns_memory());
+    return rows_->all_values();
   }
   /// Makes sure that `count` rows from `first` on are what was written.
-  void check(std::uint64_t first, std::uint64_t count) const {
-    if (!check_ || count == 0) return;
-    for (std::uint64_t i = first / kStretchRows; i * kStretchRows < first + count; ++i) {
-      if (check_->is_checked[i].load(std::memory_order_relaxed)) continue;
-      check_->check_stretch(i);
-      check_->is_checked[i].store(true, std::memory_order_relaxed);
+  void verify(std::uint64_t first, std::uint64_t count) const {
+    if (!verifier_ || count == 0) return;
+    for (std::uint64_t i = first / kChecksumBlockRows; i * kChecksumBlockRows < first + count; ++i) {
+      if (verifier_->is_verified[i].load(std::memory_order_relaxed)) continue;
+      verifier_->verify_block(i);
+      verifier_->is_verified[i].store(true, std::memory_order_relaxed);
     }
   }
   /// Null unless the rows are those of a cache.
-  [[nodiscard]] const RowCheck* row_check() const { return check_.get(); }
+  [[nodiscard]] const RowVerifier* verifier() const { return verifier_.get(); }
   [[nodiscard]] const RowLabels& labels() const { return *labels_; }
   /// All signs; empty with several columns.
-  [[nodiscard]] std::span<const float> signs() const { return labels_->signs(); }
+  [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
   /// The same rows for a larger model. REQUIRES: no fewer features than now.
   void reshape(std::uint32_t feature_count) { feature_count_ = feature_count; }
@@ -135,28 +135,28 @@ class TrainingRows {
   }
 
   /// Whether this process has read a row from its source.
-  [[nodiscard]] bool has_read(std::uint64_t row) const;
+  [[nodiscard]] bool is_loaded(std::uint64_t row) const;
 
  private:
   struct Segments;
 
-  [[nodiscard]] Place find_checked(std::uint64_t row) const {
-    check(row, 1);
-    return lazy_ ? find(row) : Place{*this, row};
+  [[nodiscard]] Location find_verified(std::uint64_t row) const {
+    verify(row, 1);
+    return lazy_ ? find(row) : Location{*this, row};
   }
 
-  std::shared_ptr<SparseRows> rows_;  ///< null if the rows are lazy
+  std::shared_ptr<CsrMatrix> rows_;  ///< null if the rows are lazy
   std::shared_ptr<Segments> lazy_;    ///< null if they are not
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
   std::uint64_t nonzero_count_;
   std::uint32_t feature_count_;
-  std::shared_ptr<const RowCheck> check_;  ///< null: nothing to check
+  std::shared_ptr<const RowVerifier> verifier_;  ///< null: nothing to check
 };
 
 /// Cuts the first `rows` of `all_rows` rows into segments, and returns the rows of each. There are
 /// some hundred segments of equal size, or up to 16,384 for very many rows.
-[[nodiscard]] std::vector<std::uint64_t> even_segments(std::uint64_t rows, std::uint64_t all_rows);
+[[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows);
 
 /// The power of two by which all values of a run are multiplied, so that rows have a norm of about
 /// one at most and integer sums have the range that they need.
@@ -165,7 +165,7 @@ class TrainingRows {
 struct RowScale {
   float factor = 1.0F;        ///< c
   double median_norm = 0.0;   ///< before scaling; 0 if no row is so long that it was asked for
-  double largest_norm = 0.0;  ///< before scaling
+  double max_norm = 0.0;  ///< before scaling
   /// Whether the scaled values can give back those of the source. Only a value that is so small
   /// that scaled it is no normal float cannot.
   bool is_exact = true;
@@ -182,7 +182,7 @@ struct RowScale {
 /// the same data: a function of the rows alone, not of threads.
 struct TrainingSet {
   TrainingRows rows{};     ///< in the order of row_key()
-  FeatureOrder order{};    ///< what ranks mean
+  FeatureIndex feature_index{};    ///< what ranks mean
   LabelEncoding labels{};  ///< what signs or columns mean
   RowScale scale{};
   std::vector<double> mean_square{};  ///< v: mean over all rows of x_j², scaled, one per rank
@@ -193,7 +193,7 @@ struct TrainingSet {
 
   /// Gives the rows the columns of other labels. REQUIRES: as labels_anew().
   void relabel(LabelEncoding to) {
-    rows.reshape(labels_anew(rows.labels(), labels, to), rows.feature_count());
+    rows.reshape(remap_labels(rows.labels(), labels, to), rows.feature_count());
     labels = std::move(to);
   }
 };
@@ -203,21 +203,21 @@ struct TrainingSet {
 
 /// Lays `dataset` out for training, as TrainingBuilder does with rows that come one by one.
 /// Errors: those of TrainingBuilder::finish(). Cost: as many bytes as the data set again.
-[[nodiscard]] Loaded<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
+[[nodiscard]] Result<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
                                                    LabelKind kind = LabelKind::kClasses);
 
 /// The inverse: the rows of `set` in the order and the numbers of their source. Labels of a row
 /// ascend, and line numbers are lost. Cost: a copy of all rows. If that exceeds the memory it is
 /// made on disk, with one pass over `set` for each part that fits.
-[[nodiscard]] Dataset dataset_of(const TrainingSet& set, unsigned threads,
-                                 const RowRoom& room = {});
+[[nodiscard]] Dataset to_dataset(const TrainingSet& set, unsigned threads,
+                                 const SpillPolicy& spill = {});
 /// Labels, weights and where each row begins, in the order of `set`. No entry is read.
-[[nodiscard]] Dataset dataset_without_entries(const TrainingSet& set);
+[[nodiscard]] Dataset to_dataset_without_entries(const TrainingSet& set);
 
 /// Lays `dataset` out for scoring, in place, with the order, labels and scale of `like`. Rows keep
 /// their order, and lose the entries of features that `like` lacks.
 /// Errors: those of encode_labels().
-[[nodiscard]] Loaded<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& like,
+[[nodiscard]] Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
                                                    unsigned threads);
 
 }  // namespace hogwild::sgd

@@ -14,10 +14,10 @@
 namespace hogwild::sgd {
 
 /// Writes w·x + b of each column of a row to `score`: in double, in the order of the entries.
-void scores_of(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
+void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
                std::span<double> score);
 /// The columns in which a row of classes is positive, ascending. Two classes have one column.
-[[nodiscard]] std::span<const std::uint32_t> positives_of(const TrainingRows& rows,
+[[nodiscard]] std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows,
                                                           std::uint64_t row);
 
 /// How well the label sets of a multi-label set are found, over all labels that the training rows
@@ -34,21 +34,21 @@ struct F1Scores {
 struct LabelCounts {
   std::uint64_t actual = 0;
   std::uint64_t predicted = 0;
-  std::uint64_t both = 0;
+  std::uint64_t true_positives = 0;
 
   friend bool operator==(const LabelCounts&, const LabelCounts&) = default;
   LabelCounts& operator+=(const LabelCounts& other) {
     actual += other.actual;
     predicted += other.predicted;
-    both += other.both;
+    true_positives += other.true_positives;
     return *this;
   }
 };
 
 /// 2·tp / (2·tp + fp + fn); 0 if all three are 0.
-[[nodiscard]] double f1_of(const LabelCounts& counts);
+[[nodiscard]] double compute_f1(const LabelCounts& counts);
 /// The scores of labels counted one by one. REQUIRES: one label at least.
-[[nodiscard]] F1Scores f1_of(std::span<const LabelCounts> labels);
+[[nodiscard]] F1Scores compute_f1(std::span<const LabelCounts> labels);
 
 /// The quality of a model that predicts numbers, in their unit. 0 without rows.
 struct RegressionScores {
@@ -63,29 +63,29 @@ struct RegressionScores {
 
 /// Gathers RegressionScores row by row. Labels are summed from `origin` on: of a number near them
 /// the sums are exact enough.
-class RegressionTally {
+class RegressionAccumulator {
  public:
-  explicit RegressionTally(double origin = 0.0) : origin_(origin) {}
+  explicit RegressionAccumulator(double origin = 0.0) : origin_(origin) {}
   void add(double label, double prediction) {
     const double residual = label - prediction;
     ++rows_;
-    residuals_ += std::abs(residual);
-    squares_ += residual * residual;
-    labels_ += label - origin_;
-    label_squares_ += (label - origin_) * (label - origin_);
+    abs_residual_sum_ += std::abs(residual);
+    squared_residual_sum_ += residual * residual;
+    label_sum_ += label - origin_;
+    squared_label_sum_ += (label - origin_) * (label - origin_);
   }
   /// REQUIRES: the same origin, or no rows here.
-  RegressionTally& operator+=(const RegressionTally& other);
+  RegressionAccumulator& operator+=(const RegressionAccumulator& other);
   [[nodiscard]] std::uint64_t rows() const { return rows_; }
   [[nodiscard]] RegressionScores scores() const;
 
  private:
   double origin_;
   std::uint64_t rows_ = 0;
-  double residuals_ = 0.0;  ///< Σ |r|
-  double squares_ = 0.0;    ///< Σ r²
-  double labels_ = 0.0;
-  double label_squares_ = 0.0;
+  double abs_residual_sum_ = 0.0;  ///< Σ |r|
+  double squared_residual_sum_ = 0.0;    ///< Σ r²
+  double label_sum_ = 0.0;
+  double squared_label_sum_ = 0.0;
 };
 
 /// How a model does on a set of rows.
@@ -132,15 +132,15 @@ struct RowSpan {
 
 /// λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss, what training minimises, in the user's units (times
 /// rule.loss_scale): with several columns the sum of their objectives.
-[[nodiscard]] double objective(const Weights& weights, const Rule& rule, double mean_loss);
+[[nodiscard]] double objective(const Weights& weights, const UpdateRule& rule, double mean_loss);
 
 /// Returns the regularisation term that training minimises, in the units of the loss. It differs
 /// from the term in objective() if columns were scaled; see Rule::square_unit.
-[[nodiscard]] double training_penalty(const Weights& weights, const Rule& rule);
+[[nodiscard]] double training_penalty(const Weights& weights, const UpdateRule& rule);
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.
 /// REQUIRES: the rows are training rows, so that each label has a column.
-[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const Rule& rule);
+[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

@@ -9,28 +9,28 @@ namespace hogwild::sgd {
 namespace {
 
 /// Fastest first.
-constexpr std::array<std::pair<InstructionPath, std::string_view>, 2> kPaths{{
-    {InstructionPath::kAvx2, "avx2"},
-    {InstructionPath::kPortable, "portable"},
+constexpr std::array<std::pair<InstructionSet, std::string_view>, 2> kInstructionSets{{
+    {InstructionSet::kAvx2, "avx2"},
+    {InstructionSet::kPortable, "portable"},
 }};
 
 }  // namespace
 
-std::string_view to_string(InstructionPath path) {
-  return std::find_if(kPaths.begin(), kPaths.end(),
-                      [&](auto& known) { return known.first == path; })
+std::string_view to_string(InstructionSet instruction_set) {
+  return std::find_if(kInstructionSets.begin(), kInstructionSets.end(),
+                      [&](auto& known) { return known.first == instruction_set; })
       ->second;
 }
 
-std::optional<InstructionPath> parse_instruction_path(std::string_view name) {
-  for (const auto& [path, spelled] : kPaths) {
-    if (spelled == name) return path;
+std::optional<InstructionSet> parse_instruction_set(std::string_view name) {
+  for (const auto& [instruction_set, known_name] : kInstructionSets) {
+    if (known_name == name) return instruction_set;
   }
   return std::nullopt;
 }
 
-bool is_available(InstructionPath path) {
-  if (path == InstructionPath::kPortable) return true;
+bool is_available(InstructionSet instruction_set) {
+  if (instruction_set == InstructionSet::kPortable) return true;
 // The vector paths read sums that the network thread writes with plain vector loads. The thread
 // sanitizer would report a race.
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
@@ -40,16 +40,16 @@ bool is_available(InstructionPath path) {
 #endif
 }
 
-InstructionPath best_instruction_path() {
-  return std::find_if(kPaths.begin(), kPaths.end(),
+InstructionSet best_instruction_set() {
+  return std::find_if(kInstructionSets.begin(), kInstructionSets.end(),
                       [](auto& known) { return is_available(known.first); })
       ->first;
 }
 
-const Kernels& kernels_of(InstructionPath path) {
-  assert(is_available(path));
+const Kernels& get_kernels(InstructionSet instruction_set) {
+  assert(is_available(instruction_set));
 #if defined(__x86_64__)
-  if (path == InstructionPath::kAvx2) return kAvx2Kernels;
+  if (instruction_set == InstructionSet::kAvx2) return kAvx2Kernels;
 #endif
   return kPortableKernels;
 }

@@ -21,7 +21,7 @@ enum class Loss : std::uint8_t {
 };
 
 /// Whether labels are numbers to predict, not classes.
-[[nodiscard]] constexpr bool is_numeric(Loss loss) {
+[[nodiscard]] constexpr bool is_regression(Loss loss) {
   return loss == Loss::kSquared || loss == Loss::kHuber;
 }
 
@@ -46,7 +46,7 @@ inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic",
 /// Of a row of one of several classes the loss of a hinge is ℓ(own score − best other one) plus
 /// this much of what each class against the rest has. The first finds classes that lie between
 /// others, the second parts those better that lie apart.
-inline constexpr float kAgainstTheRest = 0.25F;
+inline constexpr float kOneVsRestWeight = 0.25F;
 
 /// ℓ(m): hinge max(0, 1 − m), squared hinge its square, logistic ln(1 + e^−m) in a form that does
 /// not overflow. A margin that is not a number gives a loss that is none: nothing hides it.

@@ -17,12 +17,12 @@
 namespace hogwild::sgd {
 
 /// Most classes whose table of confusions is kept: it has a number for each pair.
-inline constexpr std::size_t kMostConfusedClasses = 64;
+inline constexpr std::size_t kMaxConfusionClasses = 64;
 
 /// tp / (tp + fp); 0 where the label was never predicted, as scikit-learn's zero_division=0.
-[[nodiscard]] double precision_of(const LabelCounts& counts);
+[[nodiscard]] double compute_precision(const LabelCounts& counts);
 /// tp / (tp + fn); 0 where no row has the label.
-[[nodiscard]] double recall_of(const LabelCounts& counts);
+[[nodiscard]] double compute_recall(const LabelCounts& counts);
 
 /// Measures of a model besides its accuracy. An accuracy of 97 % means little if 97 % of the rows
 /// are of one class.
@@ -30,7 +30,7 @@ inline constexpr std::size_t kMostConfusedClasses = 64;
 /// Labels are in the order of a LabelEncoding: ascending, so that of two classes the second is the
 /// positive one. Labels that rows have and the model has not follow them: they are never predicted,
 /// and count in every measure, as scikit-learn has it.
-struct Measures {
+struct Metrics {
   std::uint64_t rows = 0;
   bool is_multilabel = false;
   std::vector<LabelCounts> labels{};  ///< one a label
@@ -46,7 +46,7 @@ struct Measures {
   double log_loss = std::numeric_limits<double>::quiet_NaN();
   RegressionScores regression{};  ///< where labels are numbers: then all else but `rows` is unknown
 
-  [[nodiscard]] bool is_numeric() const { return rows > 0 && labels.empty(); }
+  [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
   /// Whether the model has two classes, whatever the rows have.
   [[nodiscard]] bool is_binary() const {
@@ -59,7 +59,7 @@ struct Measures {
   /// Rows whose class won. REQUIRES: not multi-label.
   [[nodiscard]] double accuracy() const;
   /// How much is left of the errors (of numbers: of their squares) of always saying the same.
-  [[nodiscard]] double errors_left() const;
+  [[nodiscard]] double relative_error() const;
   /// Whether always giving the same answer is as good. A model that finds a rare class is better,
   /// although its accuracy may be lower.
   [[nodiscard]] bool is_no_better_than_guessing() const;
@@ -68,22 +68,22 @@ struct Measures {
   [[nodiscard]] double macro_recall() const;
   [[nodiscard]] double macro_f1() const;
 
-  friend bool operator==(const Measures&, const Measures&) = default;
+  friend bool operator==(const Metrics&, const Metrics&) = default;
 };
 
 /// Gathers measures row by row, of parts of a set that are added up in any order with the same
 /// result to the bit: losses are summed as integers. Threads: one; each has its own.
 /// Cost: 8 bytes a row of two classes (their scores), which finish() sorts.
-class MeasureTally {
+class MetricsAccumulator {
  public:
   /// Of a row that cannot be right, since it has not one label.
-  static constexpr std::uint32_t kNoLabel = LabelEncoding::kNoColumn;
+  static constexpr std::uint32_t kNoLabel = LabelEncoding::kNoOutput;
 
-  MeasureTally() = default;
-  MeasureTally(std::size_t labels, bool is_multilabel);
+  MetricsAccumulator() = default;
+  MetricsAccumulator(std::size_t labels, bool is_multilabel);
 
   /// Adds a row of the class `actual`, which may be kNoLabel.
-  void add_decision(std::uint32_t actual, std::uint32_t predicted);
+  void add_prediction(std::uint32_t actual, std::uint32_t predicted);
   /// The same of a row whose class the model has not.
   void add_unseen_class(float actual, std::uint32_t predicted);
   /// A row of a multi-label set begins; its labels follow one by one.
@@ -100,8 +100,8 @@ class MeasureTally {
   /// What the model gave for what was true.
   void add_probability(double probability);
 
-  MeasureTally& operator+=(MeasureTally&& other);
-  [[nodiscard]] Measures finish() &&;
+  MetricsAccumulator& operator+=(MetricsAccumulator&& other);
+  [[nodiscard]] Metrics finish() &&;
 
  private:
   bool is_multilabel_ = false;
@@ -122,12 +122,12 @@ class MeasureTally {
 /// Measures a model of classes on rows, with `threads` threads, which the result does not depend
 /// on. `sigmoids` may be empty. REQUIRES: as many columns in all. Cost: that of evaluate(), and for
 /// two classes 8 bytes a row.
-[[nodiscard]] Measures measure(const Weights& weights, const TrainingRows& rows,
+[[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
                                const Sigmoids& sigmoids, unsigned threads);
 
 /// The sigmoids of a model by its scores on rows that it was not trained on: a column after the
 /// other. REQUIRES: one row at least.
 [[nodiscard]] Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows,
-                                    RowSpan held_back);
+                                    RowSpan calibration_rows);
 
 }  // namespace hogwild::sgd

@@ -22,7 +22,7 @@ struct Weights {
   std::vector<float> subgradient{};
 
   /// K.
-  [[nodiscard]] std::uint32_t column_count() const {
+  [[nodiscard]] std::uint32_t output_count() const {
     return static_cast<std::uint32_t>(bias.size());
   }
 };
@@ -34,17 +34,17 @@ struct Weights {
 /// Every node computes it alike to the last bit from equal images: doubles, + × ÷ √ in this order,
 /// in a unit compiled without fused operations and never dispatched by instruction set.
 /// REQUIRES: image has rule.feature_count() sums a column.
-[[nodiscard]] Weights weights_of(const SumsImage& image, const Rule& rule);
+[[nodiscard]] Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule);
 
 /// Weights that training starts from.
-struct StartingPoint {
+struct InitialWeights {
   Weights weights;
-  std::vector<double> squared_slope;  ///< the mean of ℓ′² of rows there, one per column
-  std::vector<float> metric{};        ///< see RunInfo::old_metric
+  std::vector<double> mean_squared_gradient;  ///< the mean of ℓ′² of rows there, one per column
+  std::vector<float> preconditioner{};        ///< see RunInfo::old_metric
 };
 
 /// The inverse of weights_of(): a state without examples whose weights
 /// are those of `start`, to within half a unit of its sums. Nothing if these cannot hold a weight.
-[[nodiscard]] std::optional<SumsImage> image_of(const StartingPoint& start, const Rule& rule);
+[[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

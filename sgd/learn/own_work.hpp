@@ -21,50 +21,50 @@ namespace hogwild::sgd {
 /// busy one. Scalars: add_scalar() from any thread, relaxed, since they are sums of independent
 /// additions.
 /// Invariant: Σ of everything collect() ever returned + W = everything that was merged.
-class OwnWork {
+class PendingDelta {
  public:
-  static constexpr std::uint32_t kStripe = 4096;  ///< positions a claim covers: 16 KiB, half an L1
-  static constexpr std::uint32_t kStripeBlocks = kStripe / kBlock;
+  static constexpr std::uint32_t kStripeSize = 4096;  ///< positions a claim covers: 16 KiB, half an L1
+  static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
 
-  explicit OwnWork(SumsLayout layout);
+  explicit PendingDelta(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
   /// First position of a stripe of sums, and how many it has.
-  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const { return stripe * kStripe; }
+  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const { return stripe * kStripeSize; }
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
   /// The right to touch one stripe; false where another thread has it.
-  using Claim = std::unique_lock<std::timed_mutex>;
+  using StripeLock = std::unique_lock<std::timed_mutex>;
 
   /// Claims a stripe unless another thread has it. REQUIRES: the caller has not.
-  [[nodiscard]] Claim try_claim(std::uint32_t stripe) {
-    return {claims_[stripe], std::try_to_lock};
+  [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
+    return {mutexes_[stripe], std::try_to_lock};
   }
   /// Waits for a busy stripe. REQUIRES: the caller has no claim.
-  [[nodiscard]] Claim claim(std::uint32_t stripe) { return Claim(claims_[stripe]); }
+  [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) { return StripeLock(mutexes_[stripe]); }
   /// W of a claimed stripe. REQUIRES: the caller holds its claim.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
   /// Change counters of the blocks of a claimed stripe. Increase them after adding to unsent().
   /// REQUIRES: the caller holds the stripe's claim.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
-    return std::span(version_).subspan(std::size_t{stripe} * kStripeBlocks, kStripeBlocks);
+    return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
   }
 
   /// Adds to a counter or intercept. Any thread.
   void add_scalar(std::uint32_t cell, std::int64_t value) {
-    made_scalars_[cell].fetch_add(value, std::memory_order_relaxed);
+    merged_scalars_[cell].fetch_add(value, std::memory_order_relaxed);
   }
   /// What of a counter or intercept is merged here but not published. Any thread, perhaps stale.
   [[nodiscard]] std::int64_t unsent_scalar(std::uint32_t cell) const {
-    return made_scalars_[cell].load(std::memory_order_relaxed) -
+    return merged_scalars_[cell].load(std::memory_order_relaxed) -
            sent_scalars_[cell].load(std::memory_order_relaxed);
   }
   /// Examples that this node has merged since it started. Any thread.
-  [[nodiscard]] std::uint64_t examples_made() const {
+  [[nodiscard]] std::uint64_t merged_updates() const {
     return static_cast<std::uint64_t>(
-        made_scalars_[SumsLayout::kExamples].load(std::memory_order_relaxed));
+        merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));
   }
 
   /// Takes what is new since the last call: adds it to `published` and appends it to `out`,
@@ -72,19 +72,19 @@ class OwnWork {
   /// call: small data are trained on hundreds of times between two calls, and sums that old beside
   /// new counters are another model. Network thread only. Cost: one pass over the blocks that have
   /// new work.
-  void collect(PublishedSums& published, std::vector<CellDelta>& out);
+  void collect(SharedSums& shared, std::vector<CellDelta>& out);
   /// As collect(), but without adding to `published`. That happens when the round is committed.
   void take(std::vector<CellDelta>& out);
   /// As collect(), for a node without peers: nothing is listed, which is 16 bytes a cell.
-  void publish_to(PublishedSums& published);
+  void publish_to(SharedSums& shared);
 
   /// Forgets all work, as in a new process. REQUIRES: no worker is running.
   void reset();
 
  private:
-  template <class Take>
-  void collect_each(const Take& take);
-  [[nodiscard]] std::span<const CellDelta> take_block(std::uint32_t block);
+  template <class Consumer>
+  void drain(const Consumer& consume);
+  [[nodiscard]] std::span<const CellDelta> take_tile(std::uint32_t tile);
 
   // Fixed after construction.
   SumsLayout layout_;
@@ -92,14 +92,14 @@ class OwnWork {
   // A stripe at a time, by its claimer.
   std::vector<std::int32_t> unsent_;
   std::vector<std::uint32_t> version_;  ///< one per block
-  std::unique_ptr<std::timed_mutex[]> claims_;
+  std::unique_ptr<std::timed_mutex[]> mutexes_;
   // Any thread, relaxed.
-  std::unique_ptr<std::atomic<std::int64_t>[]> made_scalars_;
+  std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
   // Written by the network thread, read by any, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
   // Network thread only.
   std::vector<std::uint32_t> collected_version_;  ///< of version_ at the last collect()
-  std::array<CellDelta, kBlock> fresh_;           ///< of a block
+  std::array<CellDelta, kTileSize> tile_deltas_;           ///< of a block
 };
 
 }  // namespace hogwild::sgd

@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 ///
 /// Threads: the comment of each member names its writer. All are relaxed, because an old value only
 /// means slightly older settings.
-struct Pace {
+struct WorkerControl {
   /// s_cluster: how much work the whole cluster does while this node does one unit of it. 1 alone.
   /// Written by the network thread.
   std::atomic<float> lookahead{1.0F};
@@ -33,11 +33,11 @@ struct Pace {
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
 
   /// Called after ranges were taken: `popped` so far.
-  void taken(std::uint64_t popped) {
+  void on_popped(std::uint64_t popped) {
     if (popped < refill_at.load(std::memory_order_relaxed)) return;
-    if (refill_at.exchange(kNever, std::memory_order_relaxed) != kNever) ask_for_rows();
+    if (refill_at.exchange(kNever, std::memory_order_relaxed) != kNever) request_rows();
   }
-  void ask_for_rows() {
+  void request_rows() {
     wants_rows.store(true, std::memory_order_relaxed);
     if (wake) wake();
   }

@@ -19,18 +19,18 @@ struct CellDelta {
 };
 
 /// A copy of the replicated state at one moment.
-struct SumsImage {
+struct SumsSnapshot {
   std::vector<std::int64_t> scalars;
   std::vector<std::int32_t> sums;
 
-  [[nodiscard]] std::uint64_t examples() const { return static_cast<std::uint64_t>(scalars[0]); }
+  [[nodiscard]] std::uint64_t updates() const { return static_cast<std::uint64_t>(scalars[0]); }
 };
 
 /// A cell's weight in the digest: odd, so that a change of any single cell by less than 2⁶⁴ changes
 /// the digest.
 [[nodiscard]] constexpr std::uint64_t digest_weight(std::uint32_t cell) { return mix64(cell) | 1U; }
 /// The digest of sums that are equal to `image`.
-[[nodiscard]] std::uint64_t digest_of(const SumsImage& image);
+[[nodiscard]] std::uint64_t compute_digest(const SumsSnapshot& snapshot);
 
 /// The replicated state of a run: integers that every node adds up to the same values.
 ///
@@ -39,13 +39,13 @@ struct SumsImage {
 /// Threads: add() and install() from the network thread only; scalar() and sum() from any thread,
 /// relaxed: a stale value is one that a slower message would have given too.
 /// Invariant: equal sets of applied deltas give equal cells and an equal digest, in any order.
-class PublishedSums {
+class SharedSums {
  public:
   /// Largest magnitude of a gradient sum: past it a run stops instead of coming near a wrap.
-  static constexpr std::int32_t kLargestSum = 1 << 30;
+  static constexpr std::int32_t kMaxSum = 1 << 30;
 
   /// All zeros.
-  explicit PublishedSums(SumsLayout layout);
+  explicit SharedSums(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
 
@@ -57,7 +57,7 @@ class PublishedSums {
     } else {
       const std::uint32_t index = delta.cell - layout_.scalar_count();
       add_sum(index, delta.value);
-      count_change(index / kBlock);
+      increment_version(index / kTileSize);
     }
   }
 
@@ -72,33 +72,33 @@ class PublishedSums {
   [[nodiscard]] std::int32_t sum(std::uint32_t index) const {
     return std::atomic_ref(sums_[index]).load(std::memory_order_relaxed);
   }
-  [[nodiscard]] std::uint64_t examples() const {
-    return static_cast<std::uint64_t>(scalar(SumsLayout::kExamples));
+  [[nodiscard]] std::uint64_t updates() const {
+    return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
   /// The change counter of a block of sums. If it is the same before and after reading sums, they
   /// are current. Any thread.
-  [[nodiscard]] std::uint32_t version(std::uint32_t block) const {
-    return std::atomic_ref(version_[block]).load(std::memory_order_acquire);
+  [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
+    return std::atomic_ref(version_[tile]).load(std::memory_order_acquire);
   }
   /// The sums from position `index` on, for readers that load many at once (kernels.hpp): each may
   /// change at any time. REQUIRES: in range.
-  [[nodiscard]] const std::int32_t* changing_sums(std::uint32_t index) const {
+  [[nodiscard]] const std::int32_t* raw_sums(std::uint32_t index) const {
     return sums_.data() + index;
   }
 
   /// Σ weight(cell)·value over all additions, mod 2⁶⁴: linear, hence the same in any order.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
   /// The first position whose sum passed kLargestSum, or -1. Network thread only.
-  [[nodiscard]] std::int64_t overflowed() const { return overflowed_; }
+  [[nodiscard]] std::int64_t overflowed_index() const { return overflowed_index_; }
 
   /// A copy of the counters and intercepts. Network thread only.
-  [[nodiscard]] std::vector<std::int64_t> image_scalars() const { return scalars_; }
+  [[nodiscard]] std::vector<std::int64_t> copy_scalars() const { return scalars_; }
   /// A copy of all cells. Network thread only.
-  [[nodiscard]] SumsImage image() const {
+  [[nodiscard]] SumsSnapshot snapshot() const {
     return {scalars_, {sums_.begin(), sums_.begin() + layout_.sum_count()}};
   }
   /// Replaces all cells and recomputes the digest. REQUIRES: the sizes of layout().
-  void install(const SumsImage& image);
+  void install(const SumsSnapshot& snapshot);
 
  private:
   // Only the network thread writes, so a load and a store do: no locked instruction is needed.
@@ -114,11 +114,11 @@ class PublishedSums {
         static_cast<std::int32_t>(static_cast<std::uint32_t>(ref.load(std::memory_order_relaxed)) +
                                   static_cast<std::uint32_t>(value));
     ref.store(sum, std::memory_order_relaxed);
-    if (sum > kLargestSum || sum < -kLargestSum) overflowed_ = index;
+    if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
   }
   // Release: a thread that reads the new number sees the sum that it counts.
-  void count_change(std::uint32_t block) {
-    const std::atomic_ref ref(version_[block]);
+  void increment_version(std::uint32_t tile) {
+    const std::atomic_ref ref(version_[tile]);
     ref.store(ref.load(std::memory_order_relaxed) + 1, std::memory_order_release);
   }
 
@@ -130,7 +130,7 @@ class PublishedSums {
   mutable std::vector<std::uint32_t> version_;  ///< one per block
   // Network thread only.
   std::uint64_t digest_ = 0;
-  std::int64_t overflowed_ = -1;
+  std::int64_t overflowed_index_ = -1;
 };
 
 }  // namespace hogwild::sgd

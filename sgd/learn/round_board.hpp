@@ -21,13 +21,13 @@ namespace hogwild::sgd {
 /// Threads: open(), close(), left_over(), stop() from the network thread; await(), next(), finish()
 /// from worker i alone.
 /// Invariant: each row of a round is trained once or is in left_over().
-class RoundBoard {
+class RoundBarrier {
  public:
   /// Rows that a worker trains between two looks at the clock of others.
-  static constexpr std::uint32_t kPiece = 256;
+  static constexpr std::uint32_t kMaxBatchRows = 256;
 
   /// `on_finished` is called by the last worker of a round; from any thread.
-  RoundBoard(std::uint32_t workers, std::function<void()> on_finished);
+  RoundBarrier(std::uint32_t workers, std::function<void()> on_finished);
 
   // ── Network thread ──
   /// Begins a round. REQUIRES: !is_running().
@@ -42,25 +42,25 @@ class RoundBoard {
     return running_.load(std::memory_order_acquire) > 0;
   }
   /// Untrained rows of the last round, in order. REQUIRES: !is_running().
-  [[nodiscard]] std::vector<RowRange> left_over() const;
+  [[nodiscard]] std::vector<RowRange> untrained_rows() const;
 
   // ── Worker i ──
   /// Parks until a round begins that worker i has not seen. False: leave.
-  [[nodiscard]] bool await(std::uint32_t i);
+  [[nodiscard]] bool wait_for_round(std::uint32_t worker);
   /// Its next rows, at most kPiece; nothing where its part is done or the round is closed.
-  [[nodiscard]] std::optional<RowRange> next(std::uint32_t i);
+  [[nodiscard]] std::optional<RowRange> next(std::uint32_t worker);
   /// It has merged all that it learned.
-  void finish(std::uint32_t i);
+  void finish(std::uint32_t worker);
 
  private:
-  struct alignas(64) Part {
+  struct alignas(64) Assignment {
     std::vector<RowRange> rows;  ///< written by the network thread between rounds
-    std::size_t at = 0;          ///< first range that is not done
+    std::size_t range_index = 0;          ///< first range that is not done
     std::uint32_t done = 0;      ///< rows of that range which are
-    std::uint64_t seen = 0;      ///< rounds that this worker began
+    std::uint64_t last_round = 0;      ///< rounds that this worker began
   };
 
-  std::vector<Part> parts_;
+  std::vector<Assignment> assignments_;
   std::function<void()> on_finished_;
   std::atomic<std::uint64_t> round_{0};  ///< workers wait for it to change
   std::atomic<std::uint32_t> running_{0};

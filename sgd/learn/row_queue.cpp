@@ -8,7 +8,7 @@ namespace {
 
 constexpr unsigned kCountBits = 20;
 
-RowRange range_of(std::uint64_t slot) {
+RowRange decode_slot(std::uint64_t slot) {
   return {slot >> kCountBits, static_cast<std::uint32_t>(slot & ((1U << kCountBits) - 1))};
 }
 
@@ -39,7 +39,7 @@ std::optional<RowRange> RowQueue::pop() {
     // A slot that was overwritten meanwhile means that the head moved: the exchange then fails.
     if (head_.compare_exchange_weak(head, head + 1, std::memory_order_acq_rel,
                                     std::memory_order_relaxed)) {
-      return range_of(slot);
+      return decode_slot(slot);
     }
   }
   return std::nullopt;

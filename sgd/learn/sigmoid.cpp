@@ -16,44 +16,44 @@ Sigmoid fit_sigmoid(std::span<const double> scores, std::span<const bool> is_pos
     return is_positive[i] ? (positives + 1.0) / (positives + 2.0) : 1.0 / (negatives + 2.0);
   };
   // Σ t·z + ln(1 + e^−z) with z = slope·s + offset, in a form that does not overflow.
-  const auto objective = [&](const Eigen::Vector2d& at) {
+  const auto objective = [&](const Eigen::Vector2d& point) {
     double sum = 0.0;
     for (std::size_t i = 0; i < scores.size(); ++i) {
-      const double z = at[0] * scores[i] + at[1];
+      const double z = point[0] * scores[i] + point[1];
       sum += target(i) * z + loss_value(Loss::kLogistic, z);
     }
     return sum;
   };
 
-  Eigen::Vector2d at(0.0, std::log((negatives + 1.0) / (positives + 1.0)));
+  Eigen::Vector2d point(0.0, std::log((negatives + 1.0) / (positives + 1.0)));
   for (int iteration = 0; iteration < 100; ++iteration) {
     Eigen::Vector2d gradient = Eigen::Vector2d::Zero();
     Eigen::Matrix2d hessian = 1e-12 * Eigen::Matrix2d::Identity();  // so that it can be inverted
     for (std::size_t i = 0; i < scores.size(); ++i) {
       const Eigen::Vector2d x(scores[i], 1.0);
-      const double p = Sigmoid{at[0], at[1]}(scores[i]);
+      const double p = Sigmoid{point[0], point[1]}(scores[i]);
       gradient += (target(i) - p) * x;
       hessian += p * (1.0 - p) * x * x.transpose();
     }
     if (gradient.lpNorm<Eigen::Infinity>() < 1e-5) break;
     // Newton's step is halved until it gains enough.
     const Eigen::Vector2d direction = -hessian.inverse() * gradient;
-    const double before = objective(at);
-    const auto gains = [&](double step) {
-      return objective(at + step * direction) < before + 1e-4 * step * gradient.dot(direction);
+    const double before = objective(point);
+    const auto is_sufficient_decrease = [&](double step) {
+      return objective(point + step * direction) < before + 1e-4 * step * gradient.dot(direction);
     };
-    constexpr double kSmallestStep = 1e-10;
+    constexpr double kMinStep = 1e-10;
     double step = 1.0;
-    while (step >= kSmallestStep && !gains(step)) step /= 2.0;
-    if (step < kSmallestStep) break;
-    at += step * direction;
+    while (step >= kMinStep && !is_sufficient_decrease(step)) step /= 2.0;
+    if (step < kMinStep) break;
+    point += step * direction;
   }
-  return {.slope = at[0], .offset = at[1]};
+  return {.slope = point[0], .offset = point[1]};
 }
 
-Sigmoids sigmoids_of(std::optional<Loss> loss, const Sigmoids& fitted, std::size_t columns) {
+Sigmoids resolve_sigmoids(std::optional<Loss> loss, const Sigmoids& fitted, std::size_t outputs) {
   if (!fitted.empty()) return fitted;
-  return loss == Loss::kLogistic ? Sigmoids(columns) : Sigmoids();
+  return loss == Loss::kLogistic ? Sigmoids(outputs) : Sigmoids();
 }
 
 void to_probabilities(const Sigmoids& sigmoids, bool is_multilabel, std::span<double> scores) {
@@ -63,8 +63,8 @@ void to_probabilities(const Sigmoids& sigmoids, bool is_multilabel, std::span<do
     return;
   }
   for (std::size_t c = 0; c < scores.size(); ++c) scores[c] = sigmoids[c].log_odds(scores[c]);
-  const double largest = *std::max_element(scores.begin(), scores.end());
-  for (double& score : scores) score = std::exp(score - largest);
+  const double max_score = *std::max_element(scores.begin(), scores.end());
+  for (double& score : scores) score = std::exp(score - max_score);
   const double sum = std::accumulate(scores.begin(), scores.end(), 0.0);
   for (double& p : scores) p /= sum;
 }

@@ -26,12 +26,12 @@ struct Sigmoid {
 
   /// ln(P / (1 − P)); finite whatever the score.
   [[nodiscard]] double log_odds(double score) const {
-    constexpr double kMost = 1e300;
-    return std::clamp(-(slope * score + offset), -kMost, kMost);
+    constexpr double kMaxLogOdds = 1e300;
+    return std::clamp(-(slope * score + offset), -kMaxLogOdds, kMaxLogOdds);
   }
 
   /// 1 − P, as exact where P is near 1.
-  [[nodiscard]] Sigmoid opposite() const { return {-slope, -offset}; }
+  [[nodiscard]] Sigmoid complement() const { return {-slope, -offset}; }
 
   friend bool operator==(const Sigmoid&, const Sigmoid&) = default;
 };
@@ -52,17 +52,17 @@ using Sigmoids = std::vector<Sigmoid>;
 /// The number of training rows that are held back to fit probabilities: a tenth, 20,000 at most,
 /// and none for the logistic loss. They are the last rows, which are a random sample after the
 /// shuffle.
-[[nodiscard]] constexpr std::uint64_t held_back_rows(Loss loss, bool wants_probabilities,
+[[nodiscard]] constexpr std::uint64_t calibration_row_count(Loss loss, bool wants_probabilities,
                                                      std::uint64_t rows) {
-  constexpr std::uint64_t kEnough = 20'000;
+  constexpr std::uint64_t kMaxCalibrationRows = 20'000;
   if (!wants_probabilities || loss == Loss::kLogistic) return 0;
-  return rows / 10 < kEnough ? rows / 10 : kEnough;
+  return rows / 10 < kMaxCalibrationRows ? rows / 10 : kMaxCalibrationRows;
 }
 
 /// The sigmoids of a model with this loss and number of columns: its own, or 1 / (1 + e^−s) for the
 /// logistic loss, or none.
-[[nodiscard]] Sigmoids sigmoids_of(std::optional<Loss> loss, const Sigmoids& fitted,
-                                   std::size_t columns);
+[[nodiscard]] Sigmoids resolve_sigmoids(std::optional<Loss> loss, const Sigmoids& fitted,
+                                   std::size_t outputs);
 
 /// Turns the scores of a row into probabilities, in place.
 ///

@@ -23,29 +23,29 @@ inline __m128 load_four(const float* u, const std::uint32_t* feature) {
 /// 0.26 ns per entry against 0.40 to 0.48 of the gathers of 128, 256 and 512 bits (Zen 4, 3.5 GHz;
 /// 0.53 for all of them where they are in the second), and Intel's gathers are no faster.
 /// REQUIRES: kOverread entries behind the last one are readable and name features.
-template <typename Four>
-inline float dot_by_fours(const float* value, std::size_t size, const Four& four) {
+template <typename LoadFour>
+inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& load) {
   __m128 even = _mm_setzero_ps();
   __m128 odd = _mm_setzero_ps();
   std::size_t i = 0;
   for (; i + 8 <= size; i += 8) {
-    even = _mm_fmadd_ps(four(i), _mm_loadu_ps(value + i), even);
-    odd = _mm_fmadd_ps(four(i + 4), _mm_loadu_ps(value + i + 4), odd);
+    even = _mm_fmadd_ps(load(i), _mm_loadu_ps(value + i), even);
+    odd = _mm_fmadd_ps(load(i + 4), _mm_loadu_ps(value + i + 4), odd);
   }
   // The rest with a mask: one branch a row that the processor cannot foresee, not three.
   alignas(32) static constexpr std::int32_t kMask[16] = {-1, -1, -1, -1, -1, -1, -1, -1};
   const std::int32_t* const mask = kMask + 8 - (size - i);
   const __m128i first = _mm_loadu_si128(reinterpret_cast<const __m128i*>(mask));
   const __m128i second = _mm_loadu_si128(reinterpret_cast<const __m128i*>(mask + 4));
-  even = _mm_fmadd_ps(four(i), _mm_maskload_ps(value + i, first), even);
-  odd = _mm_fmadd_ps(four(i + 4), _mm_maskload_ps(value + i + 4, second), odd);
+  even = _mm_fmadd_ps(load(i), _mm_maskload_ps(value + i, first), even);
+  odd = _mm_fmadd_ps(load(i + 4), _mm_maskload_ps(value + i + 4, second), odd);
   const __m128 all = _mm_add_ps(even, odd);
   const __m128 two = _mm_add_ps(all, _mm_movehl_ps(all, all));
   return _mm_cvtss_f32(_mm_add_ss(two, _mm_movehdup_ps(two)));
 }
 
 /// The dots of both paths with vectors.
-struct X86Dots {
+struct X86DotProducts {
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
     return dot_by_fours(value, size, [=](std::size_t i) { return load_four(u, feature + i); });
@@ -57,9 +57,9 @@ struct X86Dots {
     const __m128 thresholds = _mm_set1_ps(threshold);
     return dot_by_fours(value, size, [=](std::size_t i) {
       const __m128 four = load_four(u, feature + i);
-      const __m128 less =
+      const __m128 shrunk =
           _mm_fnmadd_ps(thresholds, load_four(im, feature + i), _mm_andnot_ps(signs, four));
-      return _mm_or_ps(_mm_max_ps(less, _mm_setzero_ps()), _mm_and_ps(signs, four));
+      return _mm_or_ps(_mm_max_ps(shrunk, _mm_setzero_ps()), _mm_and_ps(signs, four));
     });
   }
 };

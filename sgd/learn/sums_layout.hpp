@@ -7,7 +7,7 @@ namespace hogwild::sgd {
 
 /// Positions (see SumsLayout) that are looked at together when it is asked what changed: four cache
 /// lines of 32-bit sums.
-inline constexpr std::uint32_t kBlock = 64;
+inline constexpr std::uint32_t kTileSize = 64;
 
 /// How the replicated state of a run is laid out as one vector of integers, its cells.
 ///
@@ -23,48 +23,48 @@ inline constexpr std::uint32_t kBlock = 64;
 /// A run on two classes has one column; one-against-rest training has a column a class.
 class SumsLayout {
  public:
-  static constexpr std::uint32_t kScalarsPerColumn = 4;
-  static constexpr std::uint32_t kExamples = 0;
+  static constexpr std::uint32_t kScalarsPerOutput = 4;
+  static constexpr std::uint32_t kUpdatesCell = 0;
 
-  constexpr SumsLayout(std::uint32_t features, std::uint32_t columns)
-      : features_(features), columns_(columns) {}
+  constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
+      : features_(features), outputs_(outputs) {}
 
   [[nodiscard]] constexpr std::uint32_t features() const { return features_; }
-  [[nodiscard]] constexpr std::uint32_t columns() const { return columns_; }
+  [[nodiscard]] constexpr std::uint32_t outputs() const { return outputs_; }
   /// Cells before the first feature: counters and intercepts, 64 bits wide.
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
-    return 1 + kScalarsPerColumn * columns_;
+    return 1 + kScalarsPerOutput * outputs_;
   }
   /// Cells of features, 32 bits wide.
-  [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * columns_; }
+  [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
   /// Blocks that the sums fill, the last one perhaps in part.
-  [[nodiscard]] constexpr std::uint32_t block_count() const {
-    return (sum_count() + kBlock - 1) / kBlock;
+  [[nodiscard]] constexpr std::uint32_t tile_count() const {
+    return (sum_count() + kTileSize - 1) / kTileSize;
   }
   /// Room for sums that are worked on block by block.
   [[nodiscard]] constexpr std::size_t padded_sum_count() const {
-    return std::size_t{block_count()} * kBlock;
+    return std::size_t{tile_count()} * kTileSize;
   }
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
-  [[nodiscard]] static constexpr std::uint32_t curvature(std::uint32_t column) {
-    return 1 + kScalarsPerColumn * column;
+  [[nodiscard]] static constexpr std::uint32_t squared_gradient_cell(std::uint32_t output) {
+    return 1 + kScalarsPerOutput * output;
   }
-  [[nodiscard]] static constexpr std::uint32_t bias(std::uint32_t column) {
-    return 2 + kScalarsPerColumn * column;
+  [[nodiscard]] static constexpr std::uint32_t bias_cell(std::uint32_t output) {
+    return 2 + kScalarsPerOutput * output;
   }
-  [[nodiscard]] static constexpr std::uint32_t loss(std::uint32_t column) {
-    return 3 + kScalarsPerColumn * column;
+  [[nodiscard]] static constexpr std::uint32_t loss_cell(std::uint32_t output) {
+    return 3 + kScalarsPerOutput * output;
   }
-  [[nodiscard]] static constexpr std::uint32_t errors(std::uint32_t column) {
-    return 4 + kScalarsPerColumn * column;
+  [[nodiscard]] static constexpr std::uint32_t errors_cell(std::uint32_t output) {
+    return 4 + kScalarsPerOutput * output;
   }
 
   friend constexpr bool operator==(const SumsLayout&, const SumsLayout&) = default;
 
  private:
   std::uint32_t features_;
-  std::uint32_t columns_;
+  std::uint32_t outputs_;
 };
 
 /// Bytes that training takes a feature and column besides the rows, at its peak, when the model is
@@ -72,13 +72,13 @@ class SumsLayout {
 /// features' numbers (4 each), weights and model (8 and 12), the file (17, and as much again while
 /// it grows); and for each worker its replica, what it was built as, and im (4 each), and what it
 /// knows of each block. Measured with 7.5 million features: 69, and 16 a worker.
-inline constexpr std::uint64_t kSharedBytesACell = 72;
-inline constexpr std::uint64_t kWorkerBytesACell = 16;
+inline constexpr std::uint64_t kSharedBytesPerCell = 72;
+inline constexpr std::uint64_t kWorkerBytesPerCell = 16;
 
 /// Bytes that training with `threads` workers needs besides the rows.
-[[nodiscard]] constexpr std::uint64_t learner_bytes(std::uint64_t features, std::uint64_t columns,
+[[nodiscard]] constexpr std::uint64_t estimate_learner_bytes(std::uint64_t features, std::uint64_t outputs,
                                                     std::uint64_t threads) {
-  return features * columns * (kSharedBytesACell + kWorkerBytesACell * threads);
+  return features * outputs * (kSharedBytesPerCell + kWorkerBytesPerCell * threads);
 }
 
 }  // namespace hogwild::sgd

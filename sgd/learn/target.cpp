@@ -10,33 +10,33 @@ namespace hogwild::sgd {
 namespace {
 
 /// Numbers that are nearer to each other than this share of their size are all alike.
-constexpr double kLeastShare = 1e-5;
+constexpr double kMinRelativeSpread = 1e-5;
 
-double median_of(std::vector<float>& numbers) {
-  const auto middle = numbers.begin() + static_cast<std::ptrdiff_t>(numbers.size() / 2);
-  std::nth_element(numbers.begin(), middle, numbers.end());
+double select_median(std::vector<float>& values) {
+  const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
+  std::nth_element(values.begin(), middle, values.end());
   return static_cast<double>(*middle);
 }
 
 /// The standard deviation of normal numbers is this multiple of their median deviation.
-constexpr double kNormalSpread = 1.4826;
+constexpr double kMadToStddev = 1.4826;
 /// With a width of this many deviations, the Huber loss keeps 95 % of the efficiency of squares.
-constexpr double kEfficientWidth = 1.345;
+constexpr double kHuberTuningConstant = 1.345;
 
 /// The spread of the residuals of a Huber regression, by iteratively reweighted least squares.
 /// REQUIRES: `x` has more rows than columns.
-double residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
-  constexpr int kRounds = 12;
+double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
+  constexpr int kIterations = 12;
   // Residuals of the rows that were fitted are smaller than those of new rows.
   const double optimism = std::sqrt(static_cast<double>(x.rows() + x.cols()) /
                                     static_cast<double>(x.rows() - x.cols()));
   Eigen::VectorXd residual = y;
-  for (int round = 0;; ++round) {
-    std::vector<float> sizes;
-    for (const double each : residual) sizes.push_back(static_cast<float>(std::abs(each)));
-    const double spread = kNormalSpread * median_of(sizes) * optimism;
-    if (round == kRounds || !(spread > 0)) return spread;
-    const Eigen::VectorXd weight = (kEfficientWidth * spread / residual.array().abs()).min(1.0);
+  for (int iteration = 0;; ++iteration) {
+    std::vector<float> magnitudes;
+    for (const double each : residual) magnitudes.push_back(static_cast<float>(std::abs(each)));
+    const double spread = kMadToStddev * select_median(magnitudes) * optimism;
+    if (iteration == kIterations || !(spread > 0)) return spread;
+    const Eigen::VectorXd weight = (kHuberTuningConstant * spread / residual.array().abs()).min(1.0);
     const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
     Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
     gram.diagonal() *= 1 + 1e-10;                                // columns may depend on each other
@@ -46,60 +46,60 @@ double residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
 
 }  // namespace
 
-NumberRange range_of(std::span<const float> numbers) {
-  if (numbers.empty()) return {};
-  NumberRange range;
-  const auto count = static_cast<double>(numbers.size());
-  for (const float number : numbers) range.mean += static_cast<double>(number) / count;
+TargetStats compute_target_stats(std::span<const float> values) {
+  if (values.empty()) return {};
+  TargetStats stats;
+  const auto count = static_cast<double>(values.size());
+  for (const float value : values) stats.mean += static_cast<double>(value) / count;
   double variance = 0.0;
-  for (const float number : numbers) {
-    const double gap = static_cast<double>(number) - range.mean;
+  for (const float value : values) {
+    const double gap = static_cast<double>(value) - stats.mean;
     variance += gap * gap / count;
   }
-  range.deviation = std::sqrt(variance);
-  std::vector<float> copy(numbers.begin(), numbers.end());
-  range.median = median_of(copy);
-  for (float& number : copy) number = std::abs(number - static_cast<float>(range.median));
-  range.median_deviation = median_of(copy);
-  return range;
+  stats.stddev = std::sqrt(variance);
+  std::vector<float> copy(values.begin(), values.end());
+  stats.median = select_median(copy);
+  for (float& value : copy) value = std::abs(value - static_cast<float>(stats.median));
+  stats.median_abs_deviation = select_median(copy);
+  return stats;
 }
 
-NumberRange range_of(const TrainingRows& rows) {
-  NumberRange range = range_of(rows.signs());
+TargetStats compute_target_stats(const TrainingRows& rows) {
+  TargetStats stats = compute_target_stats(rows.targets());
   const auto count = static_cast<Eigen::Index>(std::min<std::uint64_t>(rows.row_count(), 1024));
   const auto features = std::min<Eigen::Index>(rows.feature_count(), 64);
-  if (count < features + 4) return range;
+  if (count < features + 4) return stats;
   Eigen::MatrixXd x = Eigen::MatrixXd::Zero(count, features + 1);
   Eigen::VectorXd y(count);
   for (Eigen::Index i = 0; i < count; ++i) {
     const auto row = static_cast<std::uint64_t>(i);
-    const auto ranks = rows.features(row);
+    const auto indices = rows.features(row);
     const auto values = rows.values(row);
-    for (std::size_t k = 0; k < ranks.size(); ++k) {
-      if (ranks[k] < features) x(i, ranks[k]) = static_cast<double>(values[k]);
+    for (std::size_t k = 0; k < indices.size(); ++k) {
+      if (indices[k] < features) x(i, indices[k]) = static_cast<double>(values[k]);
     }
     x(i, features) = 1;
-    y[i] = static_cast<double>(rows.sign(row)) - range.median;
+    y[i] = static_cast<double>(rows.target(row)) - stats.median;
   }
-  const double wanted = kEfficientWidth * residual_spread(x, y);
-  const double width = static_cast<double>(kHuberWidth) * target_of(range, Loss::kHuber, true).unit;
+  const double desired_width = kHuberTuningConstant * estimate_residual_spread(x, y);
+  const double width = static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
   // Powers of two, so that processors which round differently agree.
-  while (range.halvings < kMostHalvings &&
-         width / (1U << range.halvings) > std::sqrt(2.0) * wanted) {
-    ++range.halvings;
+  while (stats.huber_halvings < kMaxHuberHalvings &&
+         width / (1U << stats.huber_halvings) > std::sqrt(2.0) * desired_width) {
+    ++stats.huber_halvings;
   }
-  return range;
+  return stats;
 }
 
-Target target_of(const NumberRange& range, Loss loss, bool has_bias) {
-  if (!is_numeric(loss)) return {};
+TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {
+  if (!is_regression(loss)) return {};
   // Where more than half of the numbers are equal there is no median deviation.
-  const bool is_robust = loss == Loss::kHuber && range.median_deviation > 0.0;
-  const double centre = is_robust ? range.median : range.mean;
-  const double spread = is_robust ? kNormalSpread * range.median_deviation : range.deviation;
+  const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
+  const double centre = is_robust ? stats.median : stats.mean;
+  const double spread = is_robust ? kMadToStddev * stats.median_abs_deviation : stats.stddev;
   const double unit =
-      has_bias ? std::max(spread, kLeastShare * std::abs(centre)) : std::hypot(spread, centre);
-  const double narrowed = is_robust && has_bias ? unit / (1U << range.halvings) : unit;
+      has_bias ? std::max(spread, kMinRelativeSpread * std::abs(centre)) : std::hypot(spread, centre);
+  const double narrowed = is_robust && has_bias ? unit / (1U << stats.huber_halvings) : unit;
   return {.centre = has_bias ? static_cast<double>(static_cast<float>(centre)) : 0.0,
           .unit = unit > 0.0 ? narrowed : 1.0};
 }

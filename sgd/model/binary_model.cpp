@@ -28,23 +28,23 @@ constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;  // the last one
 constexpr std::uint32_t kNoLoss = 255;
-constexpr std::uint32_t kMostIds = 0x7fffffff;
+constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
 static_assert(sizeof(Sigmoid) == 2 * sizeof(double), "two numbers of the file");
 
-struct Head {
+struct BinaryHeader {
   std::uint64_t magic = kMagic;
   std::uint32_t version = kVersion;
   std::uint32_t byte_order = kByteOrder;
   std::uint32_t flags = 0;
   std::uint32_t loss = kNoLoss;
   std::uint32_t labels = 0;
-  std::uint32_t columns = 0;
-  std::uint32_t largest_id = 0;
+  std::uint32_t outputs = 0;
+  std::uint32_t max_feature_id = 0;
   std::uint32_t features = 0;
 
   [[nodiscard]] bool has(std::uint32_t flag) const { return (flags & flag) != 0; }
-  [[nodiscard]] std::uint64_t cells() const { return std::uint64_t{features} * columns; }
+  [[nodiscard]] std::uint64_t cells() const { return std::uint64_t{features} * outputs; }
 };
 
 /// Any change of one word changes the sum: each step is a bijection of both.
@@ -58,7 +58,7 @@ std::uint64_t checksum(std::string_view bytes) {
   return sum;
 }
 
-Head binary_head_of(const LinearModel& model) {
+BinaryHeader make_binary_header(const LinearModel& model) {
   return {.flags = (model.is_multilabel ? kMultilabelFlag : 0U) |
                    (model.intercept.empty() ? 0U : kInterceptFlag) |
                    (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
@@ -66,15 +66,15 @@ Head binary_head_of(const LinearModel& model) {
                    (model.state.feature.empty() ? 0U : kStateFlag),
           .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
           .labels = static_cast<std::uint32_t>(model.labels.size()),
-          .columns = model.column_count(),
-          .largest_id = model.feature_count,
+          .outputs = model.output_count(),
+          .max_feature_id = model.feature_count,
           .features = static_cast<std::uint32_t>(model.feature.size())};
 }
 
 bool is_finite(double value) { return std::isfinite(value); }
 
-bool has_possible_labels(const LinearModel& model) {
-  if (model.loss && is_numeric(*model.loss)) return model.labels.empty() && !model.is_multilabel;
+bool has_valid_labels(const LinearModel& model) {
+  if (model.loss && is_regression(*model.loss)) return model.labels.empty() && !model.is_multilabel;
   const auto is_exact = [](float label) { return std::abs(label) < 0x1p24F; };  // false of NaN
   std::vector<float> labels = model.labels;
   if (labels.size() < 2 || !std::ranges::all_of(labels, is_exact)) return false;
@@ -82,19 +82,19 @@ bool has_possible_labels(const LinearModel& model) {
   return std::ranges::adjacent_find(labels) == labels.end();
 }
 
-void code_features(Codec& codec, const Head& head, std::vector<std::uint32_t>& features) {
+void code_features(Codec& codec, const BinaryHeader& header, std::vector<std::uint32_t>& features) {
   std::uint32_t next = 0;
-  for (std::uint32_t i = 0; i < head.features && codec.ok(); ++i, ++next) {
+  for (std::uint32_t i = 0; i < header.features && codec.ok(); ++i, ++next) {
     std::uint32_t gap = codec.is_reading() ? 0 : features[i] - next;
-    codec.bounded(gap, kMostIds);
+    codec.bounded(gap, kMaxFeatureId);
     next += gap;
-    codec.check([&] { return next < head.largest_id; });
+    codec.check([&] { return next < header.max_feature_id; });
     if (codec.is_reading()) features.push_back(next);
   }
 }
 
 /// `weights` has one per cell. The file has a bit per cell, and the weights that are not 0.
-void code_weights(Codec& codec, const Head& head, std::vector<double>& weights) {
+void code_weights(Codec& codec, const BinaryHeader& header, std::vector<double>& weights) {
   std::vector<std::uint64_t> present((weights.size() + 63) / 64);
   std::vector<double> values;
   for (std::size_t i = 0; i < weights.size(); ++i) {
@@ -102,8 +102,8 @@ void code_weights(Codec& codec, const Head& head, std::vector<double>& weights) 
     present[i / 64] |= std::uint64_t{1} << (i % 64);
     values.push_back(weights[i]);
   }
-  codec.raw(present, (head.cells() + 63) / 64);
-  const std::uint64_t used = head.cells() % 64;  // bits of the last word
+  codec.raw(present, (header.cells() + 63) / 64);
+  const std::uint64_t used = header.cells() % 64;  // bits of the last word
   codec.check([&] { return used == 0 || present.back() >> used == 0; });
   std::uint64_t count = 0;
   for (const std::uint64_t word : present) count += static_cast<std::uint64_t>(std::popcount(word));
@@ -111,61 +111,61 @@ void code_weights(Codec& codec, const Head& head, std::vector<double>& weights) 
   codec.check([&] { return std::ranges::all_of(values, is_finite); });
   if (!codec.is_reading() || !codec.ok()) return;
 
-  weights.resize(head.cells());
+  weights.resize(header.cells());
   auto value = values.begin();
   for (std::size_t i = 0; i < present.size(); ++i) {
     for (std::uint64_t word = present[i]; word != 0; word &= word - 1) {
       weights[i * 64 + static_cast<std::size_t>(std::countr_zero(word))] = *value++;
     }
   }
-  for (std::size_t i = 0; i < weights.size(); i += head.columns) {
-    const auto of_feature = std::span(weights).subspan(i, head.columns);
-    codec.check([&] { return std::ranges::count(of_feature, 0.0) < head.columns; });
+  for (std::size_t i = 0; i < weights.size(); i += header.outputs) {
+    const auto feature_weights = std::span(weights).subspan(i, header.outputs);
+    codec.check([&] { return std::ranges::count(feature_weights, 0.0) < header.outputs; });
   }
 }
 
-void code_state(Codec& codec, const Head& head, TrainingState& state) {
+void code_state(Codec& codec, const BinaryHeader& header, TrainingState& state) {
   std::uint64_t features = state.feature.size();
   std::uint64_t subgradients = state.subgradient.size();
   codec.fixed(features, subgradients);
   codec.raw(state.feature, features);
   codec.raw(state.scale, features);
   codec.raw(state.subgradient, subgradients);
-  codec.check([&] { return state.fits(head.largest_id, head.columns); });
+  codec.check([&] { return state.is_valid_for(header.max_feature_id, header.outputs); });
 }
 
 }  // namespace
 
 /// All of the file before its checksum.
 static void code(Codec& codec, LinearModel& model) {
-  Head head = binary_head_of(model);
-  codec.fixed(head);
+  BinaryHeader header = make_binary_header(model);
+  codec.fixed(header);
   codec.check([&] {
-    return head.flags < 2 * kStateFlag && (head.loss == kNoLoss || head.loss < kLossNames.size()) &&
-           head.labels <= kMostColumns && head.largest_id <= kMostIds;
+    return header.flags < 2 * kStateFlag && (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
+           header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
   });
   if (codec.is_reading()) {
-    model.loss = head.loss == kNoLoss ? std::nullopt : std::optional(static_cast<Loss>(head.loss));
-    model.is_multilabel = head.has(kMultilabelFlag);
-    model.feature_count = head.largest_id;
+    model.loss = header.loss == kNoLoss ? std::nullopt : std::optional(static_cast<Loss>(header.loss));
+    model.is_multilabel = header.has(kMultilabelFlag);
+    model.feature_count = header.max_feature_id;
   }
-  codec.raw(model.labels, head.labels);
-  codec.check([&] { return has_possible_labels(model) && head.columns == model.column_count(); });
-  codec.raw(model.intercept, head.has(kInterceptFlag) ? head.columns : 0);
+  codec.raw(model.labels, header.labels);
+  codec.check([&] { return has_valid_labels(model) && header.outputs == model.output_count(); });
+  codec.raw(model.intercept, header.has(kInterceptFlag) ? header.outputs : 0);
   codec.check([&] { return std::ranges::all_of(model.intercept, is_finite); });
-  codec.raw(model.sigmoids, head.has(kSigmoidFlag) ? head.columns : 0);
+  codec.raw(model.sigmoids, header.has(kSigmoidFlag) ? header.outputs : 0);
   for (const Sigmoid& each : model.sigmoids) {
     codec.check([&] { return is_finite(each.slope) && is_finite(each.offset); });
   }
-  if (std::uint64_t size = model.recipe.size(); head.has(kRecipeFlag)) {
+  if (std::uint64_t size = model.recipe.size(); header.has(kRecipeFlag)) {
     codec.fixed(size);
     codec.raw(model.recipe, size);
     codec.check([&] { return model.recipe.ends_with('\n'); });
   }
-  if (head.has(kRowsFlag)) codec.fixed(model.rows);
-  code_features(codec, head, model.feature);
-  code_weights(codec, head, model.weight);
-  if (head.has(kStateFlag)) code_state(codec, head, model.state);
+  if (header.has(kRowsFlag)) codec.fixed(model.rows);
+  code_features(codec, header, model.feature);
+  code_weights(codec, header, model.weight);
+  if (header.has(kStateFlag)) code_state(codec, header, model.state);
 }
 
 std::string to_binary(const LinearModel& model) {
@@ -178,32 +178,32 @@ std::string to_binary(const LinearModel& model) {
   return file;
 }
 
-bool looks_binary(std::string_view bytes) {
+bool is_binary_model(std::string_view bytes) {
   // The first byte of the magic number is enough, because no text begins with it. A shorter file
   // was cut.
   return bytes.starts_with('\x89');
 }
 
-Loaded<LinearModel> parse_binary(std::string_view bytes, const std::string& name) {
-  const auto refuse = [&](const std::string& reason) {
-    return bad_file(name, "not a whole model of this program: " + reason);
+Result<LinearModel> parse_binary(std::string_view bytes, const std::string& name) {
+  const auto reject = [&](const std::string& reason) {
+    return file_error(name, "not a whole model of this program: " + reason);
   };
-  Head head{.magic = 0};
+  BinaryHeader header{.magic = 0};
   std::uint64_t sum = 0;
-  bytes.copy(reinterpret_cast<char*>(&head), sizeof head);
-  if (head.magic != kMagic) return refuse("the first bytes are others");
-  if (bytes.size() < sizeof head + sizeof sum) return refuse("the file ends early");
-  if (head.version != kVersion || head.byte_order != kByteOrder) {
-    return refuse(
-        fmt::format("version {} of the form; expected version {}", head.version, kVersion));
+  bytes.copy(reinterpret_cast<char*>(&header), sizeof header);
+  if (header.magic != kMagic) return reject("the first bytes are others");
+  if (bytes.size() < sizeof header + sizeof sum) return reject("the file ends early");
+  if (header.version != kVersion || header.byte_order != kByteOrder) {
+    return reject(
+        fmt::format("version {} of the form; expected version {}", header.version, kVersion));
   }
   const std::string_view content = bytes.substr(0, bytes.size() - sizeof sum);
   std::memcpy(&sum, bytes.data() + content.size(), sizeof sum);
   if (sum != checksum(content)) {
-    return refuse("the checksum is wrong: the file was cut short or changed");
+    return reject("the checksum is wrong: the file was cut short or changed");
   }
   auto model = decode<LinearModel>(std::as_bytes(std::span(content)));
-  if (!model) return refuse("the checksum is right, but the contents are impossible");
+  if (!model) return reject("the checksum is right, but the contents are impossible");
   return std::move(*model);
 }
 

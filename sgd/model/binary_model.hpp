@@ -37,9 +37,9 @@ namespace hogwild::sgd {
 [[nodiscard]] std::string to_binary(const LinearModel& model);
 
 /// Whether `bytes` begin as this form does.
-[[nodiscard]] bool looks_binary(std::string_view bytes);
+[[nodiscard]] bool is_binary_model(std::string_view bytes);
 
 /// Reads this form. Errors: what is wrong with the file; any changed byte is one.
-[[nodiscard]] Loaded<LinearModel> parse_binary(std::string_view bytes, const std::string& name);
+[[nodiscard]] Result<LinearModel> parse_binary(std::string_view bytes, const std::string& name);
 
 }  // namespace hogwild::sgd

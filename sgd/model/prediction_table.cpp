@@ -16,18 +16,18 @@ namespace hogwild::sgd {
 namespace {
 
 /// As many digits as a float has: more mean nothing.
-std::string shortened(std::string_view number, char decimal_mark) {
-  std::string text = number_text(parse_number<float>(number).value_or(0.0F));
-  std::ranges::replace(text, '.', decimal_mark);
+std::string format_as_float(std::string_view number, char decimal_separator) {
+  std::string text = format_number(parse_number<float>(number).value_or(0.0F));
+  std::ranges::replace(text, '.', decimal_separator);
   return text;
 }
 
 }  // namespace
 
-PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recipe, const Text& text)
-    : delimiter_(delimiter_of(text.view(), recipe.delimiter)),
-      decimal_mark_(recipe.decimal_mark),
-      are_numbers_(predictor.model().is_numeric()),
+PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recipe, const TextBuffer& text)
+    : delimiter_(detect_delimiter(text.view(), recipe.delimiter)),
+      decimal_separator_(recipe.decimal_separator),
+      is_regression_(predictor.model().is_regression()),
       records_(recipe, text) {
   std::vector<std::string> names = records_.header();
   const auto add = [&names](std::string name) {
@@ -35,13 +35,13 @@ PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recip
     names.push_back(std::move(name));
   };
   add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
-  const bool has_scores = predictor.form() == PredictionForm::kScores;
+  const bool has_scores = predictor.format() == PredictionFormat::kScores;
   // The score of two classes speaks for the first one.
-  const std::size_t figures = predictor.form() == PredictionForm::kLabels || are_numbers_ ? 0
-                              : has_scores ? predictor.model().column_count()
+  const std::size_t score_columns = predictor.format() == PredictionFormat::kLabels || is_regression_ ? 0
+                              : has_scores ? predictor.model().output_count()
                                            : predictor.model().labels.size();
-  for (std::size_t i = 0; i < figures; ++i) {
-    add((has_scores ? "score_" : "probability_") + predictor.label_text(i));
+  for (std::size_t i = 0; i < score_columns; ++i) {
+    add((has_scores ? "score_" : "probability_") + predictor.label_name(i));
   }
   append_fields(names, header_);
   header_ += '\n';
@@ -56,10 +56,10 @@ void PredictionTable::append_fields(const std::vector<std::string>& fields,
 }
 
 void PredictionTable::append_predictions(std::string_view line, std::string& out) const {
-  for (bool is_label = !are_numbers_; !line.empty(); is_label = false) {
+  for (bool is_label = !is_regression_; !line.empty(); is_label = false) {
     const std::string_view field = take_until(line, kSeparator);
     out += delimiter_;
-    append_field(is_label ? std::string(field) : shortened(field, decimal_mark_), out);
+    append_field(is_label ? std::string(field) : format_as_float(field, decimal_separator_), out);
   }
 }
 
@@ -74,25 +74,25 @@ std::string PredictionTable::join(std::string_view lines) {
   return out;
 }
 
-std::vector<std::string> unknown_categories(const LinearModel& model, const Recipe& recipe,
-                                            const Text& text) {
-  struct Unknown {
+std::vector<std::string> find_unknown_categories(const LinearModel& model, const Recipe& recipe,
+                                            const TextBuffer& text) {
+  struct UnknownValues {
     FoundColumn found;
     std::uint64_t count = 0;
     std::string first{};
   };
-  RawRecords records(recipe, text);
-  std::vector<Unknown> columns;
+  TableReader records(recipe, text);
+  std::vector<UnknownValues> columns;
   for (const FoundColumn& found : records.columns()) {
     if (found.column.kind == ColumnKind::kCategorical) columns.push_back({found});
   }
   std::uint64_t rows = 0;
-  for (RawRecord record; !columns.empty() && records.next(record); ++rows) {
+  for (TableRecord record; !columns.empty() && records.next(record); ++rows) {
     for (auto& [found, count, first] : columns) {
       const std::string& value = record.fields[found.field];
       const auto feature = hashed_feature(found.column.name + '=' + value, recipe.hash_bits);
       if (std::ranges::binary_search(model.feature, feature) || count++ > 0) continue;
-      first = shown(value) + " in line " + std::to_string(record.places[found.field].line);
+      first = quote_value(value) + " in line " + std::to_string(record.positions[found.field].line);
     }
   }
   std::vector<std::string> warnings;

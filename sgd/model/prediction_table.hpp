@@ -21,7 +21,7 @@ class PredictionTable {
 
   /// `recipe` and `text` must outlive it. REQUIRES: a recipe for CSV that has read `text`; a
   /// predictor that separates fields by kSeparator, and is not multi-label.
-  PredictionTable(const Predictor& predictor, const Recipe& recipe, const Text& text);
+  PredictionTable(const Predictor& predictor, const Recipe& recipe, const TextBuffer& text);
 
   /// The lines of the table for the next `lines` of predictions, with the header before the first.
   [[nodiscard]] std::string join(std::string_view lines);
@@ -31,16 +31,16 @@ class PredictionTable {
   void append_predictions(std::string_view line, std::string& out) const;
 
   char delimiter_;
-  char decimal_mark_;
-  bool are_numbers_;
-  RawRecords records_;
-  RawRecord record_;
+  char decimal_separator_;
+  bool is_regression_;
+  TableReader records_;
+  TableRecord record_;
   std::string header_;  ///< until it is written
 };
 
 /// One warning for each categorical column of the table `text` with values that `model` has no
 /// weight for. Cost: one pass over the table. REQUIRES: `recipe` has read `text`.
-[[nodiscard]] std::vector<std::string> unknown_categories(const LinearModel& model,
-                                                          const Recipe& recipe, const Text& text);
+[[nodiscard]] std::vector<std::string> find_unknown_categories(const LinearModel& model,
+                                                          const Recipe& recipe, const TextBuffer& text);
 
 }  // namespace hogwild::sgd

@@ -12,375 +12,375 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// All parts of a member's first status arrive within this time.
-constexpr milliseconds kWholeStatus{200};
+constexpr milliseconds kHeartbeatFragmentWait{200};
 /// How long a new run waits for the status of a live member.
 constexpr seconds kMaxSilenceWait{10};
 /// How long requests for a private part may fail until the run begins without it.
-constexpr seconds kLongestPartFailure{60};
+constexpr seconds kSummaryFetchTimeout{60};
 
 /// Of two runs in one cluster, a finished one wins, then clearly more work, then the lower id.
-struct RunClaim {
+struct RunPriority {
   RunId run;
   Phase phase;
-  std::uint64_t examples;
+  std::uint64_t updates;
 
-  [[nodiscard]] bool beats(const Status& other) const {
+  [[nodiscard]] bool wins_over(const Heartbeat& other) const {
     const bool is_over = phase >= Phase::kConfirmed;
     if (is_over != (other.phase >= Phase::kConfirmed)) return is_over;
-    if (is_clearly_more(examples, other.examples)) return true;
-    return !is_clearly_more(other.examples, examples) && run < other.run;
+    if (is_clearly_ahead(updates, other.updates)) return true;
+    return !is_clearly_ahead(other.updates, updates) && run < other.run;
   }
 };
 
 }  // namespace
 
-Admission::Admission(LocalMember& own)
-    : own_(own),
-      user_settings_({own.start_time, own.id}, own.options.settings, own.options.given) {}
+Bootstrap::Bootstrap(LocalMember& local)
+    : local_(local),
+      settings_merger_({local.start_time, local.id}, local.options.settings, local.options.explicit_settings) {}
 
-std::string Admission::hear(PeerId from, const SettingTexts& given) {
-  return user_settings_.hear({own_.peers.find(from)->start_time, from}, given);
+std::expected<void, std::string> Bootstrap::add_member_settings(PeerId from, const SettingValues& explicit_settings) {
+  return settings_merger_.add_member_settings({local_.peers.find(from)->start_time, from}, explicit_settings);
 }
 
-void Admission::entered() {
-  want_no_run();
-  parts_.clear();
-  unfit_.clear();
-  wanted_part_ = 0;
-  wanted_share_ = {};
+void Bootstrap::on_run_entered() {
+  clear_target_run();
+  summaries_.clear();
+  incompatible_.clear();
+  summary_source_ = 0;
+  assigned_share_ = {};
   checkpoint_.reset();
 }
 
-bool Admission::consider(const Peer& peer, const JoinedRun* own, Instant now) {
-  const Status& offer = peer.status;
-  if (offer.phase < Phase::kTraining || offer.run == wanted_run_) return false;
-  if (!own_.data || now < peer.ask_again || keeps_checkpoint_beside(peer)) return false;
-  if (own != nullptr && RunClaim{own->info.id, own->phase, own->examples()}.beats(offer)) {
+bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instant now) {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (heartbeat.phase < Phase::kTraining || heartbeat.run == target_run_) return false;
+  if (!local_.data || now < peer.retry_at || is_checkpoint_ahead_of(peer)) return false;
+  if (current != nullptr && RunPriority{current->spec.id, current->phase, current->updates()}.wins_over(heartbeat)) {
     return false;
   }
   // Otherwise the statuses of two runs would take turns, and neither would ever be asked for its
   // state.
-  for (const auto& [id, other] : own_.peers) {
-    const RunClaim claim{other.status.run, other.status.phase, other.status.examples};
-    if (claim.run == wanted_run_ && claim.phase >= Phase::kTraining && claim.beats(offer)) {
+  for (const auto& [id, other] : local_.peers) {
+    const RunPriority priority{other.heartbeat.run, other.heartbeat.phase, other.heartbeat.updates};
+    if (priority.run == target_run_ && priority.phase >= Phase::kTraining && priority.wins_over(heartbeat)) {
       return false;
     }
   }
-  wanted_run_ = offer.run;
+  target_run_ = heartbeat.run;
   return true;
 }
 
 // ── Settings ──
 
 // Rows are laid out for one shape, columns are centred for one kind of penalty and intercept.
-std::optional<UserSettings::Agreed> Admission::agreed_settings() const {
-  const auto standing = [this](PeerId id) {
-    const Peer* peer = own_.peers.find(id);
-    if (peer == nullptr) return UserSettings::Standing::kDead;
-    return peer->status.has_train || !peer->status.is_loaded ? UserSettings::Standing::kCreates
-                                                             : UserSettings::Standing::kFollows;
+std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
+  const auto find_role = [this](PeerId id) {
+    const Peer* peer = local_.peers.find(id);
+    if (peer == nullptr) return SettingsMerger::MemberRole::kDead;
+    return peer->heartbeat.has_train || !peer->heartbeat.is_loaded ? SettingsMerger::MemberRole::kCanCreate
+                                                             : SettingsMerger::MemberRole::kFollower;
   };
-  return user_settings_.agree(standing, [this](const RunSettings& settings) {
-    const RunSettings& own = own_.options.settings;
-    const bool is_text = own_.data->text_id != 0;
+  return settings_merger_.merge(find_role, [this](const RunSettings& settings) {
+    const RunSettings& local = local_.options.settings;
+    const bool is_text = local_.data->text_id != 0;
     const bool has_columns =
-        !(own_.data->changed || is_text) || (settings.bias == own.bias && settings.l1 == own.l1);
-    if (is_text && !settings.option_that_needs_all_rows().empty()) return false;
-    return has_columns && is_numeric(settings.loss) == is_numeric(own.loss) &&
-           settings.shape == own.shape && settings.init == own.init &&
-           settings.recipe == own.recipe && settings.is_sharded == own.is_sharded;
+        !(local_.data->standardized || is_text) || (settings.bias == local.bias && settings.l1 == local.l1);
+    if (is_text && !settings.option_requiring_all_rows().empty()) return false;
+    return has_columns && is_regression(settings.loss) == is_regression(local.loss) &&
+           settings.shape == local.shape && settings.init == local.init &&
+           settings.recipe == local.recipe && settings.is_sharded == local.is_sharded;
   });
 }
 
 namespace {
 
 /// How the data here differ from those of `others`. REQUIRES: the ids of their split texts differ.
-std::string difference_of_texts(std::uint64_t own, std::uint64_t theirs,
-                                const std::string& others) {
-  if (own != 0 && theirs != 0)
-    return "the files of --train differ from those of " + others + " in number or size";
-  return (own == 0 ? others + " splits text, and this node"
-                   : "this node splits text, and " + others) +
+std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
+                                const std::string& other_name) {
+  if (local != 0 && other != 0)
+    return "the files of --train differ from those of " + other_name + " in number or size";
+  return (local == 0 ? other_name + " splits text, and this node"
+                   : "this node splits text, and " + other_name) +
          " does not; expected the same --split, --train, --test, --init, --class-weight and "
          "--probabilities on all nodes";
 }
 
-std::string contradiction_of_rows(const LocalMember& own, const RunInfo& info) {
-  const LocalData& data = *own.data;
-  const RunConstants& constants = info.constants;
-  if (data.has_train && info.settings.is_sharded) {
-    return "the run has private parts; expected --shard here, too";
+std::expected<void, std::string> validate_training_data(const LocalMember& local, const RunSpec& spec) {
+  const LocalData& data = *local.data;
+  const RunConstants& constants = spec.constants;
+  if (data.has_train && spec.settings.is_sharded) {
+    return std::unexpected("the run has private parts; expected --shard here, too");
   }
   if (data.has_train && data.text_id != constants.text_id) {
-    return difference_of_texts(data.text_id, constants.text_id, "the run");
+    return std::unexpected(format_text_mismatch(data.text_id, constants.text_id, "the run"));
   }
   if (!data.constants) return {};
-  if (data.constants->labels.is_numeric() != constants.labels.is_numeric()) {
-    return "the run has --loss " + std::string(to_string(info.settings.loss)) +
-           "; expected the same --loss here";
+  if (data.constants->labels.is_regression() != constants.labels.is_regression()) {
+    return std::unexpected("the run has --loss " + std::string(to_string(spec.settings.loss)) +
+           "; expected the same --loss here");
   }
   if (data.constants->train_fingerprint != constants.train_fingerprint) {
-    return "the training data has fingerprint " + hex(data.constants->train_fingerprint) +
+    return std::unexpected("the training data has fingerprint " + hex(data.constants->train_fingerprint) +
            " here and " + hex(constants.train_fingerprint) +
-           " in the run; expected the same rows, and the same share of them in --test N%";
+           " in the run; expected the same rows, and the same share of them in --test N%");
   }
-  if (info.settings.init != own.options.settings.init &&
-      data.constants->metric.size() != constants.metric.size()) {
-    return "the run starts from a model; expected --init with the same one here";
+  if (spec.settings.init != local.options.settings.init &&
+      data.constants->preconditioner.size() != constants.preconditioner.size()) {
+    return std::unexpected("the run starts from a model; expected --init with the same one here");
   }
-  if (data.constants->metric.size() != constants.metric.size() ||
+  if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
       data.constants->labels != constants.labels) {
-    const DeclaredShape& shape = info.settings.shape;
-    return "the run has " +
+    const DeclaredSchema& shape = spec.settings.shape;
+    return std::unexpected("the run has " +
            (shape.features == 0 ? "no --features"
                                 : "--features " + std::to_string(shape.features)) +
-           " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.labels_text()) +
-           "; expected the same here";
+           " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.format_labels()) +
+           "; expected the same here");
   }
   if (data.constants->rows != constants.rows ||
-      data.constants->file_index != constants.file_index) {
-    return "the rows and features of the run differ from those of the data here";
+      data.constants->feature_ids != constants.feature_ids) {
+    return std::unexpected("the rows and features of the run differ from those of the data here");
   }
-  const bool has_columns = data.changed && data.changed->column_factor == constants.column_factor &&
-                           data.changed->column_mean == constants.column_mean;
-  if (!constants.has_changed_columns() || has_columns) return {};
-  return "the run's columns are scaled for its --bias=" +
-         std::string(info.settings.bias ? "true" : "false") + "; expected the same --bias here";
+  const bool has_columns = data.standardized && data.standardized->feature_scale == constants.feature_scale &&
+                           data.standardized->feature_mean == constants.feature_mean;
+  if (!constants.is_standardized() || has_columns) return {};
+  return std::unexpected("the run's columns are scaled for its --bias=" +
+         std::string(spec.settings.bias ? "true" : "false") + "; expected the same --bias here");
 }
 
 }  // namespace
 
 // The options of this node must match the run.
-std::string contradiction(const LocalMember& own, const RunInfo& info) {
-  for (const auto& [name, value] : info.settings.items()) {
-    const auto given = own.options.given.find(name);
-    if (given == own.options.given.end() || given->second == value) continue;
+std::expected<void, std::string> validate_compatibility(const LocalMember& local, const RunSpec& spec) {
+  for (const auto& [name, value] : spec.settings.items()) {
+    const auto setting = local.options.explicit_settings.find(name);
+    if (setting == local.options.explicit_settings.end() || setting->second == value) continue;
     // Data is the same when its content is, whatever it is called.
     if (name == "train" || name == "test") continue;
-    return difference_text(name, given->second, value) + " in the run";
+    return std::unexpected(format_difference(name, setting->second, value) + " in the run");
   }
-  if (!own.data) return {};
-  if (!own.data->part || own.data->text_id != 0) {
-    if (std::string why = contradiction_of_rows(own, info); !why.empty()) return why;
+  if (!local.data) return {};
+  if (!local.data->summary || local.data->text_id != 0) {
+    if (auto valid = validate_training_data(local, spec); !valid) return valid;
   }
-  return contradiction_of_test(own.data->has_test ? own.data->test_fingerprint : 0, info);
+  return validate_test_data(local.data->has_test ? local.data->test_fingerprint : 0, spec);
 }
 
-std::string contradiction_of_test(std::uint64_t fingerprint, const RunInfo& info) {
-  const std::uint64_t of_run = info.constants.test_fingerprint;
-  if (fingerprint == 0 || of_run == 0 || fingerprint == of_run) return {};
-  return "the test data has fingerprint " + hex(fingerprint) + " here and " + hex(of_run) +
-         " in the run";
+std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint, const RunSpec& spec) {
+  const std::uint64_t run_fingerprint = spec.constants.test_fingerprint;
+  if (fingerprint == 0 || run_fingerprint == 0 || fingerprint == run_fingerprint) return {};
+  return std::unexpected("the test data has fingerprint " + hex(fingerprint) + " here and " + hex(run_fingerprint) +
+         " in the run");
 }
 
 // ── Creating ──
 
-bool Admission::is_awaited(const Peer& peer, Instant now) const {
-  if (!peer.has_status) {
-    return now - peer.since < own_.timeouts().extended(kMaxSilenceWait) &&
-           now - loaded_at_ < kLongestTask;
+bool Bootstrap::is_awaited(const Peer& peer, Instant now) const {
+  if (!peer.has_heartbeat) {
+    return now - peer.joined_at < local_.timeouts().extended(kMaxSilenceWait) &&
+           now - loaded_at_ < kTaskTimeout;
   }
-  if (peer.status.phase >= Phase::kTraining) {
-    return now - peer.failing_since.value_or(now) < kLongestTask;
+  if (peer.heartbeat.phase >= Phase::kTraining) {
+    return now - peer.failing_since.value_or(now) < kTaskTimeout;
   }
   // See members_awaited(), which has no limit of time.
-  if (own_.options.settings.is_sharded && peer.status.has_checkpoint) return true;
-  return (peer.status.run != 0 || peer.status.has_checkpoint) &&
-         now - std::max(peer.claimed_at.value_or(peer.since), loaded_at_) < kLongestTask;
+  if (local_.options.settings.is_sharded && peer.heartbeat.has_checkpoint) return true;
+  return (peer.heartbeat.run != 0 || peer.heartbeat.has_checkpoint) &&
+         now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) < kTaskTimeout;
 }
 
-Rank Admission::rank_of(PeerId id) const {
-  return {.start_time = id == own_.id ? own_.start_time : own_.peers.find(id)->start_time,
+LeaderRank Bootstrap::compute_rank(PeerId id) const {
+  return {.start_time = id == local_.id ? local_.start_time : local_.peers.find(id)->start_time,
           .id = id};
 }
 
-bool Admission::has_other_text(const Peer& peer) const {
-  return peer.status.run == 0 && peer.status.has_train && peer.status.text_id != own_.data->text_id;
+bool Bootstrap::has_different_text(const Peer& peer) const {
+  return peer.heartbeat.run == 0 && peer.heartbeat.has_train && peer.heartbeat.text_id != local_.data->text_id;
 }
 
-bool Admission::may_found(PeerId id, const Peer& peer, Instant now) const {
-  if (!peer.status.has_train || peer.status.is_part != own_.options.settings.is_sharded) {
+bool Bootstrap::can_be_initial_member(PeerId id, const Peer& peer, Instant now) const {
+  if (!peer.heartbeat.has_train || peer.heartbeat.has_shard != local_.options.settings.is_sharded) {
     return false;
   }
-  const bool gives_its_part =
-      !peer.failing_since || now - *peer.failing_since < kLongestPartFailure;
-  return !peer.status.is_part || (gives_its_part && !unfit_.contains(id));
+  const bool is_responsive =
+      !peer.failing_since || now - *peer.failing_since < kSummaryFetchTimeout;
+  return !peer.heartbeat.has_shard || (is_responsive && !incompatible_.contains(id));
 }
 
 // The members that would begin a run with this one, in the order of the ranking. Empty if fewer
 // members than expected have loaded their data, or if a member may have a run.
-std::vector<PeerId> Admission::find_founders(std::uint32_t expected, Instant now) const {
+std::vector<PeerId> Bootstrap::find_initial_members(std::uint32_t expected, Instant now) const {
   std::uint32_t ready = 1;
-  std::vector<PeerId> founders = {own_.id};
-  for (const auto& [id, peer] : own_.peers) {
+  std::vector<PeerId> initial_members = {local_.id};
+  for (const auto& [id, peer] : local_.peers) {
     if (is_awaited(peer, now)) return {};
-    if (!peer.has_status || peer.status.run != 0 || !peer.status.is_loaded) continue;
-    if (has_other_text(peer)) continue;  // it leaves
+    if (!peer.has_heartbeat || peer.heartbeat.run != 0 || !peer.heartbeat.is_loaded) continue;
+    if (has_different_text(peer)) continue;  // it leaves
     ++ready;
-    if (may_found(id, peer, now)) founders.push_back(id);
+    if (can_be_initial_member(id, peer, now)) initial_members.push_back(id);
   }
   if (ready < expected) return {};
-  std::ranges::sort(founders, {}, [this](PeerId id) { return rank_of(id); });
-  return founders;
+  std::ranges::sort(initial_members, {}, [this](PeerId id) { return compute_rank(id); });
+  return initial_members;
 }
 
-std::expected<std::optional<RunInfo>, std::string> Admission::create(Instant now) {
+std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now) {
   is_due_ = false;
-  if (!own_.data->has_train || !own_.options.trains) return std::nullopt;
-  for (const auto& [id, peer] : own_.peers) {
-    if (!has_other_text(peer) || rank_of(own_.id) < rank_of(id)) continue;
+  if (!local_.data->has_train || !local_.options.is_trainer) return std::nullopt;
+  for (const auto& [id, peer] : local_.peers) {
+    if (!has_different_text(peer) || compute_rank(local_.id) < compute_rank(id)) continue;
     return std::unexpected(
-        difference_of_texts(own_.data->text_id, peer.status.text_id, "a node that started before"));
+        format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id, "a node that started before"));
   }
-  auto agreed = agreed_settings();
-  if (!agreed) return std::nullopt;
-  std::vector<PeerId> founders = find_founders(agreed->settings.expect, now);
-  if (founders.empty()) return std::nullopt;
-  std::vector<PeerId> with_parts = founders;
-  if (own_.data->text_id != 0) {  // later members change no share of the survey
-    with_parts.resize(std::clamp<std::size_t>(agreed->settings.expect, 1, founders.size()));
-    if (!follow_survey(with_parts)) return std::nullopt;
+  auto merged = merge_settings();
+  if (!merged) return std::nullopt;
+  std::vector<PeerId> initial_members = find_initial_members(merged->settings.expect, now);
+  if (initial_members.empty()) return std::nullopt;
+  std::vector<PeerId> summarizers = initial_members;
+  if (local_.data->text_id != 0) {  // later members change no share of the survey
+    summarizers.resize(std::clamp<std::size_t>(merged->settings.expect, 1, initial_members.size()));
+    if (!assign_shares(summarizers)) return std::nullopt;
   }
   is_due_ = true;
-  Ranking ranking(rank_of(own_.id));
-  for (const PeerId id : founders) {
-    if (id != own_.id) ranking.add(rank_of(id), own_.peers.find(id)->worked_at);
+  LeaderRanking ranking(compute_rank(local_.id));
+  for (const PeerId id : initial_members) {
+    if (id != local_.id) ranking.add(compute_rank(id), local_.peers.find(id)->last_active_at);
   }
-  if (!task_timer_.take_turn(ranking, /*is_able=*/true, own_.timeouts().leader_timeout(), now)) {
-    wanted_part_ = 0;
+  if (!takeover_timer_.try_take_task(ranking, /*is_able=*/true, local_.timeouts().leader_timeout(), now)) {
+    summary_source_ = 0;
     return std::nullopt;
   }
-  if (!collect_parts(with_parts)) return std::nullopt;
-  auto info = describe(std::move(*agreed));
-  if (!info) return std::unexpected(info.error());
-  info->id = RunId(own_.draw_id());
-  std::ranges::sort(founders);
-  info->founders = std::move(founders);
-  return std::move(*info);
+  if (!collect_summaries(summarizers)) return std::nullopt;
+  auto spec = build_spec(std::move(*merged));
+  if (!spec) return std::unexpected(spec.error());
+  spec->id = RunId(local_.generate_id());
+  std::ranges::sort(initial_members);
+  spec->initial_members = std::move(initial_members);
+  return std::move(*spec);
 }
 
 // Each surveyor reads one share of the text. Returns true if all have, and this member is one of
 // them.
-bool Admission::follow_survey(const std::vector<PeerId>& surveyors) {
-  const auto count = static_cast<std::uint32_t>(surveyors.size());
-  wanted_share_ = {};
+bool Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
+  const auto count = static_cast<std::uint32_t>(readers.size());
+  assigned_share_ = {};
   bool is_complete = true;
   for (std::uint32_t index = 0; index < count; ++index) {
-    const PeerId id = surveyors[index];
-    const SurveyShare share{index, count};
-    if (id == own_.id) wanted_share_ = share;
-    if (parts_.contains(id) && parts_.at(id).share != share) parts_.erase(id);
+    const PeerId id = readers[index];
+    const StatsAssignment share{index, count};
+    if (id == local_.id) assigned_share_ = share;
+    if (summaries_.contains(id) && summaries_.at(id).assignment != share) summaries_.erase(id);
     is_complete &=
-        share == (id == own_.id ? own_.data->surveyed() : own_.peers.find(id)->status.surveyed);
+        share == (id == local_.id ? local_.data->summarized_share() : local_.peers.find(id)->heartbeat.summarized_share);
   }
-  if (!is_complete) wanted_part_ = 0;
-  return is_complete && wanted_share_.count > 0;
+  if (!is_complete) summary_source_ = 0;
+  return is_complete && assigned_share_.count > 0;
 }
 
-std::expected<RunInfo, std::string> Admission::describe(UserSettings::Agreed agreed) const {
-  const LocalData& data = *own_.data;
-  RunInfo info;
-  info.settings = std::move(agreed.settings);
-  info.recipe = data.recipe;
-  info.names = data.names;
-  info.settings.recipe = text_id(info.recipe);
-  info.settings.test_source = data.test_source;
+std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged merged) const {
+  const LocalData& data = *local_.data;
+  RunSpec spec;
+  spec.settings = std::move(merged.settings);
+  spec.recipe = data.recipe;
+  spec.feature_names = data.names;
+  spec.settings.recipe = hash_text(spec.recipe);
+  spec.settings.test_source = data.test_source;
   std::uint64_t nonzeros = data.nonzeros;
-  if (data.part) {
-    std::vector<PartSummary> parts = {*data.part};
-    for (const auto& [id, part] : parts_) parts.push_back(part);
+  if (data.summary) {
+    std::vector<DataSummary> summaries = {*data.summary};
+    for (const auto& [id, summary] : summaries_) summaries.push_back(summary);
     nonzeros = 0;
-    for (const PartSummary& part : parts) {
-      nonzeros = std::accumulate(part.frequency.begin(), part.frequency.end(), nonzeros);
+    for (const DataSummary& summary : summaries) {
+      nonzeros = std::accumulate(summary.frequency.begin(), summary.frequency.end(), nonzeros);
     }
-    auto constants = constants_of(parts, info.settings.shape);
+    auto constants = merge_summaries(summaries, spec.settings.shape);
     if (!constants) return std::unexpected(constants.error());
-    info.constants = std::move(*constants);
-    info.constants.text_id = data.text_id;
+    spec.constants = std::move(*constants);
+    spec.constants.text_id = data.text_id;
   } else {
-    info.settings.train_source = data.train_source;
-    info.constants = data.changed ? *data.changed : *data.constants;
+    spec.settings.train_source = data.train_source;
+    spec.constants = data.standardized ? *data.standardized : *data.constants;
   }
-  info.settings.choose_missing(agreed.given, info.with_old_rows(nonzeros),
-                               info.constants.labels.column_count());
-  if (std::string complaint = model_complaint(info); !complaint.empty()) {
-    return std::unexpected(std::move(complaint));
+  spec.settings.apply_defaults(merged.explicit_settings, spec.extrapolate_nonzeros(nonzeros),
+                               spec.constants.labels.output_count());
+  if (auto valid = validate_run_spec(spec); !valid) {
+    return std::unexpected(std::move(valid.error()));
   }
-  return info;
+  return spec;
 }
 
 // A run of private parts has constants of all of them; they are asked for one after the other.
-bool Admission::collect_parts(const std::vector<PeerId>& members) {
-  if (!own_.data->part) return true;
-  std::erase_if(parts_, [&](const auto& entry) {
+bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
+  if (!local_.data->summary) return true;
+  std::erase_if(summaries_, [&](const auto& entry) {
     return std::ranges::find(members, entry.first) == members.end();
   });
   std::vector<PeerId> missing;
   for (const PeerId member : members) {
-    if (member != own_.id && !parts_.contains(member)) missing.push_back(member);
+    if (member != local_.id && !summaries_.contains(member)) missing.push_back(member);
   }
-  if (!is_at_work() || std::ranges::find(missing, wanted_part_) == missing.end()) {
-    wanted_part_ = own_.peers.choose(missing, own_.random);
-    own_.has_news |= is_at_work();
+  if (!has_leader_task() || std::ranges::find(missing, summary_source_) == missing.end()) {
+    summary_source_ = local_.peers.choose_source(missing, local_.random);
+    local_.has_heartbeat_changes |= has_leader_task();
   }
   return missing.empty();
 }
 
-bool Admission::store_part(PeerId of, PartSummary part) {
-  if (own_.data->text_id != 0) {                         // follow_survey() checks the share
-    if (own_.data->has_test) part.test_fingerprint = 0;  // other test data are refused at joining
-    parts_.insert_or_assign(of, std::move(part));
+bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
+  if (local_.data->text_id != 0) {                         // follow_survey() checks the share
+    if (local_.data->has_test) summary.test_fingerprint = 0;  // other test data are refused at joining
+    summaries_.insert_or_assign(member, std::move(summary));
     return true;
   }
-  const auto both = constants_of(std::array{*own_.data->part, part}, own_.options.settings.shape);
-  if (!both || part.share.count != 0) {
-    unfit_.insert(of);  // its owner gets the reason when it joins
+  const auto both = merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.shape);
+  if (!both || summary.assignment.count != 0) {
+    incompatible_.insert(member);  // its owner gets the reason when it joins
     return false;
   }
-  parts_.insert_or_assign(of, std::move(part));
+  summaries_.insert_or_assign(member, std::move(summary));
   return true;
 }
 
 // ── Going on from a checkpoint ──
 
 // --expect is the only setting of a resumed run that may change, because a host may be gone.
-std::uint32_t Admission::expected_members() const {
-  const auto agreed = own_.data ? agreed_settings() : std::nullopt;
-  const SettingTexts& given = agreed ? agreed->given : own_.options.given;
-  if (!given.contains("expect")) return checkpoint_->info.settings.expect;
-  return (agreed ? agreed->settings : own_.options.settings).expect;
+std::uint32_t Bootstrap::expected_members() const {
+  const auto merged = local_.data ? merge_settings() : std::nullopt;
+  const SettingValues& explicit_settings = merged ? merged->explicit_settings : local_.options.explicit_settings;
+  if (!explicit_settings.contains("expect")) return checkpoint_->spec.settings.expect;
+  return (merged ? merged->settings : local_.options.settings).expect;
 }
 
-bool Admission::keeps_checkpoint_beside(const Peer& peer) const {
-  if (!checkpoint_ || peer.status.run != checkpoint_->info.id) return false;
-  return std::ranges::any_of(checkpoint_->state.image.coverage, [&](const OriginCoverage& own) {
-    return own.contiguous > peer.contiguous(own.origin);
+bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
+  if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
+  return std::ranges::any_of(checkpoint_->state.replica.version_vector, [&](const VersionVectorEntry& entry) {
+    return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
   });
 }
 
-std::uint32_t Admission::members_awaited() const {
-  if (!checkpoint_ || !checkpoint_->info.settings.is_sharded) return 0;
+std::uint32_t Bootstrap::missing_member_count() const {
+  if (!checkpoint_ || !checkpoint_->spec.settings.is_sharded) return 0;
   if (checkpoint_->state.stop) return 0;
   std::uint32_t present = 1;
-  for (const auto& [id, peer] : own_.peers) {
-    if (peer.status.phase >= Phase::kTraining) return 0;
-    if (peer.status.is_loaded) ++present;
+  for (const auto& [id, peer] : local_.peers) {
+    if (peer.heartbeat.phase >= Phase::kTraining) return 0;
+    if (peer.heartbeat.is_loaded) ++present;
   }
   const std::uint32_t expected = expected_members();
   return expected - std::min(expected, present);
 }
 
-bool Admission::may_resume(Instant now) const {
-  return members_awaited() == 0 && std::ranges::all_of(own_.peers, [&](const auto& entry) {
+bool Bootstrap::can_resume(Instant now) const {
+  return missing_member_count() == 0 && std::ranges::all_of(local_.peers, [&](const auto& entry) {
            const Peer& peer = entry.second;
-           if (!peer.has_status) return !is_awaited(peer, now);
-           if (peer.status.phase < Phase::kTraining) return true;
-           return keeps_checkpoint_beside(peer) && now - *peer.claimed_at >= kWholeStatus;
+           if (!peer.has_heartbeat) return !is_awaited(peer, now);
+           if (peer.heartbeat.phase < Phase::kTraining) return true;
+           return is_checkpoint_ahead_of(peer) && now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
          });
 }
 
-Snapshot Admission::take_checkpoint() {
-  checkpoint_->info.settings.expect = expected_members();
+Snapshot Bootstrap::take_checkpoint() {
+  checkpoint_->spec.settings.expect = expected_members();
   return std::move(*checkpoint_);
 }
 

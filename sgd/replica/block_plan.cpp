@@ -12,184 +12,184 @@ namespace hogwild::sgd {
 namespace {
 
 /// The number of epochs that a member without own blocks looks ahead in one call.
-constexpr int kEpochsAhead = 4;
+constexpr int kMaxEpochsAhead = 4;
 /// So many rows may come from a disk, which is twice as fast if they are read in order. They are
 /// shuffled already, so only the first block differs from epoch to epoch.
-constexpr std::uint64_t kManyRows = 250'000;
+constexpr std::uint64_t kMinRowsForSequentialOrder = 250'000;
 
 }  // namespace
 
-std::uint32_t BlockPlan::block_rows(std::uint64_t rows) {
+std::uint32_t BlockSampler::rows_per_block(std::uint64_t rows) {
   return static_cast<std::uint32_t>(
       std::clamp<std::uint64_t>(std::bit_floor(std::max<std::uint64_t>(rows / 512, 1)), 64, 256));
 }
 
-std::uint64_t BlockPlan::block_count_of(std::uint64_t rows) {
-  return (rows + block_rows(rows) - 1) / block_rows(rows);
+std::uint64_t BlockSampler::count_blocks(std::uint64_t rows) {
+  return (rows + rows_per_block(rows) - 1) / rows_per_block(rows);
 }
 
-BlockPlan::BlockPlan(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
-    : rows_(rows), seed_(seed), own_key_(self), block_count_(block_count_of(rows)) {
+BlockSampler::BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
+    : rows_(rows), seed_(seed), self_key_(self), block_count_(count_blocks(rows)) {
   assert(rows > 0);
 }
 
-void BlockPlan::start(std::uint64_t epoch, Sharers sharers) {
+void BlockSampler::start(std::uint64_t epoch, Participants participants) {
   first_epoch_ = epoch;
-  set_sharers(std::move(sharers));
-  open_epoch_ = epoch;
-  next_.clear();
+  set_participants(std::move(participants));
+  leftover_epoch_ = epoch;
+  queued_.clear();
   taken_.clear();
   begin_epoch(epoch);
 }
 
-void BlockPlan::set_sharers(Sharers sharers) {
-  sharers_ = std::move(sharers);
-  sharers_[own_key_] = {first_epoch_, 0};
+void BlockSampler::set_participants(Participants participants) {
+  participants_ = std::move(participants);
+  participants_[self_key_] = {first_epoch_, 0};
 }
 
-void BlockPlan::begin_epoch(std::uint64_t epoch) {
+void BlockSampler::begin_epoch(std::uint64_t epoch) {
   epoch_ = epoch;
   std::uint64_t rank = 0;
   std::uint64_t members = 0;
-  for (const auto& [member, sharer] : sharers_) {
-    if (sharer.first_epoch > epoch) continue;
-    if (member == own_key_) rank = members;
+  for (const auto& [member, participant] : participants_) {
+    if (participant.first_epoch > epoch) continue;
+    if (member == self_key_) rank = members;
     ++members;
   }
   // Pieces go round: a member that is late may miss many short epochs, and those must not all lack
   // the same rows.
-  const std::uint64_t turn = (rank + epoch) % members;
-  piece_ = {block_count_ * turn / members, block_count_ * (turn + 1) / members};
-  done_of_piece_ = 0;
-  order_ = members == 1 ? 1 : own_key_;
+  const std::uint64_t slot = (rank + epoch) % members;
+  partition_ = {block_count_ * slot / members, block_count_ * (slot + 1) / members};
+  partition_position_ = 0;
+  order_key_ = members == 1 ? 1 : self_key_;
 }
 
 // While members disagree about the roster, two pieces may overlap. Each member takes its blocks in
 // an order of its own, so two members rarely train the same block twice. The order of a single
 // member follows from the seed alone.
-std::uint64_t BlockPlan::drawn_place(std::uint64_t epoch, std::uint64_t i,
+std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
                                      std::uint64_t size) const {
-  const std::uint64_t key = mix64(order_ ^ mix64(seed_ ^ mix64(epoch)));
-  std::uint64_t stride = rows_ >= kManyRows ? 1 : 1 + key % size;
+  const std::uint64_t key = mix64(order_key_ ^ mix64(seed_ ^ mix64(epoch)));
+  std::uint64_t stride = rows_ >= kMinRowsForSequentialOrder ? 1 : 1 + key % size;
   while (std::gcd(stride, size) != 1) ++stride;
   return (mix64(key) % size + i * stride) % size;
 }
 
-RowRange BlockPlan::take(const Block& block) {
+RowRange BlockSampler::take(const Block& block) {
   taken_.push_back(block);
-  const std::uint64_t first = block.index * block_rows(rows_);
+  const std::uint64_t first = block.index * rows_per_block(rows_);
   return {first,
-          static_cast<std::uint32_t>(std::min<std::uint64_t>(block_rows(rows_), rows_ - first))};
+          static_cast<std::uint32_t>(std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
 }
 
-std::optional<BlockPlan::Block> BlockPlan::block_to_help_with(const BlockTally& tally) {
-  if (static_cast<double>(epoch_) < last_epochs_ || rows_ >= kManyRows) return std::nullopt;
-  const auto end = static_cast<std::uint64_t>(last_epochs_);
+std::optional<BlockSampler::Block> BlockSampler::find_block_to_steal(const BlockCounts& counts) {
+  if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder) return std::nullopt;
+  const auto end = static_cast<std::uint64_t>(steal_after_epochs_);
   const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
-  while (help_position_ < epochs * block_count_) {
-    const std::uint64_t epoch = end - epochs + help_position_ / block_count_;
-    const std::uint64_t index = drawn_place(epoch, help_position_++ % block_count_, block_count_);
-    const auto is_it = [&](const Block& own) { return own.epoch == epoch && own.index == index; };
-    if (!tally.has(epoch, index) && std::ranges::none_of(taken_, is_it)) {
+  while (steal_position_ < epochs * block_count_) {
+    const std::uint64_t epoch = end - epochs + steal_position_ / block_count_;
+    const std::uint64_t index = permute_index(epoch, steal_position_++ % block_count_, block_count_);
+    const auto is_same_block = [&](const Block& taken) { return taken.epoch == epoch && taken.index == index; };
+    if (!counts.is_trained(epoch, index) && std::ranges::none_of(taken_, is_same_block)) {
       return Block{epoch, index, true};
     }
   }
   return std::nullopt;
 }
 
-std::optional<RowRange> BlockPlan::next(const BlockTally& tally) {
+std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
   assert(has_started());
-  while (!next_.empty()) {
-    const Block block = next_.front();
-    next_.pop_front();
-    if (!tally.has(block.epoch, block.index)) return take(block);
+  while (!queued_.empty()) {
+    const Block block = queued_.front();
+    queued_.pop_front();
+    if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
-  for (int ahead = 0; ahead < kEpochsAhead;) {
-    if (const auto block = block_to_help_with(tally)) return take(*block);
-    const std::uint64_t size = piece_.end - piece_.begin;
-    if (done_of_piece_ == size) {
+  for (int ahead = 0; ahead < kMaxEpochsAhead;) {
+    if (const auto block = find_block_to_steal(counts)) return take(*block);
+    const std::uint64_t size = partition_.end - partition_.begin;
+    if (partition_position_ == size) {
       begin_epoch(epoch_ + 1);
       ++ahead;
       continue;
     }
-    const Block block{epoch_, piece_.begin + drawn_place(epoch_, done_of_piece_++, size)};
-    if (!tally.has(block.epoch, block.index)) return take(block);
+    const Block block{epoch_, partition_.begin + permute_index(epoch_, partition_position_++, size)};
+    if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
   return std::nullopt;
 }
 
-void BlockPlan::put_back(std::span<const RowRange> rows) {
+void BlockSampler::requeue(std::span<const RowRange> rows) {
   // Workers may have taken blocks between these.
   for (auto block = taken_.end(); !rows.empty();) {
     assert(block != taken_.begin());
-    if ((--block)->index * block_rows(rows_) != rows.back().first) continue;
-    next_.push_front(*block);
+    if ((--block)->index * rows_per_block(rows_) != rows.back().first) continue;
+    queued_.push_front(*block);
     block = taken_.erase(block);
     rows = rows.first(rows.size() - 1);
   }
 }
 
-void BlockPlan::skip_to(std::uint64_t epoch) {
+void BlockSampler::skip_to(std::uint64_t epoch) {
   assert(epoch > epoch_);
-  std::erase_if(next_, [](const Block& block) { return !block.is_left_over; });
+  std::erase_if(queued_, [](const Block& block) { return !block.is_leftover; });
   begin_epoch(epoch);
 }
 
-void BlockPlan::take_left_over(const BlockTally& tally,
-                               const std::function<Share(std::uint64_t)>& share_of,
-                               std::optional<std::uint64_t> tallied) {
-  std::uint64_t past = tallied.value_or(epoch());
-  for (const auto& [member, sharer] : sharers_) {
-    if (member != own_key_) past = std::min(past, sharer.epoch);
+void BlockSampler::claim_leftovers(const BlockCounts& counts,
+                               const std::function<WorkShare(std::uint64_t)>& compute_share,
+                               std::optional<std::uint64_t> first_uncounted_epoch) {
+  std::uint64_t end_epoch = first_uncounted_epoch.value_or(epoch());
+  for (const auto& [member, participant] : participants_) {
+    if (member != self_key_) end_epoch = std::min(end_epoch, participant.epoch);
   }
-  for (; open_epoch_ < past; ++open_epoch_) {
-    if (tally.keeps(open_epoch_)) take_left_over(open_epoch_, tally, share_of(open_epoch_));
+  for (; leftover_epoch_ < end_epoch; ++leftover_epoch_) {
+    if (counts.has_epoch(leftover_epoch_)) claim_leftovers(leftover_epoch_, counts, compute_share(leftover_epoch_));
   }
 }
 
-void BlockPlan::take_left_over(std::uint64_t epoch, const BlockTally& tally, Share share) {
+void BlockSampler::claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share) {
   if (share.count == 0) return;
-  std::vector<std::uint64_t> left_over;
+  std::vector<std::uint64_t> leftover;
   for (std::uint64_t index = 0; index < block_count_; ++index) {
-    if (tally.is_left_over(epoch, index)) left_over.push_back(index);
+    if (counts.is_leftover(epoch, index)) leftover.push_back(index);
   }
-  if (left_over.empty()) return;
-  const std::uint64_t first = left_over.size() * share.first / share.all;
-  const std::uint64_t count = left_over.size() * (share.first + share.count) / share.all - first;
+  if (leftover.empty()) return;
+  const std::uint64_t first = leftover.size() * share.first / share.total;
+  const std::uint64_t count = leftover.size() * (share.first + share.count) / share.total - first;
   for (std::uint64_t i = 0; i < count; ++i) {
-    next_.push_back({epoch, left_over[first + drawn_place(epoch, i, count)], true});
+    queued_.push_back({epoch, leftover[first + permute_index(epoch, i, count)], true});
   }
 }
 
-std::vector<BlockPlan::FinishedBlock> BlockPlan::take_finished(std::uint64_t unfinished) {
+std::vector<BlockSampler::FinishedBlock> BlockSampler::take_finished(std::uint64_t unfinished) {
   std::vector<FinishedBlock> finished;
   for (; taken_.size() > unfinished; taken_.pop_front()) {
     const Block& block = taken_.front();
-    finished.push_back({BlockTally::index_of(block.epoch, block.index, block_count_),
-                        block.is_left_over ? BlockTally::kLeftOver : BlockTally::kOwn});
+    finished.push_back({BlockCounts::block_index(block.epoch, block.index, block_count_),
+                        block.is_leftover ? BlockCounts::kLeftover : BlockCounts::kAssigned});
   }
   std::ranges::sort(finished, {}, &FinishedBlock::index);
   return finished;
 }
 
-std::optional<std::uint64_t> BlockPlan::epoch_to_skip_to(double most) const {
+std::optional<std::uint64_t> BlockSampler::epoch_to_skip_to(double max_lag_blocks) const {
   std::uint64_t newest = 0;
-  for (const auto& [member, sharer] : sharers_) {
-    if (sharer.first_epoch <= epoch_) newest = std::max(newest, sharer.epoch);
+  for (const auto& [member, participant] : participants_) {
+    if (participant.first_epoch <= epoch_) newest = std::max(newest, participant.epoch);
   }
   if (newest <= epoch_) return std::nullopt;
-  const auto put_back = std::ranges::count(next_, false, &Block::is_left_over);
-  const std::uint64_t size = piece_.end - piece_.begin;
-  const std::uint64_t left =
-      size - done_of_piece_ + static_cast<std::uint64_t>(put_back) + (newest - epoch_ - 1) * size;
-  return 8 * left > size && static_cast<double>(left) > most ? std::optional(newest) : std::nullopt;
+  const auto requeued = std::ranges::count(queued_, false, &Block::is_leftover);
+  const std::uint64_t size = partition_.end - partition_.begin;
+  const std::uint64_t lag =
+      size - partition_position_ + static_cast<std::uint64_t>(requeued) + (newest - epoch_ - 1) * size;
+  return 8 * lag > size && static_cast<double>(lag) > max_lag_blocks ? std::optional(newest) : std::nullopt;
 }
 
-std::uint64_t BlockPlan::epoch() const {
-  std::uint64_t first = done_of_piece_ == piece_.end - piece_.begin ? epoch_ + 1 : epoch_;
-  for (const auto* blocks : {&next_, &taken_}) {
+std::uint64_t BlockSampler::epoch() const {
+  std::uint64_t first = partition_position_ == partition_.end - partition_.begin ? epoch_ + 1 : epoch_;
+  for (const auto* blocks : {&queued_, &taken_}) {
     for (const Block& block : *blocks) {
-      if (!block.is_left_over) first = std::min(first, block.epoch);
+      if (!block.is_leftover) first = std::min(first, block.epoch);
     }
   }
   return first;

@@ -16,30 +16,30 @@ namespace hogwild::sgd {
 /// of snapshots. BlockPlan uses it. An epoch is closed when no member has blocks of it any more.
 /// Later deltas still correct it while it is kept.
 /// Threads: network thread only. Memory: one byte per block of each kept epoch.
-class BlockTally {
+class BlockCounts {
  public:
   /// Of an epoch. With more, nothing is counted.
-  static constexpr std::uint64_t kMostBlocks = std::uint64_t{1} << 26U;
+  static constexpr std::uint64_t kMaxBlocksPerEpoch = std::uint64_t{1} << 26U;
 
   /// Epochs whose blocks are counted from `first_epoch` on. 0 blocks: nothing is counted.
-  explicit BlockTally(std::uint64_t blocks_an_epoch = 0, std::uint64_t first_epoch = 0);
+  explicit BlockCounts(std::uint64_t blocks_per_epoch = 0, std::uint64_t first_epoch = 0);
 
   /// Names a block by its place in an epoch's order. Of epochs that are far apart some blocks have
   /// the same index.
-  [[nodiscard]] static std::uint64_t index_of(std::uint64_t epoch, std::uint64_t position,
-                                              std::uint64_t blocks_an_epoch);
+  [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
+                                              std::uint64_t blocks_per_epoch);
   /// The values of an entry: the block was in this member's own piece, or left over.
-  static constexpr std::uint8_t kOwn = 1;
-  static constexpr std::uint8_t kLeftOver = 16;
+  static constexpr std::uint8_t kAssigned = 1;
+  static constexpr std::uint8_t kLeftover = 16;
   /// Adds an entry, a sum of the values above. Returns the epoch of the block, or nothing if that
   /// epoch is not kept.
-  std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t times);
+  std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t increment);
   /// Whether a member trained on a block, or its epoch is no longer kept.
-  [[nodiscard]] bool has(std::uint64_t epoch, std::uint64_t position) const;
+  [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
   /// Whether no member trained on a block as part of its own piece. This does not change once the
   /// epoch is over. REQUIRES: the epoch is kept.
-  [[nodiscard]] bool is_left_over(std::uint64_t epoch, std::uint64_t position) const;
-  [[nodiscard]] bool keeps(std::uint64_t epoch) const {
+  [[nodiscard]] bool is_leftover(std::uint64_t epoch, std::uint64_t position) const;
+  [[nodiscard]] bool has_epoch(std::uint64_t epoch) const {
     return epoch >= first_ && epoch < end_epoch();
   }
   /// The epoch after the newest one that has a trained block.
@@ -55,37 +55,37 @@ class BlockTally {
   void close_before(std::uint64_t epoch);
   /// All members have reached `epoch`. Closes the earlier epochs that are complete, and very old
   /// ones.
-  void pass(std::uint64_t epoch);
+  void advance_to(std::uint64_t epoch);
   /// Sets the number of closed epochs from the final record.
-  void settle(std::uint64_t closed_epochs);
+  void set_closed_epochs(std::uint64_t closed_epochs);
 
-  [[nodiscard]] std::uint64_t blocks_an_epoch() const { return blocks_; }
+  [[nodiscard]] std::uint64_t blocks_per_epoch() const { return blocks_; }
   /// The number of closed epochs, and how many of their blocks no member, or more than one, trained
   /// on.
   [[nodiscard]] std::uint64_t closed_epochs() const { return closed_ - base_; }
-  [[nodiscard]] std::uint64_t missed() const;
-  [[nodiscard]] std::uint64_t repeated() const;
+  [[nodiscard]] std::uint64_t missed_blocks() const;
+  [[nodiscard]] std::uint64_t repeated_blocks() const;
 
-  friend void code(Codec& codec, BlockTally& tally);
+  friend void code(Codec& codec, BlockCounts& counts);
 
  private:
   struct Epoch {
     /// By position: how often as kOwn, and as kLeftOver; 15 at most.
-    std::vector<std::uint8_t> times;
-    std::uint64_t done = 0;
+    std::vector<std::uint8_t> counters;
+    std::uint64_t trained = 0;
     std::uint64_t repeated = 0;
   };
-  [[nodiscard]] std::size_t most_kept() const;
-  [[nodiscard]] Epoch& kept(std::uint64_t epoch);
-  void retire_first();
+  [[nodiscard]] std::size_t max_stored_epochs() const;
+  [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);
+  void evict_oldest_epoch();
 
   std::uint64_t blocks_ = 0;
   std::uint64_t base_ = 0;    ///< the first epoch that was counted
   std::uint64_t closed_ = 0;  ///< epochs before it are over
   std::uint64_t first_ = 0;   ///< of epochs_
   std::deque<Epoch> epochs_;
-  std::uint64_t retired_missed_ = 0;
-  std::uint64_t retired_repeated_ = 0;
+  std::uint64_t evicted_missed_ = 0;
+  std::uint64_t evicted_repeated_ = 0;
 };
 
 }  // namespace hogwild::sgd

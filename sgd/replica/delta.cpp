@@ -12,7 +12,7 @@ std::expected<DeltaHeader, Rejection> read_header(ByteReader& reader) {
   DeltaHeader header;
   header.run = RunId(reader.u64());
   header.origin = OriginId(reader.u64());
-  header.seq = reader.counted();
+  header.seq = reader.counter();
   if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
   if (header.run == 0 || header.origin == 0 || header.seq == 0 || header.seq >= (1ULL << 48U)) {
     return std::unexpected(Rejection::kBadHeader);
@@ -41,9 +41,9 @@ std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next
                           ByteWriter& writer) {
   const std::uint64_t first = entries.front().cell;
   const std::uint64_t group = first / kGroupCells;
-  const std::uint64_t cell_head = 2 * (first - next + 1);
-  const std::uint64_t group_head = 2 * (group - next / kGroupCells + 1) + 1;
-  if (varint_bytes(cell_head) + entries.size() - 1 <= varint_bytes(group_head) + 2) {
+  const std::uint64_t cell_prefix = 2 * (first - next + 1);
+  const std::uint64_t group_prefix = 2 * (group - next / kGroupCells + 1) + 1;
+  if (varint_bytes(cell_prefix) + entries.size() - 1 <= varint_bytes(group_prefix) + 2) {
     for (const CellDelta& entry : entries) {
       writer.varint(2 * (entry.cell - next + 1));
       writer.zigzag(entry.value);
@@ -53,7 +53,7 @@ std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next
   }
   std::uint32_t present = 0;
   for (const CellDelta& entry : entries) present |= 1U << entry.cell % kGroupCells;
-  writer.varint(group_head);
+  writer.varint(group_prefix);
   writer.u16(static_cast<std::uint16_t>(present));
   for (const CellDelta& entry : entries) writer.zigzag(entry.value);
   return (group + 1) * kGroupCells;
@@ -61,12 +61,12 @@ std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next
 
 /// A group whose values take a byte each: nearly all do, and such a value of a sum is in range.
 /// False, and nothing read, where some take more.
-bool append_small(ByteReader& reader, std::uint64_t first, std::uint32_t present,
+bool append_one_byte_group(ByteReader& reader, std::uint64_t first, std::uint32_t present,
                   std::vector<CellDelta>& entries) {
-  static_assert(kLargestSumDelta >= 64);
+  static_assert(kMaxSumDelta >= 64);
   std::array<std::uint8_t, kGroupCells> values;
   const auto count = static_cast<unsigned>(std::popcount(present));
-  if (!reader.small_varints(count, values)) return false;
+  if (!reader.try_small_varints(count, values)) return false;
   const std::size_t size = entries.size();
   entries.resize(size + count);
   CellDelta* out = entries.data() + size;
@@ -78,14 +78,14 @@ bool append_small(ByteReader& reader, std::uint64_t first, std::uint32_t present
   return true;
 }
 
-bool value_in_range(const SumsLayout& layout, CellDelta entry) {
-  if (entry.cell >= layout.cell_count()) return entry.value > 0 && entry.value <= kMostBlockTimes;
-  const std::int64_t most = largest_delta(layout, entry.cell);
-  if (entry.value == 0 || entry.value > most || entry.value < -most) return false;
+bool is_value_in_range(const SumsLayout& layout, CellDelta entry) {
+  if (entry.cell >= layout.cell_count()) return entry.value > 0 && entry.value <= kMaxBlockDelta;
+  const std::int64_t limit = max_delta_magnitude(layout, entry.cell);
+  if (entry.value == 0 || entry.value > limit || entry.value < -limit) return false;
   // Counters only grow; the intercept (2 + 4c) goes both ways, as the sums do.
   const bool is_counter =
-      entry.cell < layout.scalar_count() && (entry.cell == SumsLayout::kExamples ||
-                                             (entry.cell - 1) % SumsLayout::kScalarsPerColumn != 1);
+      entry.cell < layout.scalar_count() && (entry.cell == SumsLayout::kUpdatesCell ||
+                                             (entry.cell - 1) % SumsLayout::kScalarsPerOutput != 1);
   return !is_counter || entry.value > 0;
 }
 
@@ -106,13 +106,13 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
     const std::size_t before = writer.size();
     const auto group = first_group(entries.subspan(count));
     next = write_group(group, next, writer);
-    if (writer.size() - begin > kLargestPayload) {
+    if (writer.size() - begin > kMaxPayloadBytes) {
       out.resize(before);
       break;
     }
     count += group.size();
   }
-  if (count < entries.size()) out.resize(begin + kLargestPayload);
+  if (count < entries.size()) out.resize(begin + kMaxPayloadBytes);
   return count;
 }
 
@@ -128,16 +128,16 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
   ByteReader reader(datagram);
   const auto header = read_header(reader);
   if (!header) return header;
-  if (reader.left() == 0) return std::unexpected(Rejection::kEmpty);
+  if (reader.remaining() == 0) return std::unexpected(Rejection::kEmpty);
   std::uint64_t next = 0;  // the smallest cell that may come
-  while (reader.left() > 0) {
-    const std::uint64_t head = reader.varint();
-    if (head == 0 && reader.ok() && !entries.empty()) {
-      if (!reader.rest_is_zero()) return std::unexpected(Rejection::kCellOutOfRange);
+  while (reader.remaining() > 0) {
+    const std::uint64_t prefix = reader.varint();
+    if (prefix == 0 && reader.ok() && !entries.empty()) {
+      if (!reader.has_only_zeros_left()) return std::unexpected(Rejection::kCellOutOfRange);
       break;
     }
-    const std::uint64_t gap = head / 2;
-    const bool is_group = head % 2 == 1;
+    const std::uint64_t gap = prefix / 2;
+    const bool is_group = prefix % 2 == 1;
     std::uint32_t present =
         is_group ? reader.u16() : 1;  // which cells from `first` on have a value
     if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
@@ -151,8 +151,8 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
     if (first + lowest < next || first + width > kCellSpace) {
       return std::unexpected(Rejection::kCellOutOfRange);
     }
-    const bool is_of_sums = first >= layout.scalar_count() && first + width <= layout.cell_count();
-    if (is_group && is_of_sums && append_small(reader, first, present, entries)) {
+    const bool has_only_sums = first >= layout.scalar_count() && first + width <= layout.cell_count();
+    if (is_group && has_only_sums && append_one_byte_group(reader, first, present, entries)) {
       next = first + kGroupCells;
       continue;
     }
@@ -160,7 +160,7 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
       const CellDelta entry{
           static_cast<std::uint32_t>(first) + static_cast<std::uint32_t>(std::countr_zero(present)),
           reader.zigzag()};
-      if (!value_in_range(layout, entry)) {
+      if (!is_value_in_range(layout, entry)) {
         return std::unexpected(reader.ok() ? Rejection::kValueOutOfRange : Rejection::kTruncated);
       }
       entries.push_back(entry);

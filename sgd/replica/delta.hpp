@@ -41,20 +41,20 @@ struct DeltaHeader {
 
 /// Largest magnitude of an entry for a feature (2²⁴ units), for an intercept or a sum of losses
 /// (2⁵⁰), and for the examples (2²⁴): a run has 2⁴⁷ at most.
-inline constexpr std::int64_t kLargestSumDelta = std::int64_t{1} << 24;
-inline constexpr std::int64_t kLargestScalarDelta = std::int64_t{1} << 50;
-inline constexpr std::int64_t kMostExamplesDelta = std::int64_t{1} << 24;
+inline constexpr std::int64_t kMaxSumDelta = std::int64_t{1} << 24;
+inline constexpr std::int64_t kMaxScalarDelta = std::int64_t{1} << 50;
+inline constexpr std::int64_t kMaxUpdatesDelta = std::int64_t{1} << 24;
 /// That of a cell of the state.
-[[nodiscard]] constexpr std::int64_t largest_delta(const SumsLayout& layout, std::uint32_t cell) {
-  if (cell == SumsLayout::kExamples) return kMostExamplesDelta;
-  return cell < layout.scalar_count() ? kLargestScalarDelta : kLargestSumDelta;
+[[nodiscard]] constexpr std::int64_t max_delta_magnitude(const SumsLayout& layout, std::uint32_t cell) {
+  if (cell == SumsLayout::kUpdatesCell) return kMaxUpdatesDelta;
+  return cell < layout.scalar_count() ? kMaxScalarDelta : kMaxSumDelta;
 }
 /// Largest value of an entry for a block.
-inline constexpr std::int64_t kMostBlockTimes = 255;
+inline constexpr std::int64_t kMaxBlockDelta = 255;
 
 /// The updates that a delta is of. REQUIRES: entries not empty, ascending by cell.
-[[nodiscard]] inline std::uint64_t examples_in(std::span<const CellDelta> entries) {
-  return entries.front().cell == SumsLayout::kExamples
+[[nodiscard]] inline std::uint64_t count_updates(std::span<const CellDelta> entries) {
+  return entries.front().cell == SumsLayout::kUpdatesCell
              ? static_cast<std::uint64_t>(entries.front().value)
              : 0;
 }
@@ -76,7 +76,7 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
 class DatagramBatch {
  public:
   /// Where the next one is to be appended, before end_datagram().
-  [[nodiscard]] Bytes& tail() { return bytes_; }
+  [[nodiscard]] Bytes& buffer() { return bytes_; }
   /// Makes what was appended since the last call a datagram; gives it, until the next is begun.
   std::span<const std::byte> end_datagram() {
     ends_.push_back(bytes_.size());

@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// What find_labels() returns for a set with these labels.
-LabelEncoding encoding_of(const std::set<float>& labels, bool is_multilabel) {
+LabelEncoding make_label_encoding(const std::set<float>& labels, bool is_multilabel) {
   LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
   if (encoding.labels.size() == 1) {
     const float only = encoding.labels.front();
@@ -23,21 +23,21 @@ LabelEncoding encoding_of(const std::set<float>& labels, bool is_multilabel) {
 }
 
 /// As if the numbers were one set, but for the medians.
-NumberRange merged(std::span<const PartSummary* const> parts, std::uint64_t rows) {
-  const auto mean_of = [&](const auto& value_of) {
+TargetStats merge_target_stats(std::span<const DataSummary* const> summaries, std::uint64_t rows) {
+  const auto weighted_mean = [&](const auto& get_value) {
     double mean = 0.0;
-    for (const PartSummary* part : parts) {
-      mean += static_cast<double>(part->rows) / static_cast<double>(rows) * value_of(part->numbers);
+    for (const DataSummary* summary : summaries) {
+      mean += static_cast<double>(summary->rows) / static_cast<double>(rows) * get_value(summary->target_stats);
     }
     return mean;
   };
-  NumberRange all{.mean = mean_of([](const NumberRange& part) { return part.mean; }),
-                  .median = mean_of([](const NumberRange& part) { return part.median; })};
-  all.deviation = std::sqrt(mean_of([&](const NumberRange& part) {
-    return std::pow(part.deviation, 2) + std::pow(part.mean - all.mean, 2);
+  TargetStats all{.mean = weighted_mean([](const TargetStats& stats) { return stats.mean; }),
+                  .median = weighted_mean([](const TargetStats& stats) { return stats.median; })};
+  all.stddev = std::sqrt(weighted_mean([&](const TargetStats& stats) {
+    return std::pow(stats.stddev, 2) + std::pow(stats.mean - all.mean, 2);
   }));
-  all.median_deviation = mean_of([&](const NumberRange& part) {
-    return std::hypot(part.median_deviation, part.median - all.median);
+  all.median_abs_deviation = weighted_mean([&](const TargetStats& stats) {
+    return std::hypot(stats.median_abs_deviation, stats.median - all.median);
   });
   return all;
 }
@@ -49,13 +49,13 @@ struct FeatureSum {
 };
 
 /// Adds the features of a part to `sums`, which ascend. Cost: linear, if those of the part do, too.
-void add_sums(const PartSummary& part, std::vector<FeatureSum>& sums) {
+void add_feature_sums(const DataSummary& summary, std::vector<FeatureSum>& sums) {
   const auto known = std::ssize(sums);
-  for (std::size_t i = 0; i < part.features.size(); ++i) {
-    sums.push_back({part.features[i], part.frequency[i],
-                    part.mean_square[i] * static_cast<double>(part.rows)});
+  for (std::size_t i = 0; i < summary.features.size(); ++i) {
+    sums.push_back({summary.features[i], summary.frequency[i],
+                    summary.mean_square[i] * static_cast<double>(summary.rows)});
   }
-  if (!std::ranges::is_sorted(part.features)) {
+  if (!std::ranges::is_sorted(summary.features)) {
     std::ranges::sort(sums.begin() + known, sums.end(), {}, &FeatureSum::feature);
   }
   std::ranges::inplace_merge(sums, sums.begin() + known, {}, &FeatureSum::feature);
@@ -72,37 +72,37 @@ void add_sums(const PartSummary& part, std::vector<FeatureSum>& sums) {
 }
 
 /// Sets order, metric and changes of the features. Of several factors, the smallest one counts.
-void set_features(std::vector<FeatureSum> sums, std::span<const PartSummary* const> parts,
+void set_features(std::vector<FeatureSum> sums, std::span<const DataSummary* const> summaries,
                   RunConstants& constants) {
-  std::map<std::uint32_t, ChangedColumn> changes;
-  for (const PartSummary* part : parts) {
-    for (const ChangedColumn& column : part->columns) {
-      float& factor = changes.try_emplace(column.feature, column).first->second.factor;
-      factor = std::min(factor, column.factor);
+  std::map<std::uint32_t, FeatureScaling> scalings;
+  for (const DataSummary* summary : summaries) {
+    for (const FeatureScaling& scaling : summary->scalings) {
+      float& factor = scalings.try_emplace(scaling.feature, scaling).first->second.factor;
+      factor = std::min(factor, scaling.factor);
     }
   }
   std::ranges::stable_sort(sums, std::ranges::greater{}, &FeatureSum::rows);
   std::vector<double> mean_square;
   for (const FeatureSum& sum : sums) {
-    if (!changes.empty()) {
-      const auto change = changes.find(sum.feature);
-      const ChangedColumn column = change == changes.end() ? ChangedColumn{} : change->second;
-      constants.column_factor.push_back(column.factor);
-      constants.column_mean.push_back(column.mean);
+    if (!scalings.empty()) {
+      const auto found = scalings.find(sum.feature);
+      const FeatureScaling scaling = found == scalings.end() ? FeatureScaling{} : found->second;
+      constants.feature_scale.push_back(scaling.factor);
+      constants.feature_mean.push_back(scaling.mean);
     }
-    const double unit = constants.unit_of(mean_square.size());
-    constants.file_index.push_back(sum.feature);
+    const double unit = constants.total_scale(mean_square.size());
+    constants.feature_ids.push_back(sum.feature);
     mean_square.push_back(sum.squares * unit * unit / static_cast<double>(constants.rows));
   }
-  constants.metric = metric_of(mean_square, constants.rows);
+  constants.preconditioner = compute_preconditioner(mean_square, constants.rows);
 }
 
 /// The segments of all shares, in the order of the text.
-std::vector<SegmentSummary> segments_of(std::span<const PartSummary> parts) {
+std::vector<SegmentSummary> merge_segments(std::span<const DataSummary> summaries) {
   std::map<std::uint64_t, SegmentSummary> by_index;
-  for (const PartSummary& part : parts) {
-    for (std::uint64_t i = 0; i < part.segments.size(); ++i) {
-      by_index[part.share.index + i * part.share.count] = part.segments[i];
+  for (const DataSummary& summary : summaries) {
+    for (std::uint64_t i = 0; i < summary.segments.size(); ++i) {
+      by_index[summary.assignment.index + i * summary.assignment.count] = summary.segments[i];
     }
   }
   std::vector<SegmentSummary> segments;
@@ -112,90 +112,90 @@ std::vector<SegmentSummary> segments_of(std::span<const PartSummary> parts) {
 
 }  // namespace
 
-PartSummary summary_of(const TrainingSet& part, std::uint64_t test_fingerprint) {
-  PartSummary summary{.rows = part.rows.row_count(),
-                      .fingerprint = part.fingerprint,
+DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerprint) {
+  DataSummary summary{.rows = shard.rows.row_count(),
+                      .fingerprint = shard.fingerprint,
                       .test_fingerprint = test_fingerprint,
-                      .scale_exponent = std::ilogb(part.scale.factor),
-                      .is_multilabel = part.labels.is_multilabel,
-                      .labels = seen_labels(part)};
-  if (part.labels.is_numeric()) summary.numbers = range_of(part.rows.signs());
-  std::vector<std::uint32_t> frequency(part.order.size());
-  for (const std::uint32_t rank : part.rows.sparse().feature()) ++frequency[rank];
+                      .scale_exponent = std::ilogb(shard.scale.factor),
+                      .is_multilabel = shard.labels.is_multilabel,
+                      .labels = find_present_labels(shard)};
+  if (shard.labels.is_regression()) summary.target_stats = compute_target_stats(shard.rows.targets());
+  std::vector<std::uint32_t> frequency(shard.feature_index.size());
+  for (const std::uint32_t index : shard.rows.sparse().all_features()) ++frequency[index];
   const double unscaled = std::ldexp(1.0, -2 * summary.scale_exponent);
-  for (std::uint32_t rank = 0; rank < part.order.size(); ++rank) {
-    if (frequency[rank] == 0) continue;  // declared, and in no row
-    summary.features.push_back(part.order.feature_of(rank));
-    summary.frequency.push_back(frequency[rank]);
-    summary.mean_square.push_back(part.mean_square[rank] * unscaled);
+  for (std::uint32_t index = 0; index < shard.feature_index.size(); ++index) {
+    if (frequency[index] == 0) continue;  // declared, and in no row
+    summary.features.push_back(shard.feature_index.to_feature(index));
+    summary.frequency.push_back(frequency[index]);
+    summary.mean_square.push_back(shard.mean_square[index] * unscaled);
   }
   return summary;
 }
 
-void code(Codec& codec, PartSummary& part) {
-  codec.bounded(part.rows, kMostRows - 1);
-  codec.fixed(part.fingerprint, part.test_fingerprint);
-  codec.zigzag(part.scale_exponent, kLargestExponent);
-  codec.flags(part.is_multilabel);
-  codec.array(part.labels, kMostColumns);
-  code(codec, part.numbers);
-  codec.array(part.features, DeclaredShape::kMostFeatures);
-  codec.raw(part.frequency, part.features.size());
-  codec.raw(part.mean_square, part.features.size());
-  codec.bounded(part.share.index, kMostSegments);
-  codec.bounded(part.share.count, kMostSegments);
-  codec.list(part.segments, kMostSegments);
-  codec.array(part.columns, DeclaredShape::kMostFeatures);
-  const auto fits = [](double square) { return square >= 0 && square < 1e300; };
-  const auto is_change = [](const ChangedColumn& column) {
-    return std::isnormal(column.factor) && column.factor > 0 && std::isfinite(column.mean);
+void code(Codec& codec, DataSummary& summary) {
+  codec.bounded(summary.rows, kMaxRunRows - 1);
+  codec.fixed(summary.fingerprint, summary.test_fingerprint);
+  codec.zigzag(summary.scale_exponent, kMaxScaleExponent);
+  codec.flags(summary.is_multilabel);
+  codec.array(summary.labels, kMaxOutputs);
+  code(codec, summary.target_stats);
+  codec.array(summary.features, DeclaredSchema::kMaxFeatures);
+  codec.raw(summary.frequency, summary.features.size());
+  codec.raw(summary.mean_square, summary.features.size());
+  codec.bounded(summary.assignment.index, kMaxTextSegments);
+  codec.bounded(summary.assignment.count, kMaxTextSegments);
+  codec.list(summary.segments, kMaxTextSegments);
+  codec.array(summary.scalings, DeclaredSchema::kMaxFeatures);
+  const auto is_valid_square = [](double square) { return square >= 0 && square < 1e300; };
+  const auto is_valid_scaling = [](const FeatureScaling& scaling) {
+    return std::isnormal(scaling.factor) && scaling.factor > 0 && std::isfinite(scaling.mean);
   };
   // A share may be empty: there may be more members than segments.
-  const bool has_its_rows =
-      part.share.count == 0
-          ? part.rows > 0 && !part.features.empty() && part.segments.empty() && part.columns.empty()
-          : part.rows == row_count_of(part.segments);
+  const bool has_valid_rows =
+      summary.assignment.count == 0
+          ? summary.rows > 0 && !summary.features.empty() && summary.segments.empty() && summary.scalings.empty()
+          : summary.rows == count_segment_rows(summary.segments);
   codec.check([&] {
-    return has_its_rows && std::ranges::all_of(part.columns, is_change) &&
-           std::ranges::all_of(part.labels, [](float label) { return std::isfinite(label); }) &&
-           are_distinct(part.features) &&
-           std::ranges::all_of(part.frequency, [&](auto rows) { return rows <= part.rows; }) &&
-           std::ranges::all_of(part.mean_square, fits);
+    return has_valid_rows && std::ranges::all_of(summary.scalings, is_valid_scaling) &&
+           std::ranges::all_of(summary.labels, [](float label) { return std::isfinite(label); }) &&
+           are_valid_feature_ids(summary.features) &&
+           std::ranges::all_of(summary.frequency, [&](auto rows) { return rows <= summary.rows; }) &&
+           std::ranges::all_of(summary.mean_square, is_valid_square);
   });
 }
 
-std::expected<RunConstants, std::string> constants_of(std::span<const PartSummary> given,
-                                                      const DeclaredShape& shape) {
+std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> all_summaries,
+                                                      const DeclaredSchema& shape) {
   // Sums of doubles depend on their order.
-  std::vector<const PartSummary*> parts;
-  for (const PartSummary& part : given) {
-    if (part.rows > 0) parts.push_back(&part);
+  std::vector<const DataSummary*> summaries;
+  for (const DataSummary& summary : all_summaries) {
+    if (summary.rows > 0) summaries.push_back(&summary);
   }
-  std::ranges::sort(parts, {}, [](const PartSummary* part) { return part->fingerprint; });
+  std::ranges::sort(summaries, {}, [](const DataSummary* summary) { return summary->fingerprint; });
 
   RunConstants constants;
-  constants.scale_exponent = kLargestExponent;
+  constants.scale_exponent = kMaxScaleExponent;
   std::set<float> labels(shape.labels.begin(), shape.labels.end());
   bool is_multilabel = false;
   std::vector<FeatureSum> sums;
   for (std::uint32_t feature = 0; feature < shape.features; ++feature) sums.push_back({feature});
-  for (const PartSummary* part : parts) {
-    constants.rows += part->rows;
-    constants.scale_exponent = std::min(constants.scale_exponent, part->scale_exponent);
-    constants.train_fingerprint += mix64(part->fingerprint);
-    if (part->test_fingerprint != 0) {
-      if (constants.test_fingerprint != 0 && constants.test_fingerprint != part->test_fingerprint) {
+  for (const DataSummary* summary : summaries) {
+    constants.rows += summary->rows;
+    constants.scale_exponent = std::min(constants.scale_exponent, summary->scale_exponent);
+    constants.train_fingerprint += mix64(summary->fingerprint);
+    if (summary->test_fingerprint != 0) {
+      if (constants.test_fingerprint != 0 && constants.test_fingerprint != summary->test_fingerprint) {
         return std::unexpected("members have different test data, with fingerprints " +
                                hex(constants.test_fingerprint) + " and " +
-                               hex(part->test_fingerprint) + "; expected the same, or none");
+                               hex(summary->test_fingerprint) + "; expected the same, or none");
       }
-      constants.test_fingerprint = part->test_fingerprint;
+      constants.test_fingerprint = summary->test_fingerprint;
     }
-    is_multilabel = is_multilabel || part->is_multilabel;
-    labels.insert(part->labels.begin(), part->labels.end());
-    add_sums(*part, sums);
+    is_multilabel = is_multilabel || summary->is_multilabel;
+    labels.insert(summary->labels.begin(), summary->labels.end());
+    add_feature_sums(*summary, sums);
   }
-  constants.segments = segments_of(given);
+  constants.segments = merge_segments(all_summaries);
   if (!constants.segments.empty()) {
     constants.train_fingerprint = 0;  // the same for any number of shares
     for (const SegmentSummary& segment : constants.segments) {
@@ -206,86 +206,86 @@ std::expected<RunConstants, std::string> constants_of(std::span<const PartSummar
           "all rows have one label; expected two classes, or the missing ones named by --labels");
     }
   }
-  const bool is_numeric = labels.empty();
-  if (!is_numeric && !is_multilabel &&
-      std::ranges::any_of(parts, [](const PartSummary* part) { return part->labels.empty(); })) {
+  const bool is_regression = labels.empty();
+  if (!is_regression && !is_multilabel &&
+      std::ranges::any_of(summaries, [](const DataSummary* summary) { return summary->labels.empty(); })) {
     return std::unexpected("the labels of one part are numbers, and of another one classes");
   }
   if (!shape.labels.empty() && labels.size() > shape.labels.size()) {
-    return std::unexpected("a part has a label beside those of --labels " + shape.labels_text());
+    return std::unexpected("a part has a label beside those of --labels " + shape.format_labels());
   }
   if (shape.features > 0 && sums.size() > shape.features) {
     return std::unexpected("a part has features beyond --features " +
                            std::to_string(shape.features));
   }
-  constants.labels = is_numeric ? LabelEncoding::numbers() : encoding_of(labels, is_multilabel);
-  if (is_numeric) constants.numbers = merged(parts, constants.rows);
-  if (auto complaint = size_complaint(sums.size(), constants.labels.column_count());
-      !complaint.empty()) {
-    return std::unexpected(std::move(complaint));
+  constants.labels = is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
+  if (is_regression) constants.target_stats = merge_target_stats(summaries, constants.rows);
+  if (auto valid = validate_model_size(sums.size(), constants.labels.output_count());
+      !valid) {
+    return std::unexpected(std::move(valid.error()));
   }
-  set_features(std::move(sums), parts, constants);
-  const auto is_possible = [](float metric) { return metric > 0 && std::isfinite(metric); };
-  if (constants.rows == 0 || constants.rows > kMostRows || constants.metric.empty() ||
-      constants.segments.size() > kMostSegments ||
-      !std::ranges::all_of(constants.metric, is_possible)) {
+  set_features(std::move(sums), summaries, constants);
+  const auto is_valid_entry = [](float preconditioner) { return preconditioner > 0 && std::isfinite(preconditioner); };
+  if (constants.rows == 0 || constants.rows > kMaxRunRows || constants.preconditioner.empty() ||
+      constants.segments.size() > kMaxTextSegments ||
+      !std::ranges::all_of(constants.preconditioner, is_valid_entry)) {
     return std::unexpected("the members report numbers of rows or values that no data can have");
   }
-  constants.positives.assign(constants.labels.column_count(), 0);  // summaries do not have them
+  constants.positives.assign(constants.labels.output_count(), 0);  // summaries do not have them
   return constants;
 }
 
-std::expected<TrainingSet, std::string> laid_out_for(const TrainingSet& part,
+std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                                                      const RunConstants& run,
-                                                     const NewFile& new_file) {
-  if (part.labels.is_numeric() != run.labels.is_numeric()) {
+                                                     const TempFileFactory& new_file) {
+  if (shard.labels.is_regression() != run.labels.is_regression()) {
     return std::unexpected(std::string("the run predicts ") +
-                           (run.labels.is_numeric() ? "numbers" : "classes") +
+                           (run.labels.is_regression() ? "numbers" : "classes") +
                            "; expected its --loss here, too");
   }
   const std::string remedy =
       " that no part had when the run began; expected --expect to count all parts, or --features "
       "and --labels to name what later ones have";
-  TrainingSet set{.order = FeatureOrder::of_features(run.file_index),
+  TrainingSet set{.feature_index = FeatureIndex::from_features(run.feature_ids),
                   .labels = run.labels,
-                  .scale = part.scale,
+                  .scale = shard.scale,
                   .mean_square = {},
-                  .fingerprint = part.fingerprint};
-  const std::int32_t shift = run.scale_exponent - std::ilogb(part.scale.factor);
+                  .fingerprint = shard.fingerprint};
+  const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
   if (shift > 0) {
     return std::unexpected(
         "rows are longer than those of the parts with which the run began; "
         "expected --expect to count all parts");
   }
-  for (const float label : seen_labels(part)) {
-    if (run.labels.column_of(label) == LabelEncoding::kNoColumn) {
-      return std::unexpected("label " + label_text(label) + remedy);
+  for (const float label : find_present_labels(shard)) {
+    if (run.labels.find_output(label) == LabelEncoding::kNoOutput) {
+      return std::unexpected("label " + format_label(label) + remedy);
     }
   }
-  if (part.labels.is_multilabel && !run.labels.is_multilabel) {
+  if (shard.labels.is_multilabel && !run.labels.is_multilabel) {
     return std::unexpected("rows of several labels," + remedy);
   }
-  std::vector<std::uint32_t> rank_in_run;
-  rank_in_run.reserve(part.order.size());
-  for (const std::uint32_t feature : part.order.features()) {
-    rank_in_run.push_back(set.order.rank_of(feature));
+  std::vector<std::uint32_t> index_in_run;
+  index_in_run.reserve(shard.feature_index.size());
+  for (const std::uint32_t feature : shard.feature_index.features()) {
+    index_in_run.push_back(set.feature_index.to_index(feature));
   }
-  for (const std::uint32_t rank : part.rows.sparse().feature()) {
-    if (rank_in_run[rank] == FeatureOrder::kNoRank) {
-      return std::unexpected("feature " + std::to_string(part.order.feature_of(rank) + 1) + remedy);
+  for (const std::uint32_t index : shard.rows.sparse().all_features()) {
+    if (index_in_run[index] == FeatureIndex::kNoIndex) {
+      return std::unexpected("feature " + std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
     }
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
-  const SparseRows& own = part.rows.sparse();
-  SparseRows rows = new_rows(own.row_count(), own.nonzero_count(), new_file);
-  std::ranges::copy(own.starts(), rows.starts().begin());
-  std::ranges::transform(own.feature(), rows.feature().begin(),
-                         [&](std::uint32_t rank) { return rank_in_run[rank]; });
+  const CsrMatrix& source = shard.rows.sparse();
+  CsrMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), new_file);
+  std::ranges::copy(source.starts(), rows.starts().begin());
+  std::ranges::transform(source.all_features(), rows.all_features().begin(),
+                         [&](std::uint32_t index) { return index_in_run[index]; });
   const float factor = std::ldexp(1.0F, shift);
-  std::ranges::transform(own.value(), rows.value().begin(),
+  std::ranges::transform(source.all_values(), rows.all_values().begin(),
                          [factor](float value) { return value * factor; });
-  set.rows = TrainingRows(std::move(rows), labels_anew(part.rows.labels(), part.labels, run.labels),
-                          set.order.size());
+  set.rows = TrainingRows(std::move(rows), remap_labels(shard.rows.labels(), shard.labels, run.labels),
+                          set.feature_index.size());
   return set;
 }
 

@@ -12,37 +12,37 @@ namespace hogwild::sgd {
 
 /// A limit per second, and at once.
 /// Source: token bucket.
-class Budget {
+class TokenBucket {
  public:
-  constexpr Budget(double per_second, double at_once) : per_second_(per_second), most_(at_once) {}
+  constexpr TokenBucket(double per_second, double burst) : per_second_(per_second), burst_(burst) {}
 
   /// What may be spent now; negative if more than that was spent.
-  [[nodiscard]] double left(Instant now) {
-    left_ = std::min(left_ + per_second_ * seconds_between(std::exchange(at_, now), now), most_);
-    return left_;
+  [[nodiscard]] double available(Instant now) {
+    tokens_ = std::min(tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
+    return tokens_;
   }
-  void spend(double amount) { left_ -= amount; }
+  void spend(double amount) { tokens_ -= amount; }
   /// Spends one and returns true, if that much is left.
-  [[nodiscard]] bool take(Instant now) {
-    if (left(now) < 1) return false;
+  [[nodiscard]] bool try_spend_one(Instant now) {
+    if (available(now) < 1) return false;
     spend(1);
     return true;
   }
 
  private:
   double per_second_;
-  double most_;
-  double left_ = most_;
-  Instant at_{};
+  double burst_;
+  double tokens_ = burst_;
+  Instant refilled_at_{};
 };
 
 /// How fast a counter grew over the last second.
 class RateMeter {
  public:
   void add(Instant now, std::uint64_t total) {
-    if (!samples_.empty() && now - samples_.back().first < kSpacing) return;
+    if (!samples_.empty() && now - samples_.back().first < kSampleInterval) return;
     samples_.emplace_back(now, total);
-    while (samples_.size() > 2 && now - samples_[1].first >= kSpan) samples_.pop_front();
+    while (samples_.size() > 2 && now - samples_[1].first >= kWindow) samples_.pop_front();
   }
   void clear() { samples_.clear(); }
 
@@ -56,8 +56,8 @@ class RateMeter {
   }
 
  private:
-  static constexpr std::chrono::milliseconds kSpacing{50};
-  static constexpr std::chrono::seconds kSpan{1};
+  static constexpr std::chrono::milliseconds kSampleInterval{50};
+  static constexpr std::chrono::seconds kWindow{1};
 
   std::deque<std::pair<Instant, std::uint64_t>> samples_;
 };

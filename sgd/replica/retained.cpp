@@ -6,54 +6,54 @@ namespace hogwild::sgd {
 namespace {
 
 /// by_age_ is cleaned when it has this many entries more than twice the kept datagrams.
-constexpr std::size_t kMostNamed = 1024;
-constexpr std::size_t kMostHeld = 4;  ///< times the bound
+constexpr std::size_t kMaxStaleKeys = 1024;
+constexpr std::size_t kMaxPinnedFactor = 4;  ///< times the bound
 
 }  // namespace
 
-void Retained::keep(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram) {
-  if (datagram.size() + kOverheadBytes > most_bytes_) return;
+void DeltaLog::insert(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram) {
+  if (datagram.size() + kOverheadBytes > max_bytes_) return;
   const auto [at, is_new] = datagrams_.try_emplace({origin, seq}, datagram.begin(), datagram.end());
   if (!is_new) return;
   bytes_ += datagram.size() + kOverheadBytes;
   by_age_.push_back(at->first);
-  if (bytes_ > std::max(most_bytes_, evict_beyond_)) evict();
+  if (bytes_ > std::max(max_bytes_, next_eviction_bytes_)) evict();
 }
 
 // If many datagrams are held, they are only checked again when there is a sixteenth more.
-void Retained::evict() {
-  for (std::size_t left = by_age_.size(); left > 0 && bytes_ > most_bytes_; --left) {
+void DeltaLog::evict() {
+  for (std::size_t remaining = by_age_.size(); remaining > 0 && bytes_ > max_bytes_; --remaining) {
     const Key key = by_age_.front();
     by_age_.pop_front();
     const auto oldest = datagrams_.find(key);
     if (oldest == datagrams_.end()) continue;
-    if (is_held_ && bytes_ <= kMostHeld * most_bytes_ && is_held_(key.first, key.second)) {
+    if (is_pinned_ && bytes_ <= kMaxPinnedFactor * max_bytes_ && is_pinned_(key.first, key.second)) {
       by_age_.push_back(key);
       continue;
     }
-    drop(oldest);
+    erase(oldest);
   }
-  evict_beyond_ =
-      bytes_ > most_bytes_ ? std::min(bytes_ + most_bytes_ / 16, kMostHeld * most_bytes_) : 0;
+  next_eviction_bytes_ =
+      bytes_ > max_bytes_ ? std::min(bytes_ + max_bytes_ / 16, kMaxPinnedFactor * max_bytes_) : 0;
 }
 
-std::span<const std::byte> Retained::find(OriginId origin, std::uint64_t seq) const {
+std::span<const std::byte> DeltaLog::find(OriginId origin, std::uint64_t seq) const {
   const auto at = datagrams_.find({origin, seq});
   if (at == datagrams_.end()) return {};
   return at->second;
 }
 
-Retained::Kept::iterator Retained::drop(Kept::iterator at) {
+DeltaLog::DatagramMap::iterator DeltaLog::erase(DatagramMap::iterator at) {
   bytes_ -= at->second.size() + kOverheadBytes;
   return datagrams_.erase(at);
 }
 
-void Retained::forget_through(OriginId origin, std::uint64_t seq) {
+void DeltaLog::discard_through(OriginId origin, std::uint64_t seq) {
   auto at = datagrams_.lower_bound({origin, 0});
   while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
-    at = drop(at);
+    at = erase(at);
   // One old datagram at the front would otherwise keep the entries of all forgotten ones.
-  if (by_age_.size() > 2 * datagrams_.size() + kMostNamed) {
+  if (by_age_.size() > 2 * datagrams_.size() + kMaxStaleKeys) {
     std::erase_if(by_age_, [this](const Key& key) { return !datagrams_.contains(key); });
   }
 }

@@ -13,27 +13,27 @@ namespace {
 /// already the optimum. Fewer leave it sooner if data or settings changed.
 constexpr double kInitialEpochs = 2.0;
 /// Sums of more examples leave no room to train.
-constexpr double kMostInitialExamples = 1e8;
+constexpr double kMaxInitialUpdates = 1e8;
 /// How firmly old rows hold the weights (docs/algorithm.md, "Training that continues"). The factors
 /// are a compromise between text and tables, found by trial (bench/days.py).
-constexpr double kHold = 0.0075;
-constexpr double kSquareHold = 0.15;
+constexpr double kAnchorFactor = 0.0075;
+constexpr double kSquareAnchorFactor = 0.15;
 
 /// Small data with many epochs get steps that begin shorter and fall more slowly, by this factor.
 /// Long late steps find what depends on small differences between columns, and the last tenth of
 /// the run removes their noise. It does not with --init or --shard.
-double flatness_of(const RunInfo& run) {
-  if (!run.settings.init.empty() || run.settings.is_sharded) return 1.0;
-  const auto rows = static_cast<double>(run.constants.rows);
+double compute_step_flatness(const RunSpec& spec) {
+  if (!spec.settings.init.empty() || spec.settings.is_sharded) return 1.0;
+  const auto rows = static_cast<double>(spec.constants.rows);
   const double cells =
-      rows * static_cast<double>(run.constants.metric.size()) * run.constants.labels.column_count();
-  return std::clamp(std::min(run.most_updates() / rows / 60, 800'000 / cells), 1.0, 16.0);
+      rows * static_cast<double>(spec.constants.preconditioner.size()) * spec.constants.labels.output_count();
+  return std::clamp(std::min(spec.max_updates() / rows / 60, 800'000 / cells), 1.0, 16.0);
 }
 
 }  // namespace
 
-double RunInfo::loss_scale() const {
-  if (is_numeric(settings.loss)) return target().unit * target().unit;
+double RunSpec::loss_scale() const {
+  if (is_regression(settings.loss)) return target().unit * target().unit;
   float largest = 0.0F;
   for (const ClassWeight weight : class_weights()) {
     largest = std::max({largest, weight.positive, weight.negative});
@@ -42,103 +42,103 @@ double RunInfo::loss_scale() const {
   return slope * (largest > 0.0F ? static_cast<double>(largest) : 1.0);
 }
 
-std::vector<ClassWeight> RunInfo::class_weights() const {
-  return class_weights_of(settings.class_weight, constants.labels, constants.positives,
-                          constants.rows, classes_of(recipe));
+std::vector<ClassWeight> RunSpec::class_weights() const {
+  return compute_class_weights(settings.class_weight, constants.labels, constants.positives,
+                          constants.rows, parse_class_names(recipe));
 }
 
-double RunInfo::old_rows() const {
-  return static_cast<double>(settings.rows_before().value_or(0)) / constants.mean_weight;
+double RunSpec::prior_rows() const {
+  return static_cast<double>(settings.init_rows().value_or(0)) / constants.mean_weight;
 }
 
-std::uint64_t RunInfo::with_old_rows(std::uint64_t nonzeros) const {
-  const double factor = 1 + old_rows() / static_cast<double>(constants.rows);
+std::uint64_t RunSpec::extrapolate_nonzeros(std::uint64_t nonzeros) const {
+  const double factor = 1 + prior_rows() / static_cast<double>(constants.rows);
   return static_cast<std::uint64_t>(std::min(static_cast<double>(nonzeros) * factor, 0x1p62));
 }
 
-Target RunInfo::target() const {
+TargetScale RunSpec::target() const {
   // A few new labels, or equal ones, do not show how far labels spread. Their size is a guess.
   const bool is_unknown = !settings.init.empty() &&
                           (constants.rows < 10 ||
-                           constants.numbers.deviation <= 1e-9 * std::abs(constants.numbers.mean));
-  return target_of(constants.numbers, settings.loss, settings.bias && !is_unknown);
+                           constants.target_stats.stddev <= 1e-9 * std::abs(constants.target_stats.mean));
+  return make_target_scale(constants.target_stats, settings.loss, settings.bias && !is_unknown);
 }
 
 // New rows are passed over several times, and so count several times beside the old ones.
-double RunInfo::initial_examples() const {
+double RunSpec::initial_updates() const {
   if (settings.init.empty()) return 0.0;
-  if (!settings.rows_before()) return kInitialEpochs * static_cast<double>(constants.rows);
-  const double epochs = most_updates() / static_cast<double>(trained_rows());
-  return std::min(kMostInitialExamples,
-                  old_rows() * (epochs > 0.0 ? std::max(epochs, 1.0) : kStandardEpochs));
+  if (!settings.init_rows()) return kInitialEpochs * static_cast<double>(constants.rows);
+  const double epochs = max_updates() / static_cast<double>(trained_rows());
+  return std::min(kMaxInitialUpdates,
+                  prior_rows() * (epochs > 0.0 ? std::max(epochs, 1.0) : kMinDefaultEpochs));
 }
 
-std::uint64_t RunInfo::rows_learned() const {
-  const double own = static_cast<double>(trained_rows()) * constants.mean_weight;
-  constexpr double kMost = 0x1p62;
-  return static_cast<std::uint64_t>(std::clamp(std::nearbyint(own), 1.0, kMost)) +
-         std::min(settings.rows_before().value_or(0), static_cast<std::uint64_t>(kMost));
+std::uint64_t RunSpec::rows_learned() const {
+  const double weighted_rows = static_cast<double>(trained_rows()) * constants.mean_weight;
+  constexpr double kMaxCount = 0x1p62;
+  return static_cast<std::uint64_t>(std::clamp(std::nearbyint(weighted_rows), 1.0, kMaxCount)) +
+         std::min(settings.init_rows().value_or(0), static_cast<std::uint64_t>(kMaxCount));
 }
 
-std::vector<double> RunInfo::mean_squares() const {
-  const float of_absent = metric_of({0.0}, constants.rows).front();
-  const double old_share = old_rows() / (old_rows() + static_cast<double>(constants.rows));
+std::vector<double> RunSpec::mean_squares() const {
+  const float absent_value = compute_preconditioner({0.0}, constants.rows).front();
+  const double prior_fraction = prior_rows() / (prior_rows() + static_cast<double>(constants.rows));
   std::vector<double> squares;
-  for (const float metric : constants.metric) {
-    const double sv = metric > of_absent ? static_cast<double>(metric) : 0.0;
-    const double old = old_metric.empty() ? sv : static_cast<double>(old_metric[squares.size()]);
-    squares.push_back(std::fma(old_share, old * old, (1 - old_share) * sv * sv));
+  for (const float preconditioner : constants.preconditioner) {
+    const double sv = preconditioner > absent_value ? static_cast<double>(preconditioner) : 0.0;
+    const double prior = prior_preconditioner.empty() ? sv : static_cast<double>(prior_preconditioner[squares.size()]);
+    squares.push_back(std::fma(prior_fraction, prior * prior, (1 - prior_fraction) * sv * sv));
   }
   return squares;
 }
 
-Rule RunInfo::rule() const {
+UpdateRule RunSpec::rule() const {
   const double scale = loss_scale();
-  const Target target = this->target();
-  const double before = initial_examples();
+  const TargetScale target = this->target();
+  const double prior_updates = initial_updates();
   const double lambda =
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
-  std::vector<double> square_unit(constants.column_factor.begin(), constants.column_factor.end());
+  std::vector<double> square_unit(constants.feature_scale.begin(), constants.feature_scale.end());
   for (double& factor : square_unit) factor *= factor;
-  double curvature = before;
-  std::vector<float> metric =
-      old_metric.empty()
-          ? constants.metric
-          : metric_of(mean_squares(),
-                      constants.rows + static_cast<std::uint64_t>(std::min(old_rows(), 0x1p62)));
-  if (settings.rows_before() && before > 0) {
-    const double once = std::min(before, old_rows());
+  double squared_gradient_sum = prior_updates;
+  std::vector<float> preconditioner =
+      prior_preconditioner.empty()
+          ? constants.preconditioner
+          : compute_preconditioner(mean_squares(),
+                      constants.rows + static_cast<std::uint64_t>(std::min(prior_rows(), 0x1p62)));
+  if (settings.init_rows() && prior_updates > 0) {
+    const double one_pass = std::min(prior_updates, prior_rows());
     // Without a kept state, step sizes come from few rows and vary, so old rows hold more firmly.
-    const double holding = old_metric.empty() ? before + once : before;
-    curvature = std::max(before, std::pow(kHold * holding, 2.0));
-    const double hold = is_numeric(settings.loss) ? 2 * kSquareHold : kSquareHold;
+    const double anchor_updates = prior_preconditioner.empty() ? prior_updates + one_pass : prior_updates;
+    squared_gradient_sum = std::max(prior_updates, std::pow(kAnchorFactor * anchor_updates, 2.0));
+    const double square_anchor = is_regression(settings.loss) ? 2 * kSquareAnchorFactor : kSquareAnchorFactor;
     const double factor =
-        hold * std::min(before - once, kMostSquareHeld) / std::sqrt(curvature + most_updates());
-    for (float& sv : metric) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
+        square_anchor * std::min(prior_updates - one_pass, kMaxAnchorUpdates) / std::sqrt(squared_gradient_sum + max_updates());
+    for (float& sv : preconditioner) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
   }
-  double flatness = flatness_of(*this);
+  double flatness = compute_step_flatness(*this);
   if (settings.loss == Loss::kSquared || settings.loss == Loss::kSquaredHinge) {
     // Long rows would overshoot with longer steps. Shorter first ones make a unit of the sums a
     // smaller change of a weight, which shows if the residuals are small.
-    flatness = std::min(flatness, constants.numbers.halvings >= 3 ? 4.0 : 1.0);
+    flatness = std::min(flatness, constants.target_stats.huber_halvings >= 3 ? 4.0 : 1.0);
   } else {
-    for (float& sv : metric) sv /= static_cast<float>(flatness);
+    for (float& sv : preconditioner) sv /= static_cast<float>(flatness);
   }
   return {.loss = settings.loss,
           .has_bias = settings.bias,
           .lambda = lambda,
           .delta = flatness *
-                   first_denominator(settings.loss, std::min(founders.size(), most_trainers())),
-          .metric = std::move(metric),
-          .square_unit = std::move(square_unit),
+                   initial_denominator(settings.loss, std::min(initial_members.size(), max_trainers())),
+          .preconditioner = std::move(preconditioner),
+          .penalty_factor = std::move(square_unit),
           .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,
           .class_weight = class_weights(),
           .loss_scale = scale,
           .target = target,
-          .initial_examples = before,
-          .initial_curvature = curvature,
+          .initial_updates = prior_updates,
+          .initial_gradient_count = squared_gradient_sum,
           // What comes later is to count as much as what came first, also after this run.
-          .last_example = settings.init.empty() ? most_updates() : 0.0};
+          .total_updates = settings.init.empty() ? max_updates() : 0.0};
 }
 
 }  // namespace hogwild::sgd

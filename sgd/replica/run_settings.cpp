@@ -13,49 +13,49 @@ namespace {
 
 using Items = std::vector<std::pair<std::string, std::string>>;
 
-constexpr std::size_t kMostText = 4096;
-constexpr std::size_t kMostItems = 64;
-constexpr Interval kRoundLength{false, 20};  // of a synchronous run, by default
-constexpr double kLargestPenalty = 1e6;      // of lambda and l1, as the command line has it
+constexpr std::size_t kMaxSettingBytes = 4096;
+constexpr std::size_t kMaxSettingCount = 64;
+constexpr Interval kDefaultRoundLength{false, 20};  // of a synchronous run, by default
+constexpr double kMaxPenalty = 1e6;      // of lambda and l1, as the command line has it
 
 template <typename Number>
-std::string print(Number value) {
+std::string format_setting(Number value) {
   char buffer[32];
   const auto end = std::to_chars(buffer, buffer + sizeof buffer, value).ptr;
   return {buffer, end};
 }
 
 template <typename Number>
-bool scan(std::string_view text, Number& value) {
+bool parse_setting(std::string_view text, Number& value) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   return error == std::errc() && end == text.data() + text.size();
 }
 
-bool scan(std::string_view text, double& value) {
-  return scan<double>(text, value) && std::isfinite(value) && value >= 0;
+bool parse_setting(std::string_view text, double& value) {
+  return parse_setting<double>(text, value) && std::isfinite(value) && value >= 0;
 }
 
-std::string print(const std::string& text) { return text; }
-std::string print(bool flag) { return flag ? "true" : "false"; }
-std::string print(Loss loss) { return std::string(to_string(loss)); }
-std::string print(const Interval& interval) { return interval.text(); }
-std::string print(const ClassWeightSetting& weights) { return weights.text(); }
-std::string print(const DeclaredShape& shape) { return shape.labels_text(); }
+std::string format_setting(const std::string& text) { return text; }
+std::string format_setting(bool flag) { return flag ? "true" : "false"; }
+std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
+std::string format_setting(const Interval& interval) { return interval.text(); }
+std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
+std::string format_setting(const DeclaredSchema& shape) { return shape.format_labels(); }
 
-bool store(auto parsed, auto& value) {
+bool assign_if_parsed(auto parsed, auto& value) {
   if (parsed) value = std::move(*parsed);
   return parsed.has_value();
 }
 
-bool scan(std::string_view text, std::string& value) { return (value = text).size() <= kMostText; }
-bool scan(std::string_view text, bool& flag) { return (flag = text == "true") || text == "false"; }
-bool scan(std::string_view text, Loss& loss) { return store(parse_loss(text), loss); }
-bool scan(std::string_view text, Interval& value) { return store(Interval::parse(text), value); }
-bool scan(std::string_view text, ClassWeightSetting& weights) {
-  return store(ClassWeightSetting::parse(text), weights);
+bool parse_setting(std::string_view text, std::string& value) { return (value = text).size() <= kMaxSettingBytes; }
+bool parse_setting(std::string_view text, bool& flag) { return (flag = text == "true") || text == "false"; }
+bool parse_setting(std::string_view text, Loss& loss) { return assign_if_parsed(parse_loss(text), loss); }
+bool parse_setting(std::string_view text, Interval& value) { return assign_if_parsed(Interval::parse(text), value); }
+bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
+  return assign_if_parsed(ClassWeightSetting::parse(text), weights);
 }
-bool scan(std::string_view text, DeclaredShape& shape) {
-  return store(DeclaredShape::parse_labels(text), shape.labels);
+bool parse_setting(std::string_view text, DeclaredSchema& shape) {
+  return assign_if_parsed(DeclaredSchema::parse_labels(text), shape.labels);
 }
 
 /// Calls `visit(name, member)` for each setting. The member's type selects print() and scan().
@@ -89,7 +89,7 @@ void for_each_setting(auto& settings, const auto& visit) {
 
 }  // namespace
 
-std::string Interval::text() const { return print(amount) + (in_updates ? "i" : "ms"); }
+std::string Interval::text() const { return format_setting(amount) + (in_updates ? "i" : "ms"); }
 
 std::optional<Interval> Interval::parse(std::string_view text) {
   Interval interval;
@@ -101,50 +101,50 @@ std::optional<Interval> Interval::parse(std::string_view text) {
   } else {
     return std::nullopt;
   }
-  constexpr std::uint64_t kMostMs = 1'000'000'000'000;  // 31 years
-  if (!scan(text, interval.amount) || interval.amount == 0) return std::nullopt;
-  if (!interval.in_updates && interval.amount > kMostMs) return std::nullopt;
+  constexpr std::uint64_t kMaxIntervalMs = 1'000'000'000'000;  // 31 years
+  if (!parse_setting(text, interval.amount) || interval.amount == 0) return std::nullopt;
+  if (!interval.in_updates && interval.amount > kMaxIntervalMs) return std::nullopt;
   return interval;
 }
 
 Items RunSettings::items() const {
   Items items;
   for_each_setting(
-      *this, [&](const char* name, const auto& value) { items.emplace_back(name, print(value)); });
+      *this, [&](const char* name, const auto& value) { items.emplace_back(name, format_setting(value)); });
   return items;
 }
 
 std::optional<RunSettings> RunSettings::from_items(const Items& items) {
-  const RunSettings usual;
-  if (!std::ranges::equal(std::views::keys(items), std::views::keys(usual.items()))) return {};
-  return usual.with({items.begin(), items.end()});
+  const RunSettings defaults;
+  if (!std::ranges::equal(std::views::keys(items), std::views::keys(defaults.items()))) return {};
+  return defaults.with_overrides({items.begin(), items.end()});
 }
 
-std::optional<RunSettings> RunSettings::with(const SettingTexts& values) const {
+std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& values) const {
   RunSettings changed = *this;
   bool is_valid = true;
   for_each_setting(changed, [&](const char* name, auto& value) {
-    if (const auto at = values.find(name); at != values.end()) is_valid &= scan(at->second, value);
+    if (const auto at = values.find(name); at != values.end()) is_valid &= parse_setting(at->second, value);
   });
   is_valid &= (changed.mode == "async" || changed.mode == "sync") && changed.recipe.size() <= 16;
   return is_valid ? std::optional(std::move(changed)) : std::nullopt;
 }
 
-std::string_view RunSettings::option_that_needs_all_rows() const {
+std::string_view RunSettings::option_requiring_all_rows() const {
   if (!init.empty()) return "--init";
-  if (class_weight.text() == "balanced") return "--class-weight balanced";
+  if (class_weight.to_string() == "balanced") return "--class-weight balanced";
   return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
 }
 
-void RunSettings::choose_missing(const SettingTexts& given, std::uint64_t nonzeros,
-                                 std::uint32_t columns) {
-  if (is_by_rounds() && !given.contains("broadcast-interval")) broadcast_interval = kRoundLength;
+void RunSettings::apply_defaults(const SettingValues& given, std::uint64_t nonzeros,
+                                 std::uint32_t outputs) {
+  if (is_sync() && !given.contains("broadcast-interval")) broadcast_interval = kDefaultRoundLength;
   const bool is_unlimited = !has_limit() && nonzeros > 0;
-  if (is_unlimited) epochs = enough_epochs(nonzeros, columns);
-  if (const auto before = static_cast<double>(rows_before().value_or(0));
-      is_unlimited && before > 0) {
+  if (is_unlimited) epochs = default_epochs(nonzeros, outputs);
+  if (const auto prior_rows = static_cast<double>(init_rows().value_or(0));
+      is_unlimited && prior_rows > 0) {
     // More epochs would outweigh the old rows, whose hold has a limit.
-    epochs = std::clamp(std::floor(kMostSquareHeld / before), kStandardEpochs, epochs);
+    epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
   }
   if (given.contains("early-stopping")) return;
   // One short epoch shows little, so the patience is the same share of the run as 3 epochs of 5.
@@ -152,13 +152,13 @@ void RunSettings::choose_missing(const SettingTexts& given, std::uint64_t nonzer
   if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
 }
 
-double enough_epochs(std::uint64_t nonzeros, std::uint32_t columns) {
-  constexpr double kCheap = 5e7;  // multiplications
-  const double an_epoch = std::max(static_cast<double>(nonzeros) * columns, 1.0);
-  return std::clamp(std::round(kCheap / an_epoch), kStandardEpochs, 1000.0);
+double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
+  constexpr double kWorkBudget = 5e7;  // multiplications
+  const double work_per_epoch = std::max(static_cast<double>(nonzeros) * outputs, 1.0);
+  return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
-std::string text_id(std::string_view text) {
+std::string hash_text(std::string_view text) {
   if (text.empty()) return {};
   std::uint64_t hash = mix64(text.size());
   for (std::size_t at = 0; at < text.size(); at += sizeof hash) {
@@ -171,21 +171,21 @@ std::string text_id(std::string_view text) {
   return {digits, end};
 }
 
-std::optional<std::uint64_t> RunSettings::rows_before() const {
+std::optional<std::uint64_t> RunSettings::init_rows() const {
   const std::size_t colon = init.find(':');
   std::uint64_t rows = 0;
-  if (colon == std::string::npos || !scan(std::string_view(init).substr(colon + 1), rows))
+  if (colon == std::string::npos || !parse_setting(std::string_view(init).substr(colon + 1), rows))
     return {};
   return rows;
 }
 
 void code(Codec& codec, RunSettings& settings) {
   Items items = codec.is_reading() ? Items() : settings.items();
-  codec.texts(items, kMostItems, kMostText);
+  codec.string_pairs(items, kMaxSettingCount, kMaxSettingBytes);
   codec.check([&] {
     const auto read = RunSettings::from_items(items);
     if (read) settings = *read;
-    return read && std::max(read->lambda, read->l1) <= kLargestPenalty;
+    return read && std::max(read->lambda, read->l1) <= kMaxPenalty;
   });
 }
 

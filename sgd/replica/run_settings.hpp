@@ -27,7 +27,7 @@ struct Interval {
 };
 
 /// Settings by the names of their flags, as text.
-using SettingTexts = std::map<std::string, std::string>;
+using SettingValues = std::map<std::string, std::string>;
 
 /// The settings of a run. They are fixed at its creation, and every joiner gets them. 0 switches a
 /// limit off.
@@ -39,7 +39,7 @@ struct RunSettings {
   bool bias = false;
   bool probabilities = false;  ///< rows are held back to calibrate probabilities
   ClassWeightSetting class_weight{};
-  DeclaredShape shape{};  ///< what data may have beside what its rows have
+  DeclaredSchema shape{};  ///< what data may have beside what its rows have
   /// The model that it starts from: a fingerprint, and behind a colon the rows that it stands for,
   /// if they are known. Empty: zeros.
   std::string init{};
@@ -59,18 +59,18 @@ struct RunSettings {
   std::string train_source{};  ///< only if every node can make the data: `synth:…`
   std::string test_source{};
 
-  [[nodiscard]] bool is_by_rounds() const { return mode == "sync"; }
+  [[nodiscard]] bool is_sync() const { return mode == "sync"; }
   [[nodiscard]] bool has_limit() const {
     return epochs > 0 || updates > 0 || max_time_s > 0 || min_loss > 0;
   }
   /// A setting for which some member must have seen all rows before the run; empty if there is
   /// none.
-  [[nodiscard]] std::string_view option_that_needs_all_rows() const;
+  [[nodiscard]] std::string_view option_requiring_all_rows() const;
   /// Rows that the model of `init` stands for, if they are known.
-  [[nodiscard]] std::optional<std::uint64_t> rows_before() const;
+  [[nodiscard]] std::optional<std::uint64_t> init_rows() const;
   /// Rounds that do not look at a clock: equal seeds and members give equal bits.
   [[nodiscard]] bool is_reproducible() const {
-    return is_by_rounds() && broadcast_interval.in_updates;
+    return is_sync() && broadcast_interval.in_updates;
   }
   /// Flag names and values in a fixed order; this form is sent, shown and compared.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
@@ -78,25 +78,25 @@ struct RunSettings {
   [[nodiscard]] static std::optional<RunSettings> from_items(
       const std::vector<std::pair<std::string, std::string>>& items);
   /// These settings, but for those in `values`; nothing if one of them is malformed.
-  [[nodiscard]] std::optional<RunSettings> with(const SettingTexts& values) const;
+  [[nodiscard]] std::optional<RunSettings> with_overrides(const SettingValues& values) const;
   /// Chooses the settings that no user gave: when to stop, for training data with this many
   /// nonzeros and model columns, and how long a round is.
-  void choose_missing(const SettingTexts& given, std::uint64_t nonzeros, std::uint32_t columns);
+  void apply_defaults(const SettingValues& given, std::uint64_t nonzeros, std::uint32_t outputs);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 
 void code(Codec& codec, RunSettings& settings);
 
 /// Epochs of a run without a limit, at the least.
-inline constexpr double kStandardEpochs = 5;
+inline constexpr double kMinDefaultEpochs = 5;
 /// The default number of epochs: kStandardEpochs, or for small data as many as take about 0.1 s,
 /// 1,000 at most.
-[[nodiscard]] double enough_epochs(std::uint64_t nonzeros, std::uint32_t columns);
+[[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 /// The most examples that old rows count as in the step sizes of frequent features (RunInfo::rule).
 /// More would leave the sums no room.
-inline constexpr double kMostSquareHeld = 3e6;
+inline constexpr double kMaxAnchorUpdates = 3e6;
 
 /// A hash that names a text, as hexadecimal digits; nothing for an empty one.
-[[nodiscard]] std::string text_id(std::string_view text);
+[[nodiscard]] std::string hash_text(std::string_view text);
 
 }  // namespace hogwild::sgd

@@ -15,10 +15,10 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 }  // namespace
 
 std::vector<PeerId> SendWindow::witnesses(Instant now) const {
-  const auto timeout = run_.own.timeouts().leader_timeout();
-  return run_.own.peers.successors(run_.own.id, kMaxWitnesses, [&](PeerId id, const Peer& peer) {
+  const auto timeout = run_.local.timeouts().leader_timeout();
+  return run_.local.peers.successors(run_.local.id, kMaxWitnesses, [&](PeerId id, const Peer& peer) {
     const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
-                           now - std::max(peer.heard_at, peer.since) > timeout;
+                           now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
     return !is_silent && run_.is_trainer(id, peer, now);
   });
 }
@@ -38,7 +38,7 @@ std::uint64_t SendWindow::update(Instant now) {
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};  // by this member
   if (origin_ == run_.replica.self()) {
     for (const PeerId id : witnesses(now)) {
-      received.push_back(run_.own.peers.find(id)->contiguous(origin_));
+      received.push_back(run_.local.peers.find(id)->cumulative_ack(origin_));
     }
   }
   std::ranges::sort(received, std::greater());
@@ -53,7 +53,7 @@ std::uint64_t SendWindow::update(Instant now) {
 void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant now,
                               RunOutbox& out) {
   if (update(now) == 0) return;
-  const bool is_overdue = now - requested_at_ >= run_.own.timeouts().retry_interval();
+  const bool is_overdue = now - requested_at_ >= run_.local.timeouts().retry_interval();
   const bool is_due =
       is_blocked ? unrequested_rows_ > 0 || is_overdue : unrequested_rows_ >= min_rows;
   if (!is_due) return;
@@ -61,10 +61,10 @@ void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant n
   requested_at_ = now;
   const std::uint64_t seq = unacknowledged_.back().last_seq;
   const Bytes request =
-      encode(Ack{.run = run_.info.id, .origin = origin_, .seq = seq, .is_request = true});
+      encode(Ack{.run = run_.spec.id, .origin = origin_, .seq = seq, .is_request = true});
   for (const PeerId id : witnesses(now)) {
-    Peer& witness = *run_.own.peers.find(id);
-    if (witness.contiguous(origin_) >= seq) continue;
+    Peer& witness = *run_.local.peers.find(id);
+    if (witness.cumulative_ack(origin_) >= seq) continue;
     ++witness.unanswered_requests;
     out.datagrams.push_back({id, request});
   }

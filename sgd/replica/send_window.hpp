@@ -23,7 +23,7 @@ namespace hogwild::sgd {
 class SendWindow {
  public:
   /// `run` must outlive this object.
-  explicit SendWindow(JoinedRun& run) : run_(run) {}
+  explicit SendWindow(RunContext& run) : run_(run) {}
 
   /// Records that the deltas up to Replica::last_seq() contain `rows` more rows.
   void add_published(std::uint64_t rows);
@@ -42,7 +42,7 @@ class SendWindow {
 
   [[nodiscard]] std::vector<PeerId> witnesses(Instant now) const;
 
-  JoinedRun& run_;
+  RunContext& run_;
   OriginId origin_ = 0;                 ///< of the deltas in unacknowledged_
   std::deque<Batch> unacknowledged_;    ///< oldest first
   std::uint64_t rows_ = 0;              ///< the sum over unacknowledged_

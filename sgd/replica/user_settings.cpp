@@ -7,77 +7,77 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::size_t kLongestText = 100;
+constexpr std::size_t kMaxSettingTextBytes = 100;
 /// Members that are remembered: as many as a cluster may have, alive and dead.
-constexpr std::size_t kMostMembers = 4096;
+constexpr std::size_t kMaxRememberedMembers = 4096;
 
 }  // namespace
 
-std::string shortened(const std::string& text) {
-  if (text.size() <= kLongestText) return text;
-  return text.substr(0, kLongestText - 20) + "... " + text_id(text);
+std::string abbreviate_setting(const std::string& text) {
+  if (text.size() <= kMaxSettingTextBytes) return text;
+  return text.substr(0, kMaxSettingTextBytes - 20) + "... " + hash_text(text);
 }
 
-std::string difference_text(const std::string& name, const std::string& here,
-                            const std::string& there) {
+std::string format_difference(const std::string& name, const std::string& local_value,
+                            const std::string& other_value) {
   // For these options, 0 stands for "not set", and cannot be typed.
   constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
   const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
-  const auto shown = [&](const std::string& value) -> std::string {
+  const auto display = [&](const std::string& value) -> std::string {
     if (value.empty() || (is_limit && value == "0")) return "not set";
     return name == "max-time" ? value + "s" : value;
   };
-  return "--" + name + " is " + shown(here) + " here and " + shown(there);
+  return "--" + name + " is " + display(local_value) + " here and " + display(other_value);
 }
 
-SettingTexts told_settings(const SettingTexts& given) {
-  SettingTexts told;
-  for (const auto& [name, value] : given) {
+SettingValues to_heartbeat_settings(const SettingValues& explicit_settings) {
+  SettingValues result;
+  for (const auto& [name, value] : explicit_settings) {
     // Data are the same when their content is, whatever they are called.
-    if (name != "train" && name != "test") told.emplace(name, shortened(value));
+    if (name != "train" && name != "test") result.emplace(name, abbreviate_setting(value));
   }
-  return told;
+  return result;
 }
 
-UserSettings::UserSettings(Seniority self, RunSettings own, const SettingTexts& given)
-    : self_(self), own_(std::move(own)), own_given_(given), told_{{self, told_settings(given)}} {}
+SettingsMerger::SettingsMerger(Seniority self, RunSettings local, const SettingValues& explicit_settings)
+    : self_(self), local_(std::move(local)), local_explicit_(explicit_settings), by_member_{{self, to_heartbeat_settings(explicit_settings)}} {}
 
-std::string UserSettings::hear(Seniority member, SettingTexts given) {
+std::expected<void, std::string> SettingsMerger::add_member_settings(Seniority member, SettingValues explicit_settings) {
   // Members of a run only send it while others join.
-  if (given.empty() || told_.contains(member) || told_.size() >= kMostMembers) return {};
-  const SettingTexts& texts = told_.emplace(member, std::move(given)).first->second;
+  if (explicit_settings.empty() || by_member_.contains(member) || by_member_.size() >= kMaxRememberedMembers) return {};
+  const SettingValues& texts = by_member_.emplace(member, std::move(explicit_settings)).first->second;
   if (self_ < member) return {};
-  for (const auto& [name, value] : told_.at(self_)) {
+  for (const auto& [name, value] : by_member_.at(self_)) {
     const auto other = texts.find(name);
     if (other == texts.end() || other->second == value) continue;
-    return difference_text(name, value, other->second) + " on a node that started before";
+    return std::unexpected(format_difference(name, value, other->second) + " on a node that started before");
   }
   return {};
 }
 
-std::optional<UserSettings::Agreed> UserSettings::agree(
-    const std::function<Standing(PeerId)>& standing,
-    const std::function<bool(const RunSettings&)>& is_possible) const {
-  Agreed agreed{own_, {}};
+std::optional<SettingsMerger::Merged> SettingsMerger::merge(
+    const std::function<MemberRole(PeerId)>& find_role,
+    const std::function<bool(const RunSettings&)>& is_compatible) const {
+  Merged merged{local_, {}};
   for (const bool is_alive : {true, false}) {
-    for (const auto& [member, texts] : told_) {
-      const Standing stands = member == self_ ? Standing::kCreates : standing(member.second);
-      if ((stands != Standing::kDead) != is_alive) continue;
-      SettingTexts all = agreed.given;
+    for (const auto& [member, texts] : by_member_) {
+      const MemberRole role = member == self_ ? MemberRole::kCanCreate : find_role(member.second);
+      if ((role != MemberRole::kDead) != is_alive) continue;
+      SettingValues all = merged.explicit_settings;
       for (const auto& [name, text] : texts) {
-        const auto own = own_given_.find(name);
-        const bool is_own = own != own_given_.end() && shortened(own->second) == text;
-        all.emplace(name, is_own ? own->second : text);
+        const auto local = local_explicit_.find(name);
+        const bool is_local = local != local_explicit_.end() && abbreviate_setting(local->second) == text;
+        all.emplace(name, is_local ? local->second : text);
       }
-      auto settings = own_.with(all);
-      if (settings && (member == self_ || is_possible(*settings))) {
-        agreed = {std::move(*settings), std::move(all)};
-      } else if (stands == Standing::kCreates && member < self_) {
+      auto settings = local_.with_overrides(all);
+      if (settings && (member == self_ || is_compatible(*settings))) {
+        merged = {std::move(*settings), std::move(all)};
+      } else if (role == MemberRole::kCanCreate && member < self_) {
         return std::nullopt;
       }
     }
   }
-  return agreed;
+  return merged;
 }
 
 }  // namespace hogwild::sgd

@@ -12,7 +12,7 @@
 namespace hogwild::daemon {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(allowance)
+BOOST_AUTO_TEST_SUITE(resource_limits)
 
 /// The affinity of the test's process, which every answer is bounded by.
 unsigned affinity() {
@@ -25,19 +25,19 @@ unsigned affinity() {
 using GroupFiles = std::map<std::string, std::string>;
 
 /// What `ask` finds for a process in these groups, on a machine with 1000 kB available.
-auto in_groups(auto ask, const std::string& groups, const GroupFiles& files) {
+auto query_with_cgroups(auto query, const std::string& groups, const GroupFiles& files) {
   const TemporaryDirectory root;
-  put_file(root.path() / "proc/meminfo",
+  write_string_to_file(root.path() / "proc/meminfo",
            "MemFree:  22000000 kB\nMemAvailable:  1000 kB\nHuge:  0\n");
-  if (!groups.empty()) put_file(root.path() / "proc/self/cgroup", groups);
-  for (const auto& [name, text] : files) put_file(root.path() / "sys/fs/cgroup" / name, text);
-  return ask(root.path());
+  if (!groups.empty()) write_string_to_file(root.path() / "proc/self/cgroup", groups);
+  for (const auto& [name, text] : files) write_string_to_file(root.path() / "sys/fs/cgroup" / name, text);
+  return query(root.path());
 }
 unsigned cpus_with(const std::string& groups, const GroupFiles& files) {
-  return in_groups(allowed_cpus, groups, files);
+  return query_with_cgroups(available_cpu_count, groups, files);
 }
 
-BOOST_AUTO_TEST_CASE(the_tightest_quota_counts_and_else_the_affinity) {
+BOOST_AUTO_TEST_CASE(cpu_count_is_the_lowest_cgroup_quota_or_the_affinity) {
   BOOST_TEST(cpus_with("", {}) == affinity());
   for (const auto* const quota : {"100000 100000", "199999 100000", "1000 100000"}) {
     BOOST_TEST(cpus_with("0::/a/b\n", {{"a/b/cpu.max", quota}}) == 1U, quota);
@@ -55,31 +55,31 @@ BOOST_AUTO_TEST_CASE(the_tightest_quota_counts_and_else_the_affinity) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(workers_are_bound_to_cpus_as_the_option_says) {
+BOOST_AUTO_TEST_CASE(workers_are_pinned_according_to_the_pinning_mode) {
   const unsigned cpus = affinity();
-  BOOST_TEST(cpus_to_keep(Pinning::kOff, cpus).empty());
-  BOOST_TEST(cpus_to_keep(Pinning::kOn, 1).size() == cpus);
-  BOOST_TEST(cpus_to_keep(Pinning::kAuto, cpus + 1).empty());
-  BOOST_TEST(cpus_to_keep(Pinning::kAuto, 1).empty());  // another process may choose the same
-  BOOST_TEST(cpus_to_keep(Pinning::kAuto, cpus).size() == (cpus > 1 ? cpus : 0U));
-  const std::vector<unsigned> kept = cpus_to_keep(Pinning::kOn, cpus);
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kOff, cpus).empty());
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kOn, 1).size() == cpus);
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus + 1).empty());
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, 1).empty());  // another process may choose the same
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus).size() == (cpus > 1 ? cpus : 0U));
+  const std::vector<unsigned> pinned = select_cpus_for_pinning(Pinning::kOn, cpus);
   std::jthread([&] {
-    keep_to_cpu(kept.back());
-    BOOST_TEST(sched_getcpu() == static_cast<int>(kept.back()));
+    pin_to_cpu(pinned.back());
+    BOOST_TEST(sched_getcpu() == static_cast<int>(pinned.back()));
     BOOST_TEST(affinity() == 1U);
   }).join();
   BOOST_TEST(affinity() == cpus);
 }
 
-BOOST_AUTO_TEST_CASE(memory_is_what_the_machine_and_the_tightest_group_leave) {
+BOOST_AUTO_TEST_CASE(available_memory_is_the_minimum_of_the_machine_and_its_cgroups) {
   const TemporaryDirectory unknown;
-  BOOST_TEST(available_bytes(unknown.path()) == UINT64_MAX);
-  put_file(unknown.path() / "proc/meminfo", "MemTotal: x\nnonsense\n");
-  BOOST_TEST(available_bytes(unknown.path()) == UINT64_MAX);
+  BOOST_TEST(available_memory_bytes(unknown.path()) == UINT64_MAX);
+  write_string_to_file(unknown.path() / "proc/meminfo", "MemTotal: x\nnonsense\n");
+  BOOST_TEST(available_memory_bytes(unknown.path()) == UINT64_MAX);
   GroupFiles files;
   const auto with = [&](GroupFiles more) {
     more.merge(files);
-    return in_groups(available_bytes, "7:memory:/a\n0::/a/b\n", files = more);
+    return query_with_cgroups(available_memory_bytes, "7:memory:/a\n0::/a/b\n", files = more);
   };
   BOOST_TEST(with({{"a/b/memory.max", "max\n"}}) == 1'024'000U);
   BOOST_TEST(with({{"a/memory.max", "500000\n"}, {"a/memory.current", "100000\n"}}) == 400'000U);
@@ -93,9 +93,9 @@ BOOST_AUTO_TEST_CASE(memory_is_what_the_machine_and_the_tightest_group_leave) {
   BOOST_TEST(with({{"a/b/memory.max", "70000\n"}, {"a/b/memory.current", "90000\n"}}) == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(complaint_about_memory_has_both_figures) {
-  BOOST_TEST(memory_complaint("x", 10, 10).empty());
-  BOOST_TEST(memory_complaint("training", 3UL << 30U, 1UL << 20U) ==
+BOOST_AUTO_TEST_CASE(memory_error_states_needed_and_available_sizes) {
+  BOOST_TEST(validate_memory("x", 10, 10).has_value());
+  BOOST_TEST(validate_memory("training", 3UL << 30U, 1UL << 20U).error() ==
              "training needs 3072 MiB of memory, and 1 MiB are available");
 }
 

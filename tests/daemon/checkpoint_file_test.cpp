@@ -7,7 +7,7 @@
 namespace hogwild::daemon {
 BOOST_AUTO_TEST_SUITE(checkpoint_file)
 
-BOOST_AUTO_TEST_CASE(a_checkpoint_is_read_as_it_was_written_and_each_damage_is_refused) {
+BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
   const TemporaryDirectory directory;
   const auto path = checkpoint_path(directory.path());
   BOOST_TEST(!read_checkpoint(path).value().has_value());
@@ -16,9 +16,9 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_read_as_it_was_written_and_each_damage_is_r
   BOOST_TEST(write_checkpoint(path / "below", "c", content).error().contains("checkpoint/below"));
   const CheckpointFile written = read_checkpoint(path).value().value();
   BOOST_TEST((written.cluster == "clöuster" && written.content == content));
-  const std::string whole = content_of(path);
+  const std::string whole = read_file_to_string(path);
   const auto is_refused = [&](const std::string& text) {
-    put_file(path, text);
+    write_string_to_file(path, text);
     const auto read = read_checkpoint(path);
     return !read && read.error().starts_with(path.string()) && read.error().contains("remove it");
   };
@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_read_as_it_was_written_and_each_damage_is_r
     changed[at] = static_cast<char>(changed[at] ^ 0x10);
     BOOST_TEST((is_refused(changed) && is_refused(whole.substr(0, at))), at);
   }
-  put_file(path, "hwckpt1\n" + whole.substr(8));
+  write_string_to_file(path, "hwckpt1\n" + whole.substr(8));
   BOOST_TEST(read_checkpoint(path).error().contains("another version"));
 }
 

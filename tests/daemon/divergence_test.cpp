@@ -16,20 +16,20 @@ struct HingeRun {
   static constexpr std::uint64_t kRows = 2'000;
 
   HingeRun() {
-    data.train = sgd::set_of(std::vector<sgd::Entries>(kRows, {{0, 1.0F}}),
+    data.train = sgd::make_training_set(std::vector<sgd::Entries>(kRows, {{0, 1.0F}}),
                              std::vector<float>(kRows, 1.0F), 1);
-    info.constants.rows = kRows;
+    spec.constants.rows = kRows;
   }
 
   [[nodiscard]] bool diverges_at(double weight, std::uint64_t updates = 1'000'000) const {
     const sgd::Weights weights{.w = {weight}};
-    const TrainingLoss loss = measure_training_loss(weights, info, rule, data.train->rows, 1);
-    return has_diverged({weights, updates, loss}, info, rule, &data, 1);
+    const TrainingLoss loss = measure_training_loss(weights, spec, rule, data.train->rows, 1);
+    return has_diverged({weights, updates, loss}, spec, rule, &data, 1);
   }
 
   TrainingData data;
-  sgd::RunInfo info;
-  sgd::Rule rule{.lambda = 0.0, .metric = {1.0F}};
+  sgd::RunSpec spec;
+  sgd::UpdateRule rule{.lambda = 0.0, .preconditioner = {1.0F}};
 };
 
 constexpr double kNotANumber = std::numeric_limits<double>::quiet_NaN();
@@ -43,9 +43,9 @@ BOOST_AUTO_TEST_CASE(the_limit_is_twice_the_objective_of_the_zero_model) {
   BOOST_TEST(diverges_at(-1.01));
 }
 
-BOOST_AUTO_TEST_CASE(the_penalty_counts_as_it_is_trained) {
+BOOST_AUTO_TEST_CASE(the_penalty_is_that_of_the_standardized_features) {
   rule.lambda = 1.0;
-  rule.square_unit = {1e6};
+  rule.penalty_factor = {1e6};
   BOOST_TEST(!diverges_at(1.99));
   BOOST_TEST(diverges_at(2.01));
   rule.lambda = 0.0;
@@ -55,10 +55,10 @@ BOOST_AUTO_TEST_CASE(the_penalty_counts_as_it_is_trained) {
 }
 
 BOOST_AUTO_TEST_CASE(a_bad_starting_model_raises_the_limit_and_a_good_one_does_not_lower_it) {
-  data.initial = std::make_shared<sgd::StartingPoint>(sgd::StartingPoint{{.w = {-4.0}}, {}});
+  data.initial = std::make_shared<sgd::InitialWeights>(sgd::InitialWeights{{.w = {-4.0}}, {}});
   BOOST_TEST(!diverges_at(-8.9));
   BOOST_TEST(diverges_at(-9.1));
-  data.initial = std::make_shared<sgd::StartingPoint>(sgd::StartingPoint{{.w = {1.0}}, {}});
+  data.initial = std::make_shared<sgd::InitialWeights>(sgd::InitialWeights{{.w = {1.0}}, {}});
   BOOST_TEST(!diverges_at(-0.99));
 }
 
@@ -68,32 +68,32 @@ BOOST_AUTO_TEST_CASE(a_run_of_less_than_one_epoch_fails_only_if_it_is_not_finite
   BOOST_TEST(diverges_at(kNotANumber, 1));
 }
 
-BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_is_short_for_longer) {
-  info.settings.max_time_s = 0.001;
+BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_counts_as_short_until_100000_updates) {
+  spec.settings.max_time_s = 0.001;
   BOOST_TEST(!diverges_at(-100, 99'999));
   BOOST_TEST(diverges_at(-100, 100'000));
 }
 
 BOOST_AUTO_TEST_CASE(without_rows_only_weights_that_are_not_finite_have_diverged) {
   const auto diverges = [&](const sgd::Weights& weights) {
-    return has_diverged({weights, kRows}, info, rule, nullptr, 1);
+    return has_diverged({weights, kRows}, spec, rule, nullptr, 1);
   };
   BOOST_TEST(!diverges({.w = {-100.0}}));
   BOOST_TEST(diverges({.w = {kNotANumber}}));
   BOOST_TEST(diverges({.w = {1.0}, .bias = {kNotANumber}}));
 }
 
-BOOST_AUTO_TEST_CASE(the_loss_on_a_private_part_counts_by_its_share_of_the_rows) {
-  info.settings.is_sharded = true;
-  info.constants.rows = 4 * kRows;
+BOOST_AUTO_TEST_CASE(the_loss_on_a_shard_is_weighted_by_its_fraction_of_the_rows) {
+  spec.settings.is_sharded = true;
+  spec.constants.rows = 4 * kRows;
   BOOST_TEST(!diverges_at(-6.9));
   BOOST_TEST(diverges_at(-7.1));
-  info.constants.rows = 100 * kRows;  // counts as a tenth
+  spec.constants.rows = 100 * kRows;  // counts as a tenth
   BOOST_TEST(!diverges_at(-18.9));
   BOOST_TEST(diverges_at(-19.1));
 }
 
-BOOST_AUTO_TEST_CASE(rounding_errors_on_equal_labels_are_no_divergence) {
+BOOST_AUTO_TEST_CASE(rounding_errors_on_equal_labels_are_not_divergence) {
   rule.loss = sgd::Loss::kSquared;
   rule.target.centre = 1.0;  // the zero model is exact
   BOOST_TEST(!diverges_at(1.0001));

@@ -12,13 +12,13 @@
 namespace hogwild::daemon {
 
 /// Runs a test in an empty directory.
-struct InDirectory : TemporaryDirectory {
-  InDirectory() { current_path(path()); }
-  ~InDirectory() { current_path(before); }
-  std::filesystem::path before = std::filesystem::current_path();
+struct InTemporaryDirectory : TemporaryDirectory {
+  InTemporaryDirectory() { current_path(path()); }
+  ~InTemporaryDirectory() { current_path(previous); }
+  std::filesystem::path previous = std::filesystem::current_path();
 };
 
-inline unsigned mode_of(const std::filesystem::path& path) {
+inline unsigned permission_bits(const std::filesystem::path& path) {
   return static_cast<unsigned>(symlink_status(path).permissions());
 }
 
@@ -29,12 +29,12 @@ inline auto needs_root() {
 /// Calls `write` while no file can grow past 4096 bytes.
 void on_full_disk(auto write) {
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  rlimit before{};
-  getrlimit(RLIMIT_FSIZE, &before);
-  const rlimit small{4096, before.rlim_max};
+  rlimit previous{};
+  getrlimit(RLIMIT_FSIZE, &previous);
+  const rlimit small{4096, previous.rlim_max};
   setrlimit(RLIMIT_FSIZE, &small);
   write();
-  setrlimit(RLIMIT_FSIZE, &before);
+  setrlimit(RLIMIT_FSIZE, &previous);
   std::signal(SIGXFSZ, handler);
 }
 

@@ -15,16 +15,16 @@ BOOST_AUTO_TEST_SUITE(local_trainer)
 
 BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median) {
   const sgd::TrainingSet& set = sgd::unbalanced_set();
-  sgd::Rule rule{.has_bias = true,
+  sgd::UpdateRule rule{.has_bias = true,
                  .lambda = 1e-4 * std::pow(set.scale.factor, 2),
-                 .metric = sgd::metric_of(set.mean_square, set.rows.row_count())};
+                 .preconditioner = sgd::compute_preconditioner(set.mean_square, set.rows.row_count())};
   std::vector<double> objectives;
   for (std::uint64_t seed = 0; seed < 50; ++seed) {
     LocalTrainer trainer(set.rows, {}, rule, {.epochs = 10}, seed,
-                         sgd::kernels_of(sgd::best_instruction_path()), 2, Pinning::kOff);
-    while (!trainer.train_on().is_over) {
+                         sgd::get_kernels(sgd::best_instruction_set()), 2, Pinning::kOff);
+    while (!trainer.train_to_next_evaluation().is_done) {
     }
-    const sgd::Weights weights = sgd::weights_of(trainer.image(), trainer.rule());
+    const sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     objectives.push_back(sgd::objective(
         weights, trainer.rule(), sgd::evaluate(weights, set.rows, sgd::Loss::kHinge, 1).mean_loss));
   }
@@ -34,8 +34,8 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median) 
 }
 
 BOOST_AUTO_TEST_CASE(small_data_get_one_worker) {
-  const auto workers = [](std::uint32_t rows, unsigned most) {
-    return workers_for(sgd::toy_rows(rows, 1000), most);  // of 8 nonzeros each
+  const auto workers = [](std::uint32_t rows, unsigned max_workers) {
+    return choose_worker_count(sgd::toy_rows(rows, 1000), max_workers);  // of 8 nonzeros each
   };
   BOOST_TEST(workers(1'000, 4) == 1U);
   BOOST_TEST(workers(130'000, 4) == 2U);

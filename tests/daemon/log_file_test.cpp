@@ -27,41 +27,41 @@ struct Files : TemporaryDirectory {
 
 BOOST_FIXTURE_TEST_SUITE(log_file, Files)
 
-BOOST_AUTO_TEST_CASE(file_gets_all_lines_and_replaces_the_old_one_when_it_is_finished) {
-  put_file(out / "log", "of the last run");
+BOOST_AUTO_TEST_CASE(file_has_all_lines_and_replaces_the_old_file_on_finish) {
+  write_string_to_file(out / "log", "of the last run");
   log("early");
   BOOST_TEST(!file.finish().has_value());
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("new");
-  BOOST_TEST(content_of(out / "log") == "of the last run");
-  BOOST_TEST(content_of(out / "log.partial") == "early\nnew\n");
+  BOOST_TEST(read_file_to_string(out / "log") == "of the last run");
+  BOOST_TEST(read_file_to_string(out / "log.partial") == "early\nnew\n");
   BOOST_TEST(file.finish().has_value());
   log("late");
-  BOOST_TEST(content_of(out / "log") == "early\nnew\nlate\n");
+  BOOST_TEST(read_file_to_string(out / "log") == "early\nnew\nlate\n");
   BOOST_TEST(file.finish().has_value());
-  BOOST_TEST(entries_of(out) == 1U);
+  BOOST_TEST(count_directory_entries(out) == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(log_of_a_killed_process_is_kept) {
-  put_file(out / "log.partial", "last words");
+  write_string_to_file(out / "log.partial", "last words");
   BOOST_TEST((file.open(out / "log") && file.finish()));
-  BOOST_TEST(content_of(out / "log.crashed") == "last words");
+  BOOST_TEST(read_file_to_string(out / "log.crashed") == "last words");
 }
 
 // The owner of the directory could have put it there.
-BOOST_AUTO_TEST_CASE(link_in_the_place_of_the_file_is_not_followed) {
+BOOST_AUTO_TEST_CASE(symlink_at_the_temporary_path_is_not_followed) {
   create_symlink(precious, out / "log.partial");
   create_directory(out / "log.crashed");  // So the link cannot be moved away.
   BOOST_TEST(!file.open(out / "log").has_value());
   remove(out / "log.crashed");
   log("ours");
   BOOST_TEST((file.open(out / "log") && file.finish()));
-  BOOST_TEST(content_of(out / "log") == "ours\n");
-  BOOST_TEST(content_of(precious) == "mine");
+  BOOST_TEST(read_file_to_string(out / "log") == "ours\n");
+  BOOST_TEST(read_file_to_string(precious) == "mine");
 }
 
 // A user who may move the directory away can put another one there.
-BOOST_AUTO_TEST_CASE(link_in_a_directory_that_was_exchanged_is_not_followed, *needs_root()) {
+BOOST_AUTO_TEST_CASE(symlink_in_a_replaced_directory_is_not_followed, *needs_root()) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("ours");
   rename(out, path() / "moved");
@@ -69,46 +69,46 @@ BOOST_AUTO_TEST_CASE(link_in_a_directory_that_was_exchanged_is_not_followed, *ne
   create_symlink(precious, out / "log");
   BOOST_TEST_REQUIRE(lchown((out / "log").c_str(), 65534, 65534) == 0);
   BOOST_TEST(file.finish().has_value());
-  BOOST_TEST(content_of(out / "log") == "ours\n");
-  BOOST_TEST(content_of(precious) == "mine");
+  BOOST_TEST(read_file_to_string(out / "log") == "ours\n");
+  BOOST_TEST(read_file_to_string(precious) == "mine");
 }
 
-BOOST_AUTO_TEST_CASE(directory_that_was_moved_away_is_made_again_and_gets_later_lines) {
+BOOST_AUTO_TEST_CASE(moved_directory_is_recreated_and_receives_later_lines) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("early");
   rename(out, path() / "moved");
   BOOST_TEST(file.finish().has_value());
   log("late");
-  BOOST_TEST(content_of(out / "log") == "early\nlate\n");
+  BOOST_TEST(read_file_to_string(out / "log") == "early\nlate\n");
 }
 
-BOOST_AUTO_TEST_CASE(traffic_stops_at_the_bound_and_the_rest_at_twice_it) {
+BOOST_AUTO_TEST_CASE(traffic_lines_stop_at_the_limit_and_other_lines_at_twice_the_limit) {
   LogFile small(10);
   BOOST_TEST_REQUIRE(small.open(out / "log").has_value());
   for (int i = 0; i < 5; ++i) small.append(LogLevel::kTraffic, "traff");
   for (int i = 0; i < 5; ++i) small.append(LogLevel::kMembership, "member");
   BOOST_TEST(small.finish().has_value());
-  BOOST_TEST(content_of(out / "log") == "traff\nmember\nmember\n");
+  BOOST_TEST(read_file_to_string(out / "log") == "traff\nmember\nmember\n");
   BOOST_TEST(small.dropped_lines() == 7U);
 }
 
-BOOST_AUTO_TEST_CASE(what_waits_for_the_opening_is_bounded_and_counted_once_it_matters) {
+BOOST_AUTO_TEST_CASE(buffer_before_open_is_bounded_and_its_drops_count_after_open) {
   for (std::size_t i = 0; i < 1030; ++i) log(std::string(1023, 'x'));
   BOOST_TEST(file.dropped_lines() == 0U);
   BOOST_TEST((file.open(out / "log") && file.finish()));
   BOOST_TEST(file.dropped_lines() == 6U);
-  BOOST_TEST(file_size(out / "log") == LogFile::kMostPendingBytes);
+  BOOST_TEST(file_size(out / "log") == LogFile::kMaxPendingBytes);
 }
 
-BOOST_AUTO_TEST_CASE(full_disk_is_an_error_and_leaves_the_old_file_and_no_half_line) {
-  put_file(out / "log", "old");
+BOOST_AUTO_TEST_CASE(full_disk_is_an_error_and_leaves_the_old_file_and_no_partial_line) {
+  write_string_to_file(out / "log", "old");
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   on_full_disk([&] {
     for (int i = 0; i < 10; ++i) log(std::string(999, 'x'));
   });
   BOOST_TEST(!file.finish().has_value());
   BOOST_TEST(file_size(out / "log.partial") == 4000U);
-  BOOST_TEST(content_of(out / "log") == "old");
+  BOOST_TEST(read_file_to_string(out / "log") == "old");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

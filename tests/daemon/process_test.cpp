@@ -32,7 +32,7 @@ BOOST_AUTO_TEST_CASE(systemd_is_notified_at_a_path_or_an_abstract_name) {
   ::unsetenv("NOTIFY_SOCKET");
 }
 
-BOOST_AUTO_TEST_CASE(watchdog_is_fed_twice_per_limit_if_it_watches_this_process) {
+BOOST_AUTO_TEST_CASE(watchdog_interval_is_half_the_timeout_if_it_applies_to_this_process) {
   const auto interval = [](const char* limit, const std::string& watched) {
     ::setenv("WATCHDOG_USEC", limit, 1);
     ::setenv("WATCHDOG_PID", watched.c_str(), 1);

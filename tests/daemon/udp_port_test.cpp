@@ -7,14 +7,14 @@
 
 namespace hogwild::daemon {
 
-BOOST_AUTO_TEST_SUITE(udp_port)
+BOOST_AUTO_TEST_SUITE(udp_socket)
 
 BOOST_AUTO_TEST_CASE(an_ipv4_socket_sends_nothing_to_an_ipv6_address) {
   namespace ip = boost::asio::ip;
   boost::asio::io_context context;
   const ip::udp::endpoint loopback(ip::address_v4::loopback(), 0);
-  UdpPort sender(context, loopback, 65'536, false);
-  UdpPort receiver(context, loopback, 65'536, false);
+  UdpSocket sender(context, loopback, 65'536, false);
+  UdpSocket receiver(context, loopback, 65'536, false);
   std::string received;
   receiver.start(
       {},

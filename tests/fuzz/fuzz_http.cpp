@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::string_view kToken = "correct horse";
 /// What an input may begin with, so that its bytes get further than to the first line.
-constexpr std::array<std::string_view, 6> kBeginnings = {
+constexpr std::array<std::string_view, 6> kRequestPrefixes = {
     "",
     "GET ",
     "POST /v1/stop HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n",
@@ -28,8 +28,8 @@ constexpr std::array<std::string_view, 6> kBeginnings = {
 
 /// The input as text; 0xFF, COUNT and LETTER stand for the letter 128 times COUNT, so that long
 /// ones are found.
-std::string request_of(fuzz::Input input) {
-  std::string text(kBeginnings[input.number<std::uint8_t>() % kBeginnings.size()]);
+std::string make_request(fuzz::Input input) {
+  std::string text(kRequestPrefixes[input.number<std::uint8_t>() % kRequestPrefixes.size()]);
   while (!input.is_empty()) {
     const auto letter = input.number<char>();
     if (letter != '\xff') {
@@ -46,25 +46,25 @@ void connect(const std::string& text) {
   FakeBackend backend;
   boost::asio::io_context context;
   // A stream would not end.
-  Server server(context, kTestClocks, {.streams_max = 0, .linger_limit = {}}, backend);
+  Server server(context, kTestClocks, {.max_streams = 0, .linger_timeout = {}}, backend);
   server.set_access({std::string(kToken), {"node-1"}});
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) != 0) std::abort();
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
   server.serve(ends[1]);
-  std::string_view left = text;
+  std::string_view remaining = text;
   bool is_sent = false;
-  std::array<char, 65536> answer;
+  std::array<char, 65536> response;
   while (server.metrics().connections > 0) {
     if (!is_sent) {
-      const auto sent = ::send(ends[0], left.data(), left.size(), MSG_NOSIGNAL);
-      if (sent > 0) left.remove_prefix(static_cast<std::size_t>(sent));
-      is_sent = left.empty() || (sent < 0 && errno != EAGAIN);
+      const auto sent = ::send(ends[0], remaining.data(), remaining.size(), MSG_NOSIGNAL);
+      if (sent > 0) remaining.remove_prefix(static_cast<std::size_t>(sent));
+      is_sent = remaining.empty() || (sent < 0 && errno != EAGAIN);
       if (is_sent) ::shutdown(ends[0], SHUT_WR);
     }
     context.restart();
     context.poll();
-    while (::read(ends[0], answer.data(), answer.size()) > 0) {
+    while (::read(ends[0], response.data(), response.size()) > 0) {
     }
   }
   ::close(ends[0]);
@@ -80,6 +80,6 @@ void connect(const std::string& text) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace hogwild;
-  http::connect(http::request_of(fuzz::Input(std::as_bytes(std::span(data, size)))));
+  http::connect(http::make_request(fuzz::Input(std::as_bytes(std::span(data, size)))));
   return 0;
 }

@@ -12,7 +12,7 @@ namespace {
 
 using daemon::Bytes;
 
-sim::SimOptions options_of(std::uint8_t mode) {
+sim::SimOptions make_options(std::uint8_t mode) {
   sim::SimOptions options;
   options.seed = 5;
   options.rows = 2000;
@@ -26,7 +26,7 @@ sim::SimOptions options_of(std::uint8_t mode) {
 }
 
 /// Changes one message as the input says.
-void change(fuzz::Input& input, const std::vector<Bytes>& earlier, Bytes& message) {
+void mutate_message(fuzz::Input& input, const std::vector<Bytes>& earlier, Bytes& message) {
   const auto kind = input.number<std::uint8_t>();
   const std::size_t at = message.empty() ? 0 : input.number<std::uint16_t>() % message.size();
   const auto place = message.begin() + static_cast<std::ptrdiff_t>(at);
@@ -57,17 +57,17 @@ void change(fuzz::Input& input, const std::vector<Bytes>& earlier, Bytes& messag
   }
 }
 
-void converse(fuzz::Input input) {
-  constexpr std::size_t kRemembered = 64;
+void run_two_nodes(fuzz::Input input) {
+  constexpr std::size_t kMaxRecordedMessages = 64;
   const auto mode = input.number<std::uint8_t>();
-  sim::SimCluster cluster(options_of(mode));
+  sim::SimCluster cluster(make_options(mode));
   std::vector<Bytes> earlier;
   std::uint8_t untouched = input.number<std::uint8_t>();
-  cluster.on_the_way = [&](std::size_t to, Bytes& message) {
+  cluster.intercept = [&](std::size_t to, Bytes& message) {
     if (to != 0 || input.is_empty()) return;
-    if (earlier.size() < kRemembered) earlier.push_back(message);
+    if (earlier.size() < kMaxRecordedMessages) earlier.push_back(message);
     if (untouched-- > 0) return;
-    change(input, earlier, message);
+    mutate_message(input, earlier, message);
     untouched = input.number<std::uint8_t>() % 32;
   };
   cluster.start({});
@@ -79,6 +79,6 @@ void converse(fuzz::Input input) {
 }  // namespace hogwild
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  hogwild::converse(hogwild::fuzz::Input(std::as_bytes(std::span(data, size))));
+  hogwild::run_two_nodes(hogwild::fuzz::Input(std::as_bytes(std::span(data, size))));
   return 0;
 }

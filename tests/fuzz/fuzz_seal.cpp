@@ -18,20 +18,20 @@ daemon::ClusterKey key(std::uint8_t fill) {
 
 void receive(std::span<const std::byte> bytes) {
   constexpr std::uint64_t kSelf = 7;
-  static daemon::SecureChannel sealed("hogwild", kSelf, {key(1), key(2)});
-  static daemon::SecureChannel open("hogwild", kSelf, {});
-  const auto mark = daemon::SecureChannel::mark_of(bytes);
-  for (const auto& opened :
-       {sealed.open_datagram(bytes), sealed.open_request(bytes), sealed.open_reply(mark, bytes)}) {
-    if (opened) std::abort();  // a forgery was taken
-    const auto hint = daemon::hint_about(bytes, opened.error());
+  static daemon::SecureChannel encrypted("hogwild", kSelf, {key(1), key(2)});
+  static daemon::SecureChannel plaintext("hogwild", kSelf, {});
+  const auto header = daemon::SecureChannel::request_header(bytes);
+  for (const auto& decrypted :
+       {encrypted.decrypt_datagram(bytes), encrypted.decrypt_request(bytes), encrypted.decrypt_response(header, bytes)}) {
+    if (decrypted) std::abort();  // a forgery was taken
+    const auto hint = daemon::make_hint(bytes, decrypted.error());
     if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // serves a flood
   }
   static_cast<void>(daemon::decode_hint(bytes));
-  if (const auto opened = open.open_datagram(bytes)) {
-    static_cast<void>(membership::decode_packet(opened->payload));
-    static_cast<void>(membership::decode_stream(opened->payload, std::size_t{1} << 20U));
-    static_cast<void>(daemon::decode_meta(opened->payload));
+  if (const auto decrypted = plaintext.decrypt_datagram(bytes)) {
+    static_cast<void>(membership::decode_packet(decrypted->payload));
+    static_cast<void>(membership::decode_tcp_message(decrypted->payload, std::size_t{1} << 20U));
+    static_cast<void>(daemon::decode_meta(decrypted->payload));
   }
 }
 

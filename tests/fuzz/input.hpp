@@ -11,12 +11,12 @@ namespace hogwild::fuzz {
 /// What libFuzzer draws, read as a row of decisions. After its end everything is zero.
 class Input {
  public:
-  explicit Input(std::span<const std::byte> left) : left_(left) {}
+  explicit Input(std::span<const std::byte> remaining) : remaining_(remaining) {}
 
-  [[nodiscard]] bool is_empty() const { return left_.empty(); }
+  [[nodiscard]] bool is_empty() const { return remaining_.empty(); }
   std::span<const std::byte> bytes(std::size_t count) {
-    const auto taken = left_.first(std::min(count, left_.size()));
-    left_ = left_.subspan(taken.size());
+    const auto taken = remaining_.first(std::min(count, remaining_.size()));
+    remaining_ = remaining_.subspan(taken.size());
     return taken;
   }
   template <typename Number>
@@ -28,7 +28,7 @@ class Input {
   }
 
  private:
-  std::span<const std::byte> left_;
+  std::span<const std::byte> remaining_;
 };
 
 }  // namespace hogwild::fuzz

@@ -17,7 +17,7 @@ BOOST_AUTO_TEST_CASE(no_input_of_the_corpus_finds_a_defect) {
   BOOST_TEST_REQUIRE(!std::filesystem::is_empty(arguments.argv[1]));
   for (const auto& file : std::filesystem::directory_iterator(arguments.argv[1])) {
     BOOST_TEST_CHECKPOINT(file.path());
-    const std::string input = hogwild::content_of(file.path());
+    const std::string input = hogwild::read_file_to_string(file.path());
     LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(input.data()), input.size());
   }
 }

@@ -12,10 +12,10 @@
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(answers)
+BOOST_AUTO_TEST_SUITE(responses)
 
 /// What nodes in three fixed states answer, byte for byte: scripts rely on it.
-constexpr std::string_view kAnswers =
+constexpr std::string_view kGoldenResponses =
 #include "tests/http/answers.inc"
     ;
 
@@ -78,7 +78,7 @@ void fill(FakeBackend& node) {
 }
 
 /// Text that is no UTF-8 or would command a terminal, and numbers at the edges of their types.
-void fill_oddly(FakeBackend& node) {
+void fill_with_edge_cases(FakeBackend& node) {
   const std::string odd = "\x1b[2J\"\\\n\t\xff\xc2\x9b\xc3\xa9";
   node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, {}, {}, {}, 1e300, odd, odd};
   node.status_value.cluster.name = odd;
@@ -102,14 +102,14 @@ void fill_oddly(FakeBackend& node) {
   node.report_value = {false, odd, {{odd, UINT64_MAX, odd, odd}}};
 }
 
-std::string body_of(FakeBackend& node, const std::string& target) {
+std::string fetch_body(FakeBackend& node, const std::string& target) {
   const Request request(boost::beast::http::verb::get, target, 10);
-  const auto answer = std::get<Response>(route(request, {}, node).answer);
-  BOOST_TEST(answer.result_int() == 200U, target);
-  return std::get<std::string>(answer.body);
+  const auto response = std::get<Response>(route_request(request, {}, node).result);
+  BOOST_TEST(response.result_int() == 200U, target);
+  return std::get<std::string>(response.body);
 }
 
-std::string all_of(const std::string& name, FakeBackend& node) {
+std::string render_all_responses(const std::string& name, FakeBackend& node) {
   std::string text;
   const auto begin = [&](const std::string& what) { text += "\n=== " + name + ": " + what + "\n"; };
   for (const std::string path :
@@ -118,52 +118,52 @@ std::string all_of(const std::string& name, FakeBackend& node) {
       const std::string target = "/v1/" + path + "?format=" + format;
       if (name == "new" && target == "/v1/status?format=text") continue;  // as that of "odd"
       begin(target);
-      text += body_of(node, target);
+      text += fetch_body(node, target);
     }
   }
   begin("csv");
-  text += body_of(node, "/v1/training/history?format=csv");
-  const auto status = from_json<NodeStatus>(parse_json(body_of(node, "/v1/status")));
+  text += fetch_body(node, "/v1/training/history?format=csv");
+  const auto status = from_json<NodeStatus>(parse_json(fetch_body(node, "/v1/status")));
   begin("on a terminal");
-  text += status_summary(status);
+  text += format_status_summary(status);
   return text;
 }
 
 // If an answer is to change: HOGWILD_ANSWERS=tests/http/answers.inc writes what there is now.
-BOOST_AUTO_TEST_CASE(they_are_those_that_scripts_know) {
+BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   FakeBackend fresh;
   FakeBackend sync;
   fill(sync);
   FakeBackend odd;
-  fill_oddly(odd);
-  const std::string text = all_of("new", fresh) + all_of("sync", sync) + all_of("odd", odd);
+  fill_with_edge_cases(odd);
+  const std::string text = render_all_responses("new", fresh) + render_all_responses("sync", sync) + render_all_responses("odd", odd);
   if (const char* const file = std::getenv("HOGWILD_ANSWERS")) {
     std::ofstream(file) << "R\"~(" << text << ")~\"\n";
     return;
   }
-  std::string_view now = text;
-  std::string_view known = kAnswers;
-  for (std::string_view section; !now.empty() || !known.empty();) {
-    const auto line = take_until(now, '\n');
+  std::string_view actual = text;
+  std::string_view expected = kGoldenResponses;
+  for (std::string_view section; !actual.empty() || !expected.empty();) {
+    const auto line = take_until(actual, '\n');
     if (line.starts_with("===")) section = line;
-    BOOST_TEST(line == take_until(known, '\n'), section);
+    BOOST_TEST(line == take_until(expected, '\n'), section);
   }
 }
 
-BOOST_AUTO_TEST_CASE(events_are_made_of_the_same_parts) {
-  BOOST_TEST(json_of(Leaders()) == R"({"coordinator":null,"evaluator":null})");
-  BOOST_TEST(json_of(Finished()) == fmt::format(R"({{"status":{},"report":{}}})",
-                                                json_of(NodeStatus()), json_of(ReportStatus())));
+BOOST_AUTO_TEST_CASE(events_reuse_the_json_of_the_endpoints) {
+  BOOST_TEST(format_json(LeaderEvent()) == R"({"coordinator":null,"evaluator":null})");
+  BOOST_TEST(format_json(FinishedEvent()) == fmt::format(R"({{"status":{},"report":{}}})",
+                                                format_json(NodeStatus()), format_json(ReportStatus())));
 }
 
-BOOST_AUTO_TEST_CASE(clients_read_what_nodes_write) {
+BOOST_AUTO_TEST_CASE(json_round_trips_through_from_json) {
   FakeBackend node;
   fill(node);
   const auto check = []<typename Value>(const Value& value) {
-    BOOST_TEST(json_of(from_json<Value>(parse_json(json_of(value)))) == json_of(value));
-    BOOST_TEST(json_text(to_json(value)) == json_of(value));
+    BOOST_TEST(format_json(from_json<Value>(parse_json(format_json(value)))) == format_json(value));
+    BOOST_TEST(format_json_value(to_json(value)) == format_json(value));
   };
-  check(Finished{node.status(), node.report()});
+  check(FinishedEvent{node.status(), node.report()});
   check(node.members());
   check(node.history());
   check(node.deltas());
@@ -171,16 +171,16 @@ BOOST_AUTO_TEST_CASE(clients_read_what_nodes_write) {
 }
 
 // A node of another version may answer with other members.
-BOOST_AUTO_TEST_CASE(what_an_answer_lacks_is_unknown) {
+BOOST_AUTO_TEST_CASE(missing_json_fields_are_read_as_unknown) {
   for (const char* const text : {"{}", "null", R"({"node":3,"cluster":[],"run":{"id":true}})",
                                  R"({"node":{"state":"new","new":1},"training":{"epoch":"1"}})"}) {
     const auto status = from_json<NodeStatus>(parse_json(text));
-    BOOST_TEST(status_summary(status).contains("node      -, -, up -"));
+    BOOST_TEST(format_status_summary(status).contains("node      -, -, up -"));
     BOOST_TEST(from_json<MemberList>(parse_json(text)).members.empty());
   }
   BOOST_TEST(!from_json<std::optional<std::uint64_t>>(parse_json("-1")));
   const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
-  BOOST_TEST(status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
+  BOOST_TEST(format_status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -22,7 +22,7 @@ class FakeBackend : public Backend {
   History history() const override { return {history_value}; }
   Deltas deltas() const override { return {deltas_value}; }
   ModelSummary model_summary() const override { return model_value; }
-  void metrics(Exposition& out) const override { out.gauge("a", "A.").sample(1.0); }
+  void metrics(MetricsWriter& out) const override { out.gauge("a", "A.").sample(1.0); }
   Health health() const override { return health_value; }
   Logs logs(const LogQuery& query) const override {
     calls.push_back(fmt::format("logs {} {} {}", query.level, query.limit, query.since));
@@ -32,10 +32,10 @@ class FakeBackend : public Backend {
   ReportStatus report() const override { return report_value; }
 
   void export_model(ModelFormat format,
-                    std::move_only_function<void(ModelBytes)> completion) override {
+                    std::move_only_function<void(ExportResult)> completion) override {
     calls.push_back(fmt::format("export {}", std::to_underlying(format)));
-    if (holds_exports) {
-      held_exports.push_back(std::move(completion));
+    if (defers_exports) {
+      deferred_exports.push_back(std::move(completion));
     } else {
       completion(model_bytes);
     }
@@ -43,19 +43,19 @@ class FakeBackend : public Backend {
 
   std::string model_tag() const override { return tag_value; }
   void predict(PredictionQuery query,
-               std::move_only_function<void(Predictions)> completion) override {
+               std::move_only_function<void(PredictResult)> completion) override {
     calls.push_back(fmt::format("predict {} {} {}", std::to_underlying(query.from),
                                 query.with_probabilities, query.rows));
     completion(predictions);
   }
 
-  Done request_stop(std::string_view reason) override {
-    return note("stop " + std::string(reason));
+  ApiResult<void> request_stop(std::string_view reason) override {
+    return record_call("stop " + std::string(reason));
   }
-  Done request_leave() override { return note("leave"); }
-  Done request_join(const HostPort& peer) override { return note("join " + peer.text()); }
-  Done set_log_level(int level) override { return note("level " + std::to_string(level)); }
-  Done remove_member(std::string_view id) override { return note("remove " + std::string(id)); }
+  ApiResult<void> request_leave() override { return record_call("leave"); }
+  ApiResult<void> request_join(const HostPort& peer) override { return record_call("join " + peer.text()); }
+  ApiResult<void> set_log_level(int level) override { return record_call("level " + std::to_string(level)); }
+  ApiResult<void> remove_member(std::string_view id) override { return record_call("remove " + std::string(id)); }
 
   // What it shows
   NodeStatus status_value;
@@ -67,18 +67,18 @@ class FakeBackend : public Backend {
   std::vector<LogLine> logs_value;
   Config config_value;
   ReportStatus report_value;
-  ModelBytes model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
+  ExportResult model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";
-  Predictions predictions = "1 0.5\n";
-  Done outcome;                ///< Of everything that is done.
-  bool holds_exports = false;  ///< Exports wait in held_exports.
+  PredictResult predictions = "1 0.5\n";
+  ApiResult<void> outcome;                ///< Of everything that is done.
+  bool defers_exports = false;  ///< Exports wait in held_exports.
 
   // What was asked
   mutable std::vector<std::string> calls;
-  std::vector<std::move_only_function<void(ModelBytes)>> held_exports;
+  std::vector<std::move_only_function<void(ExportResult)>> deferred_exports;
 
  private:
-  Done note(std::string call) {
+  ApiResult<void> record_call(std::string call) {
     calls.push_back(std::move(call));
     return outcome;
   }

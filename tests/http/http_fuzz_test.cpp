@@ -1,6 +1,7 @@
 // Changed and forged requests over real connections: whatever comes, every answer is whole, the
 // statuses are those that a client can be blamed for, and the next client is served.
 #include <boost/test/unit_test.hpp>
+#include <expected>
 #include <set>
 #include <string>
 
@@ -48,35 +49,35 @@ std::string make_request(FuzzRandom& random) {
 
 /// What is wrong with what a server said on one connection; empty where it is a row of answers.
 /// The last one may lack its body: it may be one to HEAD.
-std::string complaint(std::string_view said) {
+std::expected<void, std::string> validate_responses(std::string_view received) {
   static const std::set<int> kExpected = {200, 202, 304, 400, 401, 403, 404, 405,
                                           409, 413, 414, 417, 421, 431, 501, 503};
-  while (!said.empty()) {
-    if (said.starts_with("HTTP/1.1 100 Continue\r\n\r\n")) {
-      said.remove_prefix(25);
+  while (!received.empty()) {
+    if (received.starts_with("HTTP/1.1 100 Continue\r\n\r\n")) {
+      received.remove_prefix(25);
       continue;
     }
-    if (!said.starts_with("HTTP/1.1 "))
-      return "no answer begins with " + std::string(said.substr(0, 80));
-    const int status = std::atoi(std::string(said.substr(9, 3)).c_str());
-    if (!kExpected.contains(status)) return "status " + std::to_string(status);
-    const auto end = said.find("\r\n\r\n");
-    if (end == std::string_view::npos) return "a header that does not end";
-    const std::string head(said.substr(0, end + 4));
-    said.remove_prefix(end + 4);
+    if (!received.starts_with("HTTP/1.1 "))
+      return std::unexpected("no answer begins with " + std::string(received.substr(0, 80)));
+    const int status = std::atoi(std::string(received.substr(9, 3)).c_str());
+    if (!kExpected.contains(status)) return std::unexpected("status " + std::to_string(status));
+    const auto end = received.find("\r\n\r\n");
+    if (end == std::string_view::npos) return std::unexpected("a header that does not end");
+    const std::string head(received.substr(0, end + 4));
+    received.remove_prefix(end + 4);
     const auto field = head.find("\r\nContent-Length: ");
     if (field == std::string::npos) continue;  // 304
     const auto length = std::stoul(head.substr(field + 18));
-    if (said.starts_with("HTTP/1.1 ") || said.empty()) continue;  // HEAD
-    if (said.size() < length) return "a body is cut";
-    said.remove_prefix(length);
+    if (received.starts_with("HTTP/1.1 ") || received.empty()) continue;  // HEAD
+    if (received.size() < length) return std::unexpected("a body is cut");
+    received.remove_prefix(length);
   }
-  return "";
+  return {};
 }
 
-BOOST_AUTO_TEST_CASE(whatever_is_sent_answers_are_whole_and_the_next_client_is_served) {
+BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_is_served) {
   // A stream would not end; there is none.
-  RunningServer node({.streams_max = 0, .linger_limit = std::chrono::milliseconds(20)});
+  RunningServer node({.max_streams = 0, .linger_timeout = std::chrono::milliseconds(20)});
   fuzz(1500, [&](FuzzRandom& random) -> std::string {
     std::string bytes;
     for (auto count = random.below(3) + 1; count > 0; --count) bytes += make_request(random);
@@ -92,14 +93,15 @@ BOOST_AUTO_TEST_CASE(whatever_is_sent_answers_are_whole_and_the_next_client_is_s
     if (random.one_in(10)) {
       client.reset();
     } else {
-      client.finish_sending();
-      if (auto wrong = complaint(client.read_rest()); !wrong.empty()) return wrong + " to " + bytes;
+      client.shutdown_write();
+      const auto valid = validate_responses(client.read_rest());
+      if (!valid) return valid.error() + " in response to " + bytes;
     }
     if (!random.one_in(20)) return "";
     auto other = node.send("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    return body_of(other.read_message()) == "ok\n" ? "" : "the next client was not served";
+    return extract_body(other.read_message()) == "ok\n" ? "" : "the next client was not served";
   });
-  BOOST_TEST(node.has_connections(0));
+  BOOST_TEST(node.wait_for_connections(0));
 }
 
 }  // namespace

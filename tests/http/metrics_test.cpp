@@ -10,10 +10,10 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(metrics)
 
-BOOST_AUTO_TEST_CASE(metrics_are_written_as_prometheus_reads_them) {
+BOOST_AUTO_TEST_CASE(metrics_are_written_in_the_prometheus_text_format) {
   Histogram histogram{{0.001, 0.01}};
   for (const double value : {0.0005, 0.001, std::nan(""), 5.0}) histogram.observe(value);
-  Exposition out;
+  MetricsWriter out;
   out.gauge("a", "A.").sample(std::nan("")).sample(INFINITY, {{"x", "1"}}).sample(-INFINITY);
   out.counter("b_total", "B.").samples("reason", {{"odd \"label\" \\ \n \xff", 8}, {"c", 9}});
   out.gauge("unknown", "Has no sample.").sample(std::optional<double>());
@@ -28,8 +28,8 @@ BOOST_AUTO_TEST_CASE(metrics_are_written_as_prometheus_reads_them) {
              "h_seconds_bucket{le=\"+Inf\"} 3\nh_seconds_sum 5.0015\nh_seconds_count 3\n");
 }
 
-BOOST_AUTO_TEST_CASE(running_process_is_seen_with_plausible_values) {
-  Exposition out;
+BOOST_AUTO_TEST_CASE(process_metrics_have_plausible_values) {
+  MetricsWriter out;
   add_process_metrics(out);
   std::istringstream text(std::move(out).text());
   std::map<std::string, double> found;

@@ -58,11 +58,11 @@ class RawSocket {
   /// Drops what the other side no longer accepts.
   void send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const auto count = checked(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
+      const auto count = check_count(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
       bytes.remove_prefix(count > 0 ? count : bytes.size());
     }
   }
-  void finish_sending() { ::shutdown(descriptor_, SHUT_WR); }
+  void shutdown_write() { ::shutdown(descriptor_, SHUT_WR); }
   /// Closes with a reset.
   void reset() {
     set(SO_LINGER, linger{1, 0});
@@ -76,9 +76,9 @@ class RawSocket {
     unread_.erase(0, count);
     return text;
   }
-  std::string read_through(std::string_view mark) {
-    while (!unread_.contains(mark)) receive_more();
-    return read(unread_.find(mark) + mark.size());
+  std::string read_through(std::string_view delimiter) {
+    while (!unread_.contains(delimiter)) receive_more();
+    return read(unread_.find(delimiter) + delimiter.size());
   }
   std::string read_head() { return read_through("\r\n\r\n"); }
   /// A header, and as many bytes as its Content-Length says.
@@ -95,7 +95,7 @@ class RawSocket {
     return std::exchange(unread_, {});
   }
   /// Forwards in both directions until one side closes, as the tunnel of a proxy does.
-  void join(RawSocket& other) {
+  void relay(RawSocket& other) {
     for (bool is_open = true; is_open;) {
       std::array sides{pollfd{descriptor_, POLLIN, 0}, pollfd{other.descriptor_, POLLIN, 0}};
       is_open = ::poll(sides.data(), sides.size(), 20'000) > 0 &&
@@ -109,13 +109,13 @@ class RawSocket {
   void set(int option, const auto& value) {
     ::setsockopt(descriptor_, SOL_SOCKET, option, &value, sizeof value);
   }
-  static std::size_t checked(ssize_t count) {
+  static std::size_t check_count(ssize_t count) {
     if (count < 0 && errno == EAGAIN) throw std::runtime_error("no progress for 20 s");
     return count < 0 ? 0 : static_cast<std::size_t>(count);
   }
   bool receive() {
     std::array<char, 65536> buffer;
-    const auto count = checked(::recv(descriptor_, buffer.data(), buffer.size(), 0));
+    const auto count = check_count(::recv(descriptor_, buffer.data(), buffer.size(), 0));
     unread_.append(buffer.data(), count);
     return count > 0;
   }
@@ -133,7 +133,7 @@ class RawServer {
   /// A text is the answer to one request, which requests() then lists.
   using Script = std::variant<std::string, std::function<void(RawSocket&)>>;
   /// A script that reads until the client closes.
-  static void silence(RawSocket& client) { client.read_rest(); }
+  static void never_respond(RawSocket& client) { client.read_rest(); }
 
   explicit RawServer(std::vector<Script> scripts, std::uint16_t port = 0)
       : port_(port), thread_([this, scripts] { serve(scripts); }) {}
@@ -154,11 +154,11 @@ class RawServer {
       if (client.descriptor() < 0) return;
       const Script& script = scripts[std::min(n, scripts.size() - 1)];
       try {
-        if (const auto* const answer = std::get_if<std::string>(&script)) {
+        if (const auto* const response = std::get_if<std::string>(&script)) {
           const std::string request = client.read_message();
           const std::scoped_lock lock(mutex_);
           requests_.push_back(request);
-          client.send(*answer);
+          client.send(*response);
         } else {
           std::get<1>(script)(client);
         }
@@ -175,14 +175,14 @@ class RawServer {
 };
 
 /// A port of this machine on which nobody listens.
-inline std::uint16_t silent_port() {
+inline std::uint16_t find_unused_port() {
   std::uint16_t port = 0;
   RawSocket::listen(port, 1);
   return port;
 }
 
 /// The part of a message after the empty line.
-inline std::string body_of(const std::string& message) {
+inline std::string extract_body(const std::string& message) {
   return message.substr(message.find("\r\n\r\n") + 4);
 }
 

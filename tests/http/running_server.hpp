@@ -42,10 +42,10 @@ class RunningServer {
   }
 
   /// Asks on the network thread again and again; false if `claim` has not come true after 20 s.
-  template <typename Claim>
-  bool becomes(Claim claim) {
+  template <typename Predicate>
+  bool wait_until(Predicate predicate) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-    while (!call(claim)) {
+    while (!call(predicate)) {
       if (std::chrono::steady_clock::now() > end) return false;
       std::this_thread::yield();
     }
@@ -58,8 +58,8 @@ class RunningServer {
     client.send(bytes);
     return client;
   }
-  bool has_connections(std::uint64_t count) {
-    return becomes([&] { return server->metrics().connections == count; });
+  bool wait_for_connections(std::uint64_t count) {
+    return wait_until([&] { return server->metrics().connections == count; });
   }
 
   FakeBackend backend;           // Network thread once it runs, or before the first request

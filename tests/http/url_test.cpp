@@ -10,14 +10,14 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(urls)
 
-BOOST_AUTO_TEST_CASE(host_and_port_are_read_and_printed_back) {
+BOOST_AUTO_TEST_CASE(host_and_port_round_trip) {
   for (const std::string text : {"127.0.0.1:7420", "0.0.0.0:0", "node-1.pods.svc:65535", "a_b:1",
                                  "[::1]:7420", "[2001:db8::7]:1", "[::ffff:10.0.0.1]:2"}) {
     BOOST_TEST(parse_host_port(text).value().text() == text);
   }
 }
 
-BOOST_AUTO_TEST_CASE(wrong_host_or_port_is_refused) {
+BOOST_AUTO_TEST_CASE(invalid_host_or_port_is_rejected) {
   for (const std::string text :
        {"",      ":",    "a",           ":1",       "a:",         "a:x",   "a:-1",      "a:65536",
         "a:1x",  "a: 1", "a b:1",       "::1:7420", "::1",        "[::1]", "[::1]7420", "[::1",
@@ -31,14 +31,14 @@ BOOST_AUTO_TEST_CASE(wrong_host_or_port_is_refused) {
              "an IPv6 address needs brackets, such as [::1]:7420");
 }
 
-BOOST_AUTO_TEST_CASE(a_port_that_is_left_out_is_the_default_only_where_that_is_allowed) {
+BOOST_AUTO_TEST_CASE(default_port_applies_only_if_the_port_is_omitted) {
   BOOST_TEST(parse_host_port("10.0.0.1", 9)->port == 9U);
   BOOST_TEST(parse_host_port("[::1]", 9)->port == 9U);
   BOOST_TEST(parse_host_port("10.0.0.1:8", 9)->port == 8U);
   BOOST_TEST(!parse_host_port("10.0.0.1:", 9).has_value());
 }
 
-BOOST_AUTO_TEST_CASE(loopback_and_every_interface_are_recognized) {
+BOOST_AUTO_TEST_CASE(loopback_and_wildcard_addresses_are_recognized) {
   for (const std::string host : {"127.0.0.1", "127.8.9.10", "::1", "localhost"}) {
     BOOST_TEST((HostPort{host}.is_loopback()), host);
   }
@@ -51,7 +51,7 @@ BOOST_AUTO_TEST_CASE(loopback_and_every_interface_are_recognized) {
   BOOST_TEST(!(HostPort{"10.0.0.1"}.is_any_address()));
 }
 
-BOOST_AUTO_TEST_CASE(random_addresses_are_read_back_and_random_targets_have_no_control_character) {
+BOOST_AUTO_TEST_CASE(random_addresses_round_trip_and_random_targets_have_no_control_character) {
   std::mt19937_64 random(7);
   constexpr std::string_view kLetters = "[]:.019afx-%\n /?&=";
   for (int i = 0; i < 200'000; ++i) {
@@ -64,7 +64,7 @@ BOOST_AUTO_TEST_CASE(random_addresses_are_read_back_and_random_targets_have_no_c
   }
 }
 
-BOOST_AUTO_TEST_CASE(url_is_taken_apart_and_put_together_again) {
+BOOST_AUTO_TEST_CASE(url_is_parsed_and_formatted) {
   for (const auto& [text, server, link] :
        {std::tuple("http://Host.example:8080/a/b/", "Host.example:8080",
                    "http://Host.example:8080/a/b/x"),
@@ -95,7 +95,7 @@ BOOST_AUTO_TEST_CASE(path_and_query_are_split_and_decoded) {
   for (const char* text : {"http://h", "http://h?a=b"}) BOOST_TEST(parse_target(text)->path == "/");
 }
 
-BOOST_AUTO_TEST_CASE(what_is_no_path_or_wrongly_encoded_is_refused) {
+BOOST_AUTO_TEST_CASE(target_without_a_path_or_with_invalid_encoding_is_rejected) {
   for (const auto* text : {"", "*", "livez", "?a", "host:80", "/%", "/%4", "/%zz", "/%00", "/a%0ab",
                            "/?a=%", "/?%1=b", "/?a=%0d", "/%7f", "ftp://host/"}) {
     BOOST_TEST(!parse_target(text).has_value(), text);
@@ -113,29 +113,29 @@ auto proxy_for(const std::string& url, const Variables& variables) {
 }
 
 /// "host:port" of the proxy, or empty without one.
-std::string place_of(const std::string& url, const Variables& variables) {
+std::string proxy_address_for(const std::string& url, const Variables& variables) {
   const auto proxy = proxy_for(url, variables).value();
   return proxy ? proxy->server.text() : "";
 }
 
 BOOST_AUTO_TEST_CASE(environment_names_a_proxy_for_each_scheme) {
   const Variables both = {{"http_proxy", "http://p:3128/"}, {"https_proxy", "q:8080"}};
-  BOOST_TEST(place_of("http://x", both) == "p:3128");
-  BOOST_TEST(place_of("https://x", both) == "q:8080");
-  BOOST_TEST(place_of("https://x", {{"http_proxy", "p:1"}}) == "");
-  BOOST_TEST(place_of("https://x", {{"HTTPS_PROXY", "p:1"}}) == "p:1");
-  BOOST_TEST(place_of("https://x", {{"https_proxy", "p:1"}, {"HTTPS_PROXY", "q:1"}}) == "p:1");
-  BOOST_TEST(place_of("https://x", {{"https_proxy", ""}, {"all_proxy", "r:1"}}) == "r:1");
-  BOOST_TEST(place_of("http://x", {{"ALL_PROXY", "r"}}) == "r:1080");
-  BOOST_TEST(place_of("http://x", {{"http_proxy", "http://[::1]:3128"}}) == "[::1]:3128");
-  BOOST_TEST(place_of("http://x", {}) == "");
+  BOOST_TEST(proxy_address_for("http://x", both) == "p:3128");
+  BOOST_TEST(proxy_address_for("https://x", both) == "q:8080");
+  BOOST_TEST(proxy_address_for("https://x", {{"http_proxy", "p:1"}}) == "");
+  BOOST_TEST(proxy_address_for("https://x", {{"HTTPS_PROXY", "p:1"}}) == "p:1");
+  BOOST_TEST(proxy_address_for("https://x", {{"https_proxy", "p:1"}, {"HTTPS_PROXY", "q:1"}}) == "p:1");
+  BOOST_TEST(proxy_address_for("https://x", {{"https_proxy", ""}, {"all_proxy", "r:1"}}) == "r:1");
+  BOOST_TEST(proxy_address_for("http://x", {{"ALL_PROXY", "r"}}) == "r:1080");
+  BOOST_TEST(proxy_address_for("http://x", {{"http_proxy", "http://[::1]:3128"}}) == "[::1]:3128");
+  BOOST_TEST(proxy_address_for("http://x", {}) == "");
   // A CGI server sets HTTP_PROXY from the header "Proxy" of its client (CVE-2016-5385).
-  BOOST_TEST(place_of("http://x", {{"HTTP_PROXY", "p:1"}}) == "");
+  BOOST_TEST(proxy_address_for("http://x", {{"HTTP_PROXY", "p:1"}}) == "");
 }
 
-BOOST_AUTO_TEST_CASE(no_proxy_exempts_names_what_is_below_them_addresses_and_blocks) {
+BOOST_AUTO_TEST_CASE(no_proxy_exempts_names_subdomains_addresses_and_cidr_blocks) {
   const auto is_direct = [](const std::string& host, const std::string& list) {
-    return place_of("http://" + host, {{"http_proxy", "p:1"}, {"no_proxy", list}}).empty();
+    return proxy_address_for("http://" + host, {{"http_proxy", "p:1"}, {"no_proxy", list}}).empty();
   };
   BOOST_TEST(is_direct("a.example", "*"));
   BOOST_TEST(is_direct("a.example", "x, a.EXAMPLE"));
@@ -154,17 +154,17 @@ BOOST_AUTO_TEST_CASE(no_proxy_exempts_names_what_is_below_them_addresses_and_blo
   BOOST_TEST(!is_direct("1.10.0.0.1", "10.0.0.1"));
   BOOST_TEST(is_direct("[fd00::1]", "fd00::/8"));
   BOOST_TEST(is_direct("[::1]", "[::1]"));
-  BOOST_TEST(place_of("http://a", {{"http_proxy", "p:1"}, {"NO_PROXY", "a"}}) == "");
+  BOOST_TEST(proxy_address_for("http://a", {{"http_proxy", "p:1"}, {"NO_PROXY", "a"}}) == "");
 }
 
-BOOST_AUTO_TEST_CASE(user_and_password_become_a_field_and_appear_nowhere_else) {
+BOOST_AUTO_TEST_CASE(proxy_credentials_appear_only_in_the_authorization_header) {
   const auto proxy =
       proxy_for("http://x", {{"http_proxy", "http://us%40er:pa%3As?@p:3128"}}).value();
   BOOST_TEST(proxy->authorization == "Basic dXNAZXI6cGE6cz8=");
   BOOST_TEST(proxy->server.text() == "p:3128");
 }
 
-BOOST_AUTO_TEST_CASE(proxy_that_cannot_be_used_is_named_by_its_variable_without_its_value) {
+BOOST_AUTO_TEST_CASE(invalid_proxy_error_names_the_variable_but_not_its_value) {
   for (const auto* value : {"socks5://user:secret@p:1", "http://user:secret@p:99999",
                             "http://user:secret@", "http://user:secret@p:x"}) {
     const auto proxy = proxy_for("https://x", {{"https_proxy", value}});

@@ -11,7 +11,7 @@ namespace hogwild::membership {
 
 BOOST_AUTO_TEST_SUITE(members)
 
-BOOST_AUTO_TEST_CASE(text_of_an_endpoint_is_canonical) {
+BOOST_AUTO_TEST_CASE(endpoint_is_formatted_canonically) {
   const std::pair<Endpoint, const char*> cases[] = {
       {Endpoint::v4({10, 0, 0, 7}, 7420), "10.0.0.7:7420"},
       {v6_endpoint({0, 0, 0, 0, 0, 0xffff, 0x0a00, 7}, 80), "10.0.0.7:80"},
@@ -24,7 +24,7 @@ BOOST_AUTO_TEST_CASE(text_of_an_endpoint_is_canonical) {
   for (const auto& [endpoint, text] : cases) BOOST_TEST(to_string(endpoint) == text);
 }
 
-BOOST_AUTO_TEST_CASE(nobody_can_dial_any_address_or_port_zero) {
+BOOST_AUTO_TEST_CASE(wildcard_address_and_port_zero_are_unspecified) {
   BOOST_TEST(Endpoint::v4({0, 0, 0, 0}, 7420).is_unspecified());
   BOOST_TEST(v6_endpoint({}, 7420).is_unspecified());
   BOOST_TEST(Endpoint::v4({10, 0, 0, 1}, 0).is_unspecified());
@@ -32,17 +32,17 @@ BOOST_AUTO_TEST_CASE(nobody_can_dial_any_address_or_port_zero) {
   BOOST_TEST(!Endpoint::v4({10, 0, 0, 1}, 1).is_unspecified());
 }
 
-BOOST_AUTO_TEST_CASE(text_of_an_id_ends_with_its_short_id) {
+BOOST_AUTO_TEST_CASE(formatted_id_ends_with_the_short_id) {
   const NodeId id = NodeId::from_words(0x0123456789abcdefU, 0xfedcba9876543210U);
   BOOST_TEST(to_string(id) == "0123456789abcdeffedcba9876543210");
   BOOST_TEST(short_id_to_string(id.short_id()) == "fedcba9876543210");
 }
 
-BOOST_AUTO_TEST_CASE(short_id_zero_is_nobodys) {
+BOOST_AUTO_TEST_CASE(short_id_is_never_zero) {
   BOOST_TEST(NodeId::from_words(5, 0).short_id() == 1U);
 }
 
-BOOST_AUTO_TEST_CASE(names_are_short_and_plain) {
+BOOST_AUTO_TEST_CASE(names_are_limited_in_length_and_characters) {
   BOOST_TEST(is_valid_name("node-1.rack_2"));
   BOOST_TEST(is_valid_name(std::string(63, 'a')));
   BOOST_TEST(!is_valid_name(std::string(64, 'a')));
@@ -51,7 +51,7 @@ BOOST_AUTO_TEST_CASE(names_are_short_and_plain) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(profile_that_others_could_not_use_is_invalid) {
+BOOST_AUTO_TEST_CASE(profile_with_oversized_meta_or_port_zero_is_invalid) {
   BOOST_TEST(is_valid(test_profile(1)));
   Profile profile = test_profile(1);
   profile.meta.resize(kMaxMetaBytes + 1);
@@ -61,7 +61,7 @@ BOOST_AUTO_TEST_CASE(profile_that_others_could_not_use_is_invalid) {
   BOOST_TEST(!is_valid(profile));
 }
 
-BOOST_AUTO_TEST_CASE(of_two_that_started_in_one_millisecond_the_lower_id_is_older) {
+BOOST_AUTO_TEST_CASE(equal_start_times_are_ordered_by_id) {
   Profile a = test_profile(1);
   Profile b = test_profile(2);
   BOOST_TEST(started_before(a, b));
@@ -81,41 +81,41 @@ BOOST_AUTO_TEST_CASE(digest_does_not_depend_on_the_order_of_arrival) {
   BOOST_TEST(a.view_digest() == b.view_digest());
 }
 
-BOOST_AUTO_TEST_CASE(digest_tells_states_and_incarnations_apart_and_forgets_the_dead) {
+BOOST_AUTO_TEST_CASE(digest_depends_on_state_and_incarnation_and_excludes_dead_members) {
   MemberTable table(test_profile(1), kTestStart);
   const std::uint64_t alone = table.view_digest();
   Member& member = table.add(test_member(2));
   const std::uint64_t alive = table.view_digest();
-  table.set(member, MemberState::kSuspect, 0, kTestStart);
+  table.set_state(member, MemberState::kSuspect, 0, kTestStart);
   const std::uint64_t suspect = table.view_digest();
-  table.set(member, MemberState::kAlive, 1, kTestStart);
+  table.set_state(member, MemberState::kAlive, 1, kTestStart);
   BOOST_TEST(alive != alone);
   BOOST_TEST(suspect != alive);
   BOOST_TEST(table.view_digest() != alive);
-  table.set(member, MemberState::kDead, 1, kTestStart);
+  table.set_state(member, MemberState::kDead, 1, kTestStart);
   BOOST_TEST(table.view_digest() == alone);
 }
 
-BOOST_AUTO_TEST_CASE(counts_follow_states_and_self_counts) {
+BOOST_AUTO_TEST_CASE(counts_follow_state_changes_and_include_this_node) {
   MemberTable table(test_profile(1), kTestStart);
   table.add(test_member(2));
   table.add(test_member(3));
-  table.set(*table.find(3), MemberState::kSuspect, 0, kTestStart);
+  table.set_state(*table.find(3), MemberState::kSuspect, 0, kTestStart);
   BOOST_TEST(table.counts().alive == 2U);
   BOOST_TEST(table.counts().suspect == 1U);
   BOOST_TEST(table.counts().live() == 3U);
-  table.set(*table.find(3), MemberState::kLeft, 0, kTestStart);
+  table.set_state(*table.find(3), MemberState::kLeft, 0, kTestStart);
   BOOST_TEST(table.counts().left == 1U);
   table.remove(3);
   BOOST_TEST(table.counts().left == 0U);
   BOOST_TEST(table.size() == 2U);
 }
 
-BOOST_AUTO_TEST_CASE(removing_one_keeps_the_others_findable) {
+BOOST_AUTO_TEST_CASE(removing_a_member_keeps_the_others_findable) {
   MemberTable table(test_profile(1), kTestStart);
   for (std::uint64_t i = 2; i < 10; ++i) table.add(test_member(i));
   for (const std::uint64_t gone : {4U, 9U, 2U}) {
-    table.set(*table.find(gone), MemberState::kDead, 0, kTestStart);
+    table.set_state(*table.find(gone), MemberState::kDead, 0, kTestStart);
     table.remove(gone);
   }
   for (std::uint64_t i = 1; i < 10; ++i) {
@@ -126,13 +126,13 @@ BOOST_AUTO_TEST_CASE(removing_one_keeps_the_others_findable) {
   BOOST_TEST(table.self().is_self);
 }
 
-BOOST_AUTO_TEST_CASE(since_moves_with_the_state_only) {
+BOOST_AUTO_TEST_CASE(since_changes_only_when_the_state_changes) {
   MemberTable table(test_profile(1), kTestStart);
   Member& member = table.add(test_member(2));
   const Instant later = kTestStart + std::chrono::seconds(1);
-  table.set(member, MemberState::kAlive, 1, later);
+  table.set_state(member, MemberState::kAlive, 1, later);
   BOOST_CHECK(member.since == kTestStart);
-  table.set(member, MemberState::kSuspect, 1, later);
+  table.set_state(member, MemberState::kSuspect, 1, later);
   BOOST_CHECK(member.since == later);
 }
 

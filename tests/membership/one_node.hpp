@@ -20,27 +20,27 @@ struct OneNode {
   /// With the members 2 to `last`, and nothing left to tell.
   explicit OneNode(std::uint64_t last = 1, std::uint64_t seed = 1)
       : swim(SwimConfig{}, test_profile(1), seed, kTestStart) {
-    for (std::uint64_t i = 2; i <= last; ++i) gossip(i, {alive_claim(i)});
+    for (std::uint64_t i = 2; i <= last; ++i) gossip(i, {alive_update(i)});
     if (last > 1) settle();
   }
 
   void receive(std::uint64_t sender, const Packet& packet) {
     swim.on_packet(test_profile(sender).gossip, sender, encode(packet), now, out);
   }
-  void gossip(std::uint64_t sender, std::vector<Claim> claims) {
-    receive(sender, {.type = PacketType::kGossip, .claims = std::move(claims)});
+  void gossip(std::uint64_t sender, std::vector<MemberUpdate> updates) {
+    receive(sender, {.type = PacketType::kGossip, .updates = std::move(updates)});
   }
 
   void settle() {
     for (int i = 0; i < 40; ++i) {
       now += 50ms;
       swim.on_tick(now, out);
-      answer_pings();
+      ack_pings();
     }
     out.clear();
   }
   /// Acks whatever pings are in the outbox, with the same digest.
-  void answer_pings() {
+  void ack_pings() {
     const Outbox sent = std::exchange(out, {});
     for (const Datagram& datagram : sent.datagrams) {
       const auto packet = decode_packet(datagram.bytes);
@@ -75,34 +75,34 @@ struct OneNode {
   }
 
   /// The one stream that was opened.
-  StreamRequest only_stream() const {
-    BOOST_TEST_REQUIRE(out.streams.size() == 1U);
-    return out.streams[0];
+  TcpRequest only_tcp_request() const {
+    BOOST_TEST_REQUIRE(out.tcp_requests.size() == 1U);
+    return out.tcp_requests[0];
   }
 
   /// Lets a probe go unanswered until it tries TCP. Returns that stream.
-  StreamRequest tcp_probe() {
-    while (out.streams.empty()) tick_to_deadline();
-    return out.streams[0];
+  TcpRequest tcp_probe() {
+    while (out.tcp_requests.empty()) tick_to_deadline();
+    return out.tcp_requests[0];
   }
 
-  void fail(const StreamRequest& request, StreamFailure failure) {
-    swim.on_stream_reply(request.token, std::unexpected(failure), now, out);
+  void fail(const TcpRequest& request, TcpFailure failure) {
+    swim.on_tcp_response(request.token, std::unexpected(failure), now, out);
   }
 
-  void reply(const StreamRequest& request, const StreamMessage& message) {
+  void respond(const TcpRequest& request, const TcpMessage& message) {
     const auto bytes = encode(message);
-    swim.on_stream_reply(request.token, std::span<const std::byte>(bytes), now, out);
+    swim.on_tcp_response(request.token, std::span<const std::byte>(bytes), now, out);
   }
   /// Joins a member that says who it is. Returns the request that compares views with it.
-  StreamRequest join(std::uint64_t member) {
+  TcpRequest join(std::uint64_t member) {
     swim.join(test_profile(member).gossip, now, out);
-    const StreamRequest question = out.streams.back();
-    BOOST_TEST_REQUIRE((decode_stream(question.bytes, 1000)->type == StreamType::kProbe));
-    BOOST_TEST(question.to_id == 0U);
-    reply(question, {.type = StreamType::kProbeReply, .member = member});
-    BOOST_TEST(out.streams.back().to_id == member);
-    return out.streams.back();
+    const TcpRequest probe = out.tcp_requests.back();
+    BOOST_TEST_REQUIRE((decode_tcp_message(probe.bytes, 1000)->type == TcpMessageType::kProbe));
+    BOOST_TEST(probe.to_id == 0U);
+    respond(probe, {.type = TcpMessageType::kProbeResponse, .member = member});
+    BOOST_TEST(out.tcp_requests.back().to_id == member);
+    return out.tcp_requests.back();
   }
   /// All members answer that the target of `request` did not answer them.
   void nack_from_all(const Packet& request) {
@@ -117,8 +117,8 @@ struct OneNode {
   }
 };
 
-inline Packet ping(std::vector<Claim> claims = {}) {
-  return {.type = PacketType::kPing, .sequence = 77, .claims = std::move(claims)};
+inline Packet ping(std::vector<MemberUpdate> updates = {}) {
+  return {.type = PacketType::kPing, .sequence = 77, .updates = std::move(updates)};
 }
 
 }  // namespace hogwild::membership

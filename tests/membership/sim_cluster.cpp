@@ -21,11 +21,11 @@ double seconds(Instant time) { return std::chrono::duration<double>(time - kTest
 static_assert(kMaxPayloadBytes + 48 <= 1232);
 /// A live process that can be reached is held dead no longer: the dead are asked in turns, four
 /// each 7.5 to 12.5 s, and under loss some questions are in vain.
-constexpr Duration kBuriedAtMost = std::chrono::seconds(60);
-constexpr double kMostLossToReach = 0.25;
-constexpr std::size_t kSocketPackets = 1000;
+constexpr Duration kMaxFalseDeathDuration = std::chrono::seconds(60);
+constexpr double kMaxReachableLoss = 0.25;
+constexpr std::size_t kSocketBufferPackets = 1000;
 
-Endpoint endpoint_of(std::uint16_t address) {
+Endpoint make_endpoint(std::uint16_t address) {
   return Endpoint::v4({10, 0, static_cast<std::uint8_t>(address >> 8U),
                        static_cast<std::uint8_t>((address & 0xffU) + 1)},
                       7420);
@@ -34,12 +34,12 @@ Endpoint endpoint_of(std::uint16_t address) {
 }  // namespace
 
 SimCluster::SimCluster(SimOptions options)
-    : options_(options), random_(options.seed), now_(kTestStart), next_burial_check_(now_) {}
+    : options_(options), random_(options.seed), now_(kTestStart), next_false_death_check_(now_) {}
 
 SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t address) {
   Node node;
   node.name = name;
-  node.endpoint = endpoint_of(address);
+  node.endpoint = make_endpoint(address);
   Profile self;
   // Drawn one after the other: in which order a call draws its arguments depends on the processor.
   const std::uint64_t low = random_();
@@ -53,7 +53,7 @@ SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t a
   node.id = self.id.short_id();
   node.swim = std::make_unique<Swim>(options_.config, self, random_(), now_);
   nodes_.push_back(std::move(node));
-  arm(nodes_.size() - 1);
+  arm_timer(nodes_.size() - 1);
   return nodes_.size() - 1;
 }
 
@@ -66,35 +66,35 @@ void SimCluster::start_many(std::size_t count) {
 }
 
 void SimCluster::kill(NodeIndex node) {
-  nodes_[node].life = Life::kGone;
+  nodes_[node].state = ProcessState::kGone;
   nodes_[node].waiting.clear();
 }
 
 void SimCluster::stall(NodeIndex node) {
-  if (nodes_[node].life == Life::kRunning) nodes_[node].life = Life::kStalled;
+  if (nodes_[node].state == ProcessState::kRunning) nodes_[node].state = ProcessState::kStalled;
 }
 
 void SimCluster::suspend(NodeIndex node) {
-  if (nodes_[node].life != Life::kRunning) return;
-  nodes_[node].life = Life::kSuspended;
+  if (nodes_[node].state != ProcessState::kRunning) return;
+  nodes_[node].state = ProcessState::kSuspended;
   nodes_[node].asleep_since = now_;
 }
 
 void SimCluster::resume(NodeIndex node) {
   Node& woken = nodes_[node];
-  if (woken.life != Life::kStalled && woken.life != Life::kSuspended) return;
-  if (woken.life == Life::kSuspended) woken.slept += now_ - woken.asleep_since;
-  const bool notices = woken.life == Life::kSuspended && notices_sleep_;
-  woken.life = Life::kRunning;
+  if (woken.state != ProcessState::kStalled && woken.state != ProcessState::kSuspended) return;
+  if (woken.state == ProcessState::kSuspended) woken.slept += now_ - woken.asleep_since;
+  const bool detects = woken.state == ProcessState::kSuspended && detects_suspend_;
+  woken.state = ProcessState::kRunning;
   woken.timer = kNever;
-  if (notices) call(node, &Swim::woke);
-  if (woken.swim->next_deadline() <= local(node)) call(node, &Swim::on_tick);
+  if (detects) call(node, &Swim::on_host_resumed);
+  if (woken.swim->next_deadline() <= local_time(node)) call(node, &Swim::on_tick);
   while (!woken.waiting.empty()) {
-    const auto what = std::move(woken.waiting.front());
+    const auto action = std::move(woken.waiting.front());
     woken.waiting.pop_front();
-    what();
+    action();
   }
-  arm(node);
+  arm_timer(node);
 }
 
 void SimCluster::split(NodeIndex first_of_other_side) {
@@ -115,7 +115,7 @@ void SimCluster::flap(NodeIndex a, NodeIndex b, Duration period) {
     cut(a, b);
     cut(b, a);
   }
-  at(now_ + period, [this, a, b, period, heals = heals_] {
+  schedule(now_ + period, [this, a, b, period, heals = heals_] {
     if (heals == heals_) flap(a, b, period);
   });
 }
@@ -124,15 +124,15 @@ void SimCluster::run_for(Duration time) {
   run_until([] { return false; }, time);
 }
 
-bool SimCluster::run_until(const std::function<bool()>& holds, Duration at_most) {
-  const Instant end = now_ + at_most;
+bool SimCluster::run_until(const std::function<bool()>& condition, Duration timeout) {
+  const Instant end = now_ + timeout;
   while (violation_.empty()) {
-    if (holds()) return true;
-    if (agenda_.empty() || agenda_.begin()->first > end) break;
-    const auto next = agenda_.extract(agenda_.begin());
+    if (condition()) return true;
+    if (event_queue_.empty() || event_queue_.begin()->first > end) break;
+    const auto next = event_queue_.extract(event_queue_.begin());
     now_ = next.key();
     next.mapped()();
-    if (next_burial_check_ <= now_) check_burials();
+    if (next_false_death_check_ <= now_) check_false_deaths();
   }
   if (violation_.empty()) now_ = end;
   return false;
@@ -140,23 +140,23 @@ bool SimCluster::run_until(const std::function<bool()>& holds, Duration at_most)
 
 void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step) {
   Node& stepped = nodes_[node];
-  if (stepped.life == Life::kGone) return;
-  if (stepped.life != Life::kRunning) {
+  if (stepped.state == ProcessState::kGone) return;
+  if (stepped.state != ProcessState::kRunning) {
     stepped.waiting.push_back([this, node, step] { this->step(node, step); });
     return;
   }
   Outbox out;
   step(*stepped.swim, out);
-  carry_out(node, out);
+  process_outbox(node, out);
   check(node);
-  arm(node);
+  arm_timer(node);
 }
 
-void SimCluster::carry_out(NodeIndex node, Outbox& out) {
-  for (const MemberEvent& event : out.events) note(node, event);
-  if (const auto what = broken_invariant(*nodes_[node].swim, out); !what.empty()) fail(node, what);
+void SimCluster::process_outbox(NodeIndex node, Outbox& out) {
+  for (const MemberEvent& event : out.events) record_event(node, event);
+  if (const auto message = find_broken_invariant(*nodes_[node].swim, out); !message.empty()) fail(node, message);
   for (const Datagram& datagram : out.datagrams) send(node, datagram);
-  for (const StreamRequest& request : out.streams) open_stream(node, request);
+  for (const TcpRequest& request : out.tcp_requests) send_tcp_request(node, request);
 }
 
 void SimCluster::send(NodeIndex from, const Datagram& datagram) {
@@ -164,11 +164,11 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
   for (int i = 0; i < copies; ++i) {
     if (draw(options_.network.loss)) continue;
     const Duration delay = draw_delay();
-    at(now_ + delay, [this, from, datagram] {
+    schedule(now_ + delay, [this, from, datagram] {
       const auto to = process_at(datagram.to);
       if (to) {
-        const bool is_for_it = datagram.to_id == nodes_[*to].id;  // the envelope says so
-        if (is_for_it && !is_cut(from, *to)) deliver(from, *to, datagram.bytes);
+        const bool is_addressed_to_it = datagram.to_id == nodes_[*to].id;  // the envelope says so
+        if (is_addressed_to_it && !is_cut(from, *to)) deliver(from, *to, datagram.bytes);
       } else if (options_.has_icmp) {
         call(from, &Swim::on_port_unreachable, datagram.to);
       }
@@ -178,105 +178,105 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
 
 void SimCluster::deliver(NodeIndex from, NodeIndex to, const std::vector<std::byte>& bytes) {
   const bool is_lost =  // asleep, or its socket is full
-      nodes_[to].life == Life::kSuspended || nodes_[to].waiting.size() >= kSocketPackets;
+      nodes_[to].state == ProcessState::kSuspended || nodes_[to].waiting.size() >= kSocketBufferPackets;
   if (is_lost) return;
   const Endpoint source = nodes_[from].endpoint;
   const std::uint64_t sender = nodes_[from].id;
   step(to, [this, to, source, sender, bytes](Swim& swim, Outbox& out) {
     const auto packet = decode_packet(bytes);
-    if (packet) note_claims(to, sender, packet->claims);
+    if (packet) record_updates(to, sender, packet->updates);
     if (!packet) fail(to, "received what it cannot decode");
-    swim.on_packet(source, sender, bytes, local(to), out);
+    swim.on_packet(source, sender, bytes, local_time(to), out);
     trace_ = mix(trace_, bytes.size() + to * 4096);
   });
 }
 
-void SimCluster::open_stream(NodeIndex from, const StreamRequest& request) {
-  open_streams_.insert({from, request.token});
-  at(now_ + request.timeout, [this, from, request] {
-    end_stream(from, request.token, std::unexpected(StreamFailure::kTimeout));
+void SimCluster::send_tcp_request(NodeIndex from, const TcpRequest& request) {
+  pending_tcp_.insert({from, request.token});
+  schedule(now_ + request.timeout, [this, from, request] {
+    finish_tcp_request(from, request.token, std::unexpected(TcpFailure::kTimeout));
   });
-  at(now_ + draw_stream_delay(), [this, from, request] {
+  schedule(now_ + draw_tcp_delay(), [this, from, request] {
     const auto to = process_at(request.to);
     if (!to && options_.hosts_survive) {
-      at(now_ + draw_delay(), [this, from, request] {
-        end_stream(from, request.token, std::unexpected(StreamFailure::kRefused));
+      schedule(now_ + draw_delay(), [this, from, request] {
+        finish_tcp_request(from, request.token, std::unexpected(TcpFailure::kRefused));
       });
     }
-    if (to && !is_cut(from, *to) && !is_cut(*to, from)) serve_stream(from, *to, request);
+    if (to && !is_cut(from, *to) && !is_cut(*to, from)) serve_tcp_request(from, *to, request);
   });
 }
 
-void SimCluster::serve_stream(NodeIndex from, NodeIndex to, const StreamRequest& request) {
+void SimCluster::serve_tcp_request(NodeIndex from, NodeIndex to, const TcpRequest& request) {
   const Endpoint source{.address = nodes_[from].endpoint.address, .port = 50000};
   const std::uint64_t sender = nodes_[from].id;
   step(to, [this, from, to, source, sender, request](Swim& swim, Outbox& out) {
-    const auto message = decode_stream(request.bytes, kMaxStreamBytes);
-    std::vector<std::byte> reply;
+    const auto message = decode_tcp_message(request.bytes, kMaxTcpMessageBytes);
+    std::vector<std::byte> response;
     if (request.to_id == 0 || request.to_id == nodes_[to].id) {
-      if (message) note_claims(to, sender, message->claims);
-      reply = swim.on_stream_request(source, sender, request.bytes, local(to), out);
+      if (message) record_updates(to, sender, message->updates);
+      response = swim.on_tcp_request(source, sender, request.bytes, local_time(to), out);
     }
     if (is_cut(to, from) || is_cut(from, to)) return;
-    at(now_ + draw_stream_delay(), [this, from, request, reply] {
-      if (!reply.empty()) return end_stream(from, request.token, reply);
-      end_stream(from, request.token, std::unexpected(StreamFailure::kClosed));
+    schedule(now_ + draw_tcp_delay(), [this, from, request, response] {
+      if (!response.empty()) return finish_tcp_request(from, request.token, response);
+      finish_tcp_request(from, request.token, std::unexpected(TcpFailure::kClosed));
     });
   });
 }
 
-void SimCluster::end_stream(NodeIndex client, StreamToken token,
-                            std::expected<std::vector<std::byte>, StreamFailure> reply) {
-  if (open_streams_.erase({client, token}) == 0) return;
-  call(client, &Swim::on_stream_reply, token, reply);
+void SimCluster::finish_tcp_request(NodeIndex client, TcpToken token,
+                            std::expected<std::vector<std::byte>, TcpFailure> response) {
+  if (pending_tcp_.erase({client, token}) == 0) return;
+  call(client, &Swim::on_tcp_response, token, response);
 }
 
-void SimCluster::arm(NodeIndex index) {
+void SimCluster::arm_timer(NodeIndex index) {
   Node& node = nodes_[index];
   const Instant deadline = node.swim->next_deadline();
-  if (node.life != Life::kRunning || deadline == node.timer) return;
+  if (node.state != ProcessState::kRunning || deadline == node.timer) return;
   node.timer = deadline;
   const std::uint64_t generation = ++node.timer_generation;
   if (deadline == kNever) return;
-  at(std::max(deadline + node.slept, now_), [this, index, generation] {
-    if (nodes_[index].timer_generation != generation || nodes_[index].life != Life::kRunning) {
+  schedule(std::max(deadline + node.slept, now_), [this, index, generation] {
+    if (nodes_[index].timer_generation != generation || nodes_[index].state != ProcessState::kRunning) {
       return;
     }
     nodes_[index].timer = kNever;
     call(index, &Swim::on_tick);
-    if (nodes_[index].swim->next_deadline() <= local(index))
+    if (nodes_[index].swim->next_deadline() <= local_time(index))
       fail(index, "a tick left something due");
   });
 }
 
-void SimCluster::note(NodeIndex node, const MemberEvent& event) {
+void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
   trace_ = mix(trace_, static_cast<std::uint64_t>(event.type) + event.member.short_id());
   nodes_[node].events.emplace_back(now_, event);
-  const auto subject = process_with(event.member.short_id());
-  if (!subject || nodes_[*subject].life == Life::kGone ||
+  const auto subject = process_with_id(event.member.short_id());
+  if (!subject || nodes_[*subject].state == ProcessState::kGone ||
       nodes_[*subject].swim->members().self().state == MemberState::kLeft)
     return;
   if (event.type == MemberEventType::kFailed) ++false_deaths_;
   if (event.type == MemberEventType::kSuspected) ++false_suspicions_;
 }
 
-void SimCluster::note_claims(NodeIndex node, std::uint64_t sender,
-                             const std::vector<Claim>& claims) {
+void SimCluster::record_updates(NodeIndex node, std::uint64_t sender,
+                             const std::vector<MemberUpdate>& updates) {
   // A node that has left believes nothing any more. No node believes the accusations of a suspect.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
   if (has_left || sender == nodes_[node].id) return;
   const Member* source = nodes_[node].swim->members().find(sender);
-  const Instant trusted = local(node) - View::kTrustAfter;
-  const bool may_accuse =
+  const Instant trusted = local_time(node) - View::kMinAccuserAge;
+  const bool can_accuse =
       nodes_[node].swim->members().self().since > trusted ||
       (source != nullptr && source->state == MemberState::kAlive && source->since <= trusted);
-  for (const Claim& claim : claims) {
-    if (nodes_[node].swim->members().find(claim.subject) == nullptr) continue;
-    const bool is_doubt = claim.state == MemberState::kSuspect || claim.state == MemberState::kDead;
-    if (is_doubt && !may_accuse) continue;
-    if (claim.subject == nodes_[node].id) continue;
-    std::uint64_t& seen = nodes_[node].seen[claim.subject];
-    seen = std::max(seen, strength(claim.state, claim.incarnation));
+  for (const MemberUpdate& update : updates) {
+    if (nodes_[node].swim->members().find(update.subject) == nullptr) continue;
+    const bool is_accusation = update.state == MemberState::kSuspect || update.state == MemberState::kDead;
+    if (is_accusation && !can_accuse) continue;
+    if (update.subject == nodes_[node].id) continue;
+    std::uint64_t& seen = nodes_[node].seen[update.subject];
+    seen = std::max(seen, precedence(update.state, update.incarnation));
   }
 }
 
@@ -285,60 +285,60 @@ void SimCluster::check(NodeIndex index) {
   const MemberTable& table = node.swim->members();
   for (const Member& member : table.all()) {
     const std::uint64_t id = member.short_id();
-    const std::uint64_t now_believed = strength(member.state, member.incarnation);
-    std::uint64_t& before = node.believed[id];
+    const std::uint64_t current = precedence(member.state, member.incarnation);
+    std::uint64_t& before = node.last_precedence[id];
     const std::string about = " about " + member.profile.name;
-    if (now_believed < before) fail(index, "belief fell" + about);
-    before = now_believed;
+    if (current < before) fail(index, "belief fell" + about);
+    before = current;
     const auto seen = node.seen.find(id);
-    if (seen != node.seen.end() && now_believed < seen->second) {
+    if (seen != node.seen.end() && current < seen->second) {
       fail(index, "a stronger claim was not believed" + about + ": " +
-                      std::to_string(now_believed) + " < " + std::to_string(seen->second));
+                      std::to_string(current) + " < " + std::to_string(seen->second));
     }
     if (member.is_self != (id == node.id)) fail(index, "self is somebody else");
-    const auto owner = process_with(id);
+    const auto owner = process_with_id(id);
     if (owner && member.incarnation > nodes_[*owner].swim->members().self().incarnation) {
       fail(index, "an incarnation that its owner never had" + about);
     }
   }
-  const Swim::Load load = node.swim->load();
-  const bool is_bounded = load.rumors <= table.size() + load.burials + 1 &&
-                          load.streams <= 4 * table.size() + 64 &&
-                          load.burials <= Burials::kMaxBurials;
+  const Swim::QueueSizes sizes = node.swim->queue_sizes();
+  const bool is_bounded = sizes.rumors <= table.size() + sizes.tombstones + 1 &&
+                          sizes.tcp_requests <= 4 * table.size() + 64 &&
+                          sizes.tombstones <= TombstoneSet::kMaxTombstones;
   if (!is_bounded) fail(index, "more is kept than is allowed");
 }
 
-bool SimCluster::may_reach(NodeIndex a, NodeIndex b) const {
-  const auto is_there = [&](NodeIndex node) {
-    return nodes_[node].life == Life::kRunning &&
+bool SimCluster::can_reach(NodeIndex a, NodeIndex b) const {
+  const auto is_available = [&](NodeIndex node) {
+    return nodes_[node].state == ProcessState::kRunning &&
            nodes_[node].swim->members().self().state != MemberState::kLeft;
   };
-  return options_.network.loss <= kMostLossToReach && is_there(a) && is_there(b) && !is_cut(a, b) &&
+  return options_.network.loss <= kMaxReachableLoss && is_available(a) && is_available(b) && !is_cut(a, b) &&
          !is_cut(b, a);
 }
 
-void SimCluster::check_burials() {
-  next_burial_check_ = now_ + std::chrono::seconds(1);
+void SimCluster::check_false_deaths() {
+  next_false_death_check_ = now_ + std::chrono::seconds(1);
   for (NodeIndex observer = 0; observer < nodes_.size(); ++observer) {
     for (NodeIndex subject = 0; subject < nodes_.size(); ++subject) {
-      std::map<NodeIndex, Instant>& buried = nodes_[observer].buried;
-      if (!may_reach(observer, subject) || state_of(observer, subject) != MemberState::kDead) {
-        buried.erase(subject);
+      std::map<NodeIndex, Instant>& marked_dead_since = nodes_[observer].marked_dead_since;
+      if (!can_reach(observer, subject) || observed_state(observer, subject) != MemberState::kDead) {
+        marked_dead_since.erase(subject);
         continue;
       }
-      const Instant since = buried.try_emplace(subject, now_).first->second;
-      if (now_ - since > kBuriedAtMost) {
+      const Instant since = marked_dead_since.try_emplace(subject, now_).first->second;
+      if (now_ - since > kMaxFalseDeathDuration) {
         fail(observer, "holds a live process dead for too long: " + nodes_[subject].name);
       }
     }
   }
 }
 
-void SimCluster::fail(NodeIndex node, const std::string& what) {
-  if (violation_.empty()) violation_ = nodes_[node].name + ": " + what + "\n" + describe();
+void SimCluster::fail(NodeIndex node, const std::string& message) {
+  if (violation_.empty()) violation_ = nodes_[node].name + ": " + message + "\n" + describe();
 }
 
-std::optional<MemberState> SimCluster::state_of(NodeIndex observer, NodeIndex subject) const {
+std::optional<MemberState> SimCluster::observed_state(NodeIndex observer, NodeIndex subject) const {
   const Member* member = nodes_[observer].swim->members().find(nodes_[subject].id);
   return member == nullptr ? std::nullopt : std::optional(member->state);
 }
@@ -346,9 +346,9 @@ std::optional<MemberState> SimCluster::state_of(NodeIndex observer, NodeIndex su
 bool SimCluster::is_converged() const {
   std::optional<std::uint64_t> digest;
   const auto running =
-      static_cast<std::size_t>(std::ranges::count(nodes_, Life::kRunning, &Node::life));
+      static_cast<std::size_t>(std::ranges::count(nodes_, ProcessState::kRunning, &Node::state));
   for (const Node& node : nodes_) {
-    if (node.life != Life::kRunning) continue;
+    if (node.state != ProcessState::kRunning) continue;
     const MemberTable& table = node.swim->members();
     if (table.counts().alive != running || table.counts().suspect != 0) return false;
     if (digest.value_or(table.view_digest()) != table.view_digest()) return false;
@@ -357,9 +357,9 @@ bool SimCluster::is_converged() const {
   return true;
 }
 
-bool SimCluster::all_hold(NodeIndex subject, MemberState state) const {
+bool SimCluster::all_observe(NodeIndex subject, MemberState state) const {
   for (NodeIndex i = 0; i < nodes_.size(); ++i) {
-    if (i != subject && nodes_[i].life == Life::kRunning && state_of(i, subject) != state)
+    if (i != subject && nodes_[i].state == ProcessState::kRunning && observed_state(i, subject) != state)
       return false;
   }
   return true;
@@ -376,12 +376,12 @@ std::size_t SimCluster::count_events(NodeIndex observer, MemberEventType type,
 
 std::optional<SimCluster::NodeIndex> SimCluster::process_at(const Endpoint& endpoint) const {
   for (NodeIndex i = nodes_.size(); i > 0; --i) {
-    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].life != Life::kGone) return i - 1;
+    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].state != ProcessState::kGone) return i - 1;
   }
   return std::nullopt;
 }
 
-std::optional<SimCluster::NodeIndex> SimCluster::process_with(std::uint64_t id) const {
+std::optional<SimCluster::NodeIndex> SimCluster::process_with_id(std::uint64_t id) const {
   const auto found = std::ranges::find(nodes_, id, &Node::id);
   if (found == nodes_.end()) return std::nullopt;
   return static_cast<NodeIndex>(found - nodes_.begin());
@@ -393,14 +393,14 @@ bool SimCluster::draw(double probability) {
 
 Duration SimCluster::draw_delay() {
   const Network& network = options_.network;
-  std::uniform_int_distribution<Duration::rep> delay(network.delay_min.count(),
-                                                     network.delay_max.count());
+  std::uniform_int_distribution<Duration::rep> delay(network.min_delay.count(),
+                                                     network.max_delay.count());
   return Duration(delay(random_));
 }
 
 /// Three one-way trips, connect and data, each lost segment made up for by TCP after a second (SYN)
 /// or 200 ms.
-Duration SimCluster::draw_stream_delay() {
+Duration SimCluster::draw_tcp_delay() {
   Duration delay = 3 * draw_delay();
   if (draw(2 * options_.network.loss)) delay += std::chrono::seconds(1);
   if (draw(options_.network.loss)) delay += std::chrono::milliseconds(200);
@@ -411,9 +411,9 @@ std::string SimCluster::describe() const {
   std::ostringstream text;
   text << "seed " << options_.seed << " at " << seconds(now_) << " s\n";
   for (const Node& node : nodes_) {
-    constexpr std::array kLife{"", " (stalled)", " (suspended)", " (gone)"};
+    constexpr std::array kStateSuffixes{"", " (stalled)", " (suspended)", " (gone)"};
     text << "  " << node.name << " at " << to_string(node.endpoint)
-         << kLife[static_cast<std::size_t>(node.life)] << " sees";
+         << kStateSuffixes[static_cast<std::size_t>(node.state)] << " sees";
     for (const Member& member : node.swim->members().all()) {
       text << ' ' << member.profile.name << '=' << to_string(member.state) << '/'
            << member.incarnation;

@@ -22,8 +22,8 @@ namespace hogwild::membership::sim {
 struct Network {
   double loss = 0;
   double duplicate = 0;
-  Duration delay_min = std::chrono::microseconds(50);
-  Duration delay_max = std::chrono::microseconds(500);  // drawn anew for each datagram: reorders
+  Duration min_delay = std::chrono::microseconds(50);
+  Duration max_delay = std::chrono::microseconds(500);  // drawn anew for each datagram: reorders
 };
 
 struct SimOptions {
@@ -43,7 +43,7 @@ struct SimOptions {
 class SimCluster {
  public:
   using NodeIndex = std::size_t;
-  enum class Life { kRunning, kStalled, kSuspended, kGone };
+  enum class ProcessState { kRunning, kStalled, kSuspended, kGone };
 
   explicit SimCluster(SimOptions options);
 
@@ -62,7 +62,7 @@ class SimCluster {
   /// The host sleeps: its clock stands, and what is sent to it is lost. resume() wakes it.
   void suspend(NodeIndex node);
   /// Whether hosts notice that they slept, from now on.
-  void set_notices_sleep(bool notices) { notices_sleep_ = notices; }
+  void set_detects_suspend(bool detects) { detects_suspend_ = detects; }
   /// What start() takes for the time of day is so far off, from now on.
   void set_wall_clock_error(Duration error) { wall_clock_error_ = error; }
   void leave(NodeIndex node) { call(node, &Swim::leave); }
@@ -70,10 +70,10 @@ class SimCluster {
   /// Drops what goes from one to the other, UDP and TCP.
   void cut(NodeIndex from, NodeIndex to) { cuts_.insert({from, to}); }
   /// Drops what all others send to `node` (deaf), or what it sends to them (mute).
-  void make_deaf(NodeIndex node) {
+  void drop_incoming(NodeIndex node) {
     for (NodeIndex other = 0; other < size(); ++other) cut(other, node);
   }
-  void make_mute(NodeIndex node) {
+  void drop_outgoing(NodeIndex node) {
     for (NodeIndex other = 0; other < size(); ++other) cut(node, other);
   }
   /// Cuts off both ways those below `first_of_other_side` from the others.
@@ -88,19 +88,19 @@ class SimCluster {
 
   void run_for(Duration time);
   /// True as soon as `holds`, asked after every event; false after `at_most`.
-  bool run_until(const std::function<bool()>& holds, Duration at_most);
+  bool run_until(const std::function<bool()>& condition, Duration timeout);
 
   [[nodiscard]] Instant now() const { return now_; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }
   [[nodiscard]] const Swim& operator[](NodeIndex node) const { return *nodes_[node].swim; }
-  [[nodiscard]] Life life_of(NodeIndex node) const { return nodes_[node].life; }
-  [[nodiscard]] std::uint64_t id_of(NodeIndex node) const { return nodes_[node].id; }
+  [[nodiscard]] ProcessState process_state(NodeIndex node) const { return nodes_[node].state; }
+  [[nodiscard]] std::uint64_t short_id(NodeIndex node) const { return nodes_[node].id; }
   /// What `observer` believes; empty if it does not know the subject.
-  [[nodiscard]] std::optional<MemberState> state_of(NodeIndex observer, NodeIndex subject) const;
+  [[nodiscard]] std::optional<MemberState> observed_state(NodeIndex observer, NodeIndex subject) const;
   /// Every running node holds exactly the running ones, alive, with equal digests.
   [[nodiscard]] bool is_converged() const;
   /// Every running node but the subject holds it in this state.
-  [[nodiscard]] bool all_hold(NodeIndex subject, MemberState state) const;
+  [[nodiscard]] bool all_observe(NodeIndex subject, MemberState state) const;
   /// Events of one type that a node reported about a subject (any subject without one).
   [[nodiscard]] std::size_t count_events(NodeIndex observer, MemberEventType type,
                                          std::optional<NodeIndex> subject = std::nullopt) const;
@@ -120,62 +120,62 @@ class SimCluster {
     std::string name;
     Endpoint endpoint;
     std::uint64_t id = 0;
-    Life life = Life::kRunning;
+    ProcessState state = ProcessState::kRunning;
     Duration slept{0};  // its clock is so far behind now_
     Instant asleep_since;
     std::deque<std::function<void()>> waiting;  // while stalled
     std::vector<std::pair<Instant, MemberEvent>> events;
     Instant timer = kNever;
     std::uint64_t timer_generation = 0;
-    std::map<std::uint64_t, std::uint64_t> believed;  // strength by short id, dropped ones too
+    std::map<std::uint64_t, std::uint64_t> last_precedence;  // strength by short id, dropped ones too
     std::map<std::uint64_t, std::uint64_t> seen;      // strongest claim by short id, of known ones
-    std::map<NodeIndex, Instant> buried;  // since when it holds a reachable process dead
+    std::map<NodeIndex, Instant> marked_dead_since;  // since when it holds a reachable process dead
   };
 
-  void at(Instant time, std::function<void()> what) { agenda_.emplace(time, std::move(what)); }
+  void schedule(Instant time, std::function<void()> action) { event_queue_.emplace(time, std::move(action)); }
   /// Runs `step` on a node now, or once it is resumed, and then carries out its outbox.
   void step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step);
   /// A step that calls `swim.function(arguments..., now, outbox)`.
   void call(NodeIndex node, auto function, auto... arguments) {
     step(node,
-         [=, this](Swim& swim, Outbox& out) { (swim.*function)(arguments..., local(node), out); });
+         [=, this](Swim& swim, Outbox& out) { (swim.*function)(arguments..., local_time(node), out); });
   }
-  void carry_out(NodeIndex node, Outbox& out);
+  void process_outbox(NodeIndex node, Outbox& out);
   void send(NodeIndex from, const Datagram& datagram);
   void deliver(NodeIndex from, NodeIndex to, const std::vector<std::byte>& bytes);
-  void open_stream(NodeIndex from, const StreamRequest& request);
-  void serve_stream(NodeIndex from, NodeIndex to, const StreamRequest& request);
-  void end_stream(NodeIndex client, StreamToken token,
-                  std::expected<std::vector<std::byte>, StreamFailure> reply);
-  void arm(NodeIndex node);
-  void note(NodeIndex node, const MemberEvent& event);
-  void note_claims(NodeIndex node, std::uint64_t sender, const std::vector<Claim>& claims);
-  void check_burials();
-  [[nodiscard]] bool may_reach(NodeIndex a, NodeIndex b) const;
+  void send_tcp_request(NodeIndex from, const TcpRequest& request);
+  void serve_tcp_request(NodeIndex from, NodeIndex to, const TcpRequest& request);
+  void finish_tcp_request(NodeIndex client, TcpToken token,
+                  std::expected<std::vector<std::byte>, TcpFailure> response);
+  void arm_timer(NodeIndex node);
+  void record_event(NodeIndex node, const MemberEvent& event);
+  void record_updates(NodeIndex node, std::uint64_t sender, const std::vector<MemberUpdate>& updates);
+  void check_false_deaths();
+  [[nodiscard]] bool can_reach(NodeIndex a, NodeIndex b) const;
   /// What the node's own clock says.
-  [[nodiscard]] Instant local(NodeIndex node) const { return now_ - nodes_[node].slept; }
+  [[nodiscard]] Instant local_time(NodeIndex node) const { return now_ - nodes_[node].slept; }
   void check(NodeIndex node);
-  void fail(NodeIndex node, const std::string& what);
+  void fail(NodeIndex node, const std::string& message);
   [[nodiscard]] std::optional<NodeIndex> process_at(const Endpoint& endpoint) const;
-  [[nodiscard]] std::optional<NodeIndex> process_with(std::uint64_t id) const;
+  [[nodiscard]] std::optional<NodeIndex> process_with_id(std::uint64_t id) const;
   [[nodiscard]] bool is_cut(NodeIndex from, NodeIndex to) const {
     return cuts_.contains({from, to});
   }
   [[nodiscard]] bool draw(double probability);
   [[nodiscard]] Duration draw_delay();
-  [[nodiscard]] Duration draw_stream_delay();
+  [[nodiscard]] Duration draw_tcp_delay();
 
   SimOptions options_;
   std::mt19937_64 random_;
   Instant now_;
-  std::multimap<Instant, std::function<void()>> agenda_;  ///< equal times in the order of arrival
+  std::multimap<Instant, std::function<void()>> event_queue_;  ///< equal times in the order of arrival
   std::vector<Node> nodes_;
   std::set<std::pair<NodeIndex, NodeIndex>> cuts_;
   std::uint64_t heals_ = 0;
-  bool notices_sleep_ = true;
+  bool detects_suspend_ = true;
   Duration wall_clock_error_{0};
-  Instant next_burial_check_;
-  std::set<std::pair<NodeIndex, StreamToken>> open_streams_;
+  Instant next_false_death_check_;
+  std::set<std::pair<NodeIndex, TcpToken>> pending_tcp_;
   std::size_t false_deaths_ = 0;
   std::size_t false_suspicions_ = 0;
   std::uint64_t trace_ = 0;

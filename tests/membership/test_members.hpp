@@ -30,7 +30,7 @@ inline Profile test_profile(std::uint64_t number) {
   return profile;
 }
 
-inline Claim alive_claim(std::uint64_t number, std::uint32_t incarnation = 0) {
+inline MemberUpdate alive_update(std::uint64_t number, std::uint32_t incarnation = 0) {
   const Profile profile = test_profile(number);
   return {.state = MemberState::kAlive,
           .subject = profile.id.short_id(),
@@ -38,7 +38,7 @@ inline Claim alive_claim(std::uint64_t number, std::uint32_t incarnation = 0) {
           .profile = profile};
 }
 
-inline Claim suspect_claim(std::uint64_t number, std::uint32_t incarnation, std::uint64_t accuser,
+inline MemberUpdate suspect_update(std::uint64_t number, std::uint32_t incarnation, std::uint64_t accuser,
                            bool refused = false) {
   return {.state = MemberState::kSuspect,
           .subject = number,
@@ -46,14 +46,14 @@ inline Claim suspect_claim(std::uint64_t number, std::uint32_t incarnation, std:
           .accusations = {{.accuser = accuser, .refused = refused}}};
 }
 
-inline Claim dead_claim(std::uint64_t number, std::uint32_t incarnation, std::uint64_t by = 9) {
+inline MemberUpdate dead_update(std::uint64_t number, std::uint32_t incarnation, std::uint64_t by = 9) {
   return {.state = MemberState::kDead,
           .subject = number,
           .incarnation = incarnation,
           .declared_by = by};
 }
 
-inline Claim left_claim(std::uint64_t number, std::uint32_t incarnation = 0) {
+inline MemberUpdate left_update(std::uint64_t number, std::uint32_t incarnation = 0) {
   return {.state = MemberState::kLeft, .subject = number, .incarnation = incarnation};
 }
 
@@ -62,12 +62,12 @@ inline constexpr Instant kTestStart = Instant{} + std::chrono::hours(1);
 inline Member test_member(std::uint64_t number) {
   Member member;
   member.profile = test_profile(number);
-  member.since = member.probe_turn = kTestStart;
+  member.since = member.last_probed = kTestStart;
   return member;
 }
 
 /// Returns the first broken invariant of a node's table and of what it sends, or an empty text.
-inline std::string broken_invariant(const Swim& swim, const Outbox& out) {
+inline std::string find_broken_invariant(const Swim& swim, const Outbox& out) {
   for (const Datagram& datagram : out.datagrams) {
     if (datagram.bytes.size() > kMaxPayloadBytes) return "a packet is too long";
     if (datagram.to_id == 0) return "a packet has no receiver";
@@ -82,8 +82,8 @@ inline std::string broken_invariant(const Swim& swim, const Outbox& out) {
     counts.alive += member.state == MemberState::kAlive ? 1 : 0;
     counts.suspect += is_suspect ? 1 : 0;
   }
-  const bool fit = counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
-  return fit ? "" : "counts do not fit rows";
+  const bool counts_match = counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
+  return counts_match ? "" : "counts do not fit rows";
 }
 
 }  // namespace hogwild::membership

@@ -16,200 +16,200 @@ BOOST_AUTO_TEST_SUITE(faults)
 
 namespace {
 
-struct Faults {
-  std::uint64_t below(std::uint64_t limit) { return draw() % limit; }
+struct FaultInjector {
+  std::uint64_t random_below(std::uint64_t limit) { return random() % limit; }
 
   SimOptions bad_network() {
     return {.seed = seed,
-            .drop = static_cast<double>(below(4)) * 0.1,
-            .duplicate = static_cast<double>(below(3)) * 0.05,
-            .reorder = static_cast<double>(below(3)) * 0.1};
+            .drop = static_cast<double>(random_below(4)) * 0.1,
+            .duplicate = static_cast<double>(random_below(3)) * 0.05,
+            .reorder = static_cast<double>(random_below(3)) * 0.1};
   }
 
   /// Starts nodes one after the other, each through an earlier one. The run waits for some of them.
   void start(SimCluster& cluster, std::size_t nodes) {
-    cluster.options().expect = static_cast<std::uint32_t>(1 + below(nodes));
+    cluster.options().expect = static_cast<std::uint32_t>(1 + random_below(nodes));
     cluster.start({});
     for (std::size_t i = 1; i < nodes; ++i) {
-      cluster.start({below(i)});
-      if (below(2) == 0) cluster.run_for(milliseconds(below(100)));
+      cluster.start({random_below(i)});
+      if (random_below(2) == 0) cluster.run_for(milliseconds(random_below(100)));
     }
   }
 
   /// Up to five faults, one after the other. All links work again afterwards.
   void inject(SimCluster& cluster) {
-    for (std::uint64_t faults = below(6); faults > 0; --faults) {
-      cluster.run_for(std::chrono::microseconds(below(1'000'000)));
-      const auto up = cluster.up();
+    for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
+      cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
+      const auto up = cluster.up_nodes();
       const auto coordinator = cluster.coordinator();
       // Mostly the coordinator, since it matters most.
-      const std::size_t victim = coordinator && below(3) != 0 ? *coordinator : up[below(up.size())];
-      const std::uint64_t kind = below(6);
-      may_have_islands |= kind != 3;
+      const std::size_t victim = coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
+      const std::uint64_t kind = random_below(6);
+      allows_partitions |= kind != 3;
       switch (kind) {
         case 0:
           if (up.size() > 2) cluster.crash(victim);
           break;
         case 1:
-          cluster.stall(victim, milliseconds(below(4000)));
+          cluster.stall(victim, milliseconds(random_below(4000)));
           break;
         case 2:
           if (up.size() > 2) cluster.leave(victim);
           break;
         case 3:
-          cluster.start({victim}, below(4) != 0);
+          cluster.start({victim}, random_below(4) != 0);
           break;
         case 4:  // one way, or both, from everybody
           for (const std::size_t other : up) {
             cluster.cut(victim, other);
-            if (below(2) == 0) cluster.cut(other, victim);
+            if (random_below(2) == 0) cluster.cut(other, victim);
           }
-          cluster.run_for(milliseconds(below(4000)));
+          cluster.run_for(milliseconds(random_below(4000)));
           cluster.heal();
           break;
         default:
-          cluster.partition(draw());
-          cluster.run_for(milliseconds(below(15'000)));
+          cluster.partition(random());
+          cluster.run_for(milliseconds(random_below(15'000)));
           cluster.heal();
       }
     }
   }
 
   /// Breaks a link of the coordinator for the rest of the run, one way or both.
-  void break_a_link(SimCluster& cluster) {
-    const auto up = cluster.up();
+  void break_coordinator_link(SimCluster& cluster) {
+    const auto up = cluster.up_nodes();
     if (up.size() <= 2) return;
     const std::size_t a = cluster.coordinator().value_or(up[0]);
     const std::size_t b = up[0] == a ? up[1] : up[0];
-    const std::uint64_t directions = 1 + below(3);
+    const std::uint64_t directions = 1 + random_below(3);
     if ((directions & 1U) != 0) cluster.cut(a, b);
     if ((directions & 2U) != 0) cluster.cut(b, a);
   }
 
   /// A power cut, some time after the members wrote their checkpoints, each at another moment. One
   /// that had no run, or that of another island, lost its disk. As many start again, all with data.
-  void restart_everybody(SimCluster& cluster) {
+  void restart_all_nodes(SimCluster& cluster) {
     std::vector<sgd::Snapshot> saved;
-    const auto before = cluster.up();
+    const auto before = cluster.up_nodes();
     for (const std::size_t node : before) {
-      cluster.run_for(milliseconds(below(200)));
-      if (!cluster.is_up(node) || !cluster.run(node).info() ||
+      cluster.run_for(milliseconds(random_below(200)));
+      if (!cluster.is_up(node) || !cluster.run(node).spec() ||
           cluster.run(node).phase() == sgd::Phase::kDone)
         continue;
       saved.push_back(cluster.checkpoint(node));
     }
-    cluster.run_for(milliseconds(below(300)));
+    cluster.run_for(milliseconds(random_below(300)));
     if (cluster.all_done()) return;
-    for (const std::size_t node : cluster.up()) cluster.crash(node);
+    for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
     const auto newest = std::ranges::max_element(
-        saved, {}, [](const sgd::Snapshot& one) { return one.state.image.sums.examples(); });
-    const sgd::RunId run = saved.empty() ? 0 : newest->info.id;
-    std::erase_if(saved, [&](const sgd::Snapshot& one) { return one.info.id != run; });
+        saved, {}, [](const sgd::Snapshot& snapshot) { return snapshot.state.replica.sums.updates(); });
+    const sgd::RunId run = saved.empty() ? 0 : newest->spec.id;
+    std::erase_if(saved, [&](const sgd::Snapshot& snapshot) { return snapshot.spec.id != run; });
     std::size_t first = 0;
     for (std::size_t i = 0; i < before.size(); ++i) {
       std::vector<std::size_t> seeds;
       if (i > 0) seeds.push_back(first);
-      std::optional<sgd::Snapshot> own;
-      if (i < saved.size()) own = saved[i];
-      const std::size_t node = cluster.start(seeds, true, std::move(own));
+      std::optional<sgd::Snapshot> checkpoint;
+      if (i < saved.size()) checkpoint = saved[i];
+      const std::size_t node = cluster.start(seeds, true, std::move(checkpoint));
       if (i == 0) first = node;
       // A node that has not met the owner of a checkpoint would begin anew without it.
       const auto has_met = [&] { return cluster.live_members(node) > 1; };
       if (i > 0) static_cast<void>(cluster.run_until(has_met, 2s));
-      cluster.run_for(milliseconds(below(500)));
+      cluster.run_for(milliseconds(random_below(500)));
     }
   }
 
   std::uint64_t seed;
-  std::mt19937_64 draw{seed};
-  bool may_have_islands = false;  ///< a node was cut off, or its only seed may be gone
+  std::mt19937_64 random{seed};
+  bool allows_partitions = false;  ///< a node was cut off, or its only seed may be gone
 };
 
-void for_each_of(const std::vector<std::uint64_t>& seeds,
-                 const std::function<void(Faults&)>& test) {
+void for_each_seed(const std::vector<std::uint64_t>& seeds,
+                 const std::function<void(FaultInjector&)>& test) {
   for (const std::uint64_t seed : seeds) {
-    Faults faults{seed};
+    FaultInjector faults{seed};
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) { test(faults); }
   }
 }
 
 /// After random faults, does what an operator would do so that the run can end.
-void repair_by_hand(SimCluster& cluster) {
+void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
   cluster.run_for(5s);                          // nodes that are leaving go
-  if (cluster.up().empty()) cluster.start({});  // several may have left at once
-  while (cluster.up().size() < cluster.options().expect) cluster.start({cluster.up().front()});
-  cluster.start({cluster.up().front()});  // possibly no survivor has data
+  if (cluster.up_nodes().empty()) cluster.start({});  // several may have left at once
+  while (cluster.up_nodes().size() < cluster.options().expect) cluster.start({cluster.up_nodes().front()});
+  cluster.start({cluster.up_nodes().front()});  // possibly no survivor has data
   // A node may have lost its only seed before it had joined.
-  for (const std::size_t node : cluster.up()) {
+  for (const std::size_t node : cluster.up_nodes()) {
     if (cluster.live_members(node) > 1) continue;
-    for (const std::size_t other : cluster.up()) cluster.join(node, other);
+    for (const std::size_t other : cluster.up_nodes()) cluster.join(node, other);
   }
 }
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(every_seed_ends_with_equal_bits) {
-  for_each_of(seeds_to_run(200), [](Faults& faults) {
+BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
+  for_each_seed(seeds_to_run(200), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
-    options.epochs = static_cast<double>(2 + faults.below(8));
-    if (faults.below(4) == 0) options.retained_bytes = 8'000 << faults.below(4);
-    if (faults.below(2) == 0) {
-      options.data_bytes = 1 + faults.below(3'000'000);
-      options.donor_bytes_per_second = 1e6 * static_cast<double>(faults.below(5));
+    options.epochs = static_cast<double>(2 + faults.random_below(8));
+    if (faults.random_below(4) == 0) options.delta_log_bytes = 8'000 << faults.random_below(4);
+    if (faults.random_below(2) == 0) {
+      options.data_bytes = 1 + faults.random_below(3'000'000);
+      options.donor_bytes_per_second = 1e6 * static_cast<double>(faults.random_below(5));
     }
-    if (faults.below(2) == 0) options.best_epoch = static_cast<double>(1 + faults.below(8));
-    if (faults.below(4) == 0) options.early_stopping = 2 + faults.below(5);
-    if (faults.below(2) == 0) options.piece_bytes = 300 + faults.below(3'000);
+    if (faults.random_below(2) == 0) options.best_epoch = static_cast<double>(1 + faults.random_below(8));
+    if (faults.random_below(4) == 0) options.early_stopping = 2 + faults.random_below(5);
+    if (faults.random_below(2) == 0) options.chunk_bytes = 300 + faults.random_below(3'000);
     SimCluster cluster(options);
-    faults.start(cluster, 2 + faults.below(6));
+    faults.start(cluster, 2 + faults.random_below(6));
     faults.inject(cluster);
-    if (faults.below(3) == 0) faults.restart_everybody(cluster);
-    repair_by_hand(cluster);
-    require_equal_end(cluster, 180s, faults.may_have_islands);
+    if (faults.random_below(3) == 0) faults.restart_all_nodes(cluster);
+    repair_as_operator(cluster);
+    require_consistent_result(cluster, 180s, faults.allows_partitions);
   });
 }
 
 // 417, 542: a coordinator whose state was final ended the same round forever.
 // 5825, 7845: a joiner did not know of a lost member, and so did not mark its result as partial.
-BOOST_AUTO_TEST_CASE(every_seed_of_rounds_ends_with_equal_bits) {
-  for_each_of(seeds_to_run(200, {417, 542, 5825, 7845}), [](Faults& faults) {
+BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
+  for_each_seed(seeds_to_run(200, {417, 542, 5825, 7845}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
-    options.epochs = static_cast<double>(4 + faults.below(300));
-    options.rows = faults.below(4) == 0 ? 2'000 : 5'000;
-    if (faults.below(4) == 0) options.round_updates = 200 + faults.below(800);
+    options.epochs = static_cast<double>(4 + faults.random_below(300));
+    options.rows = faults.random_below(4) == 0 ? 2'000 : 5'000;
+    if (faults.random_below(4) == 0) options.round_updates = 200 + faults.random_below(800);
     SimCluster cluster(options);
-    faults.start(cluster, 2 + faults.below(5));
+    faults.start(cluster, 2 + faults.random_below(5));
     faults.inject(cluster);
-    if (faults.below(4) == 0) faults.restart_everybody(cluster);
-    if (faults.below(3) == 0) faults.break_a_link(cluster);
-    repair_by_hand(cluster);
-    require_equal_end(cluster, 240s, /*may_have_islands=*/true);
+    if (faults.random_below(4) == 0) faults.restart_all_nodes(cluster);
+    if (faults.random_below(3) == 0) faults.break_coordinator_link(cluster);
+    repair_as_operator(cluster);
+    require_consistent_result(cluster, 240s, /*may_have_islands=*/true);
   });
 }
 
 // This run is long enough to outlast all faults, and ends by request.
-BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_train_on_and_their_work_counts) {
-  for_each_of(seeds_to_run(100), [](Faults& faults) {
-    const double drop = static_cast<double>(faults.below(4)) * 0.1;
-    Started cluster({.seed = faults.seed,
+BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_updates_are_applied) {
+  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+    const double drop = static_cast<double>(faults.random_below(4)) * 0.1;
+    StartedCluster cluster({.seed = faults.seed,
                      .drop = drop,
-                     .delay = faults.below(3) == 0 ? 30ms : 1ms,
+                     .delay = faults.random_below(3) == 0 ? 30ms : 1ms,
                      .epochs = 100'000,
                      .updates_per_second = 5'000,
-                     .expect = static_cast<std::uint32_t>(2 + faults.below(6)),
+                     .expect = static_cast<std::uint32_t>(2 + faults.random_below(6)),
                      .is_sync = true,
-                     .round_updates = faults.below(4) == 0 ? 100U : 0U});
-    require_within(cluster, 20s, [&] { return cluster.all_train(); });
+                     .round_updates = faults.random_below(4) == 0 ? 100U : 0U});
+    require_within(cluster, 20s, [&] { return cluster.all_training(); });
     faults.inject(cluster);
-    repair_by_hand(cluster);
+    repair_as_operator(cluster);
     cluster.options().drop = drop;
     cluster.run_for(10s);  // members that were declared dead come back
-    if (faults.below(2) == 0) faults.break_a_link(cluster);
+    if (faults.random_below(2) == 0) faults.break_coordinator_link(cluster);
     cluster.run_for(6s);
     std::map<std::size_t, std::uint64_t> rounds_done;
-    for (const std::size_t node : cluster.up()) {
+    for (const std::size_t node : cluster.up_nodes()) {
       if (cluster.run(node).is_training())
         rounds_done[node] = cluster.run(node).rounds()->contributed_round();
     }
@@ -222,12 +222,12 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_train_on_and_their_work_coun
     BOOST_TEST_REQUIRE(!rounds_done.empty());
     const std::size_t first = rounds_done.begin()->first;
     cluster.request_stop(first);
-    require_equal_end(cluster, 30s);
+    require_consistent_result(cluster, 30s);
     // In reproducible runs, work that was begun after the order to stop does not count.
     if (cluster.options().round_updates > 0) return;
     for (const auto& [node, before] : rounds_done) {
-      const sgd::Replica& own = *cluster.run(node).replica();
-      BOOST_TEST(cluster.run(first).replica()->applied_through(own.self()) == own.last_seq());
+      const sgd::Replica& replica = *cluster.run(node).replica();
+      BOOST_TEST(cluster.run(first).replica()->applied_through(replica.self()) == replica.last_seq());
     }
   });
 }

@@ -16,46 +16,46 @@ void start_with_defaults(SimCluster& cluster) {
   SimOptions& options = cluster.options();
   options.expect = 1;
   options.epochs = 5;
-  options.given.clear();
-  options.loading = 0s;
+  options.explicit_settings.clear();
+  options.load_time = 0s;
   cluster.start({0});
 }
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(expect_on_the_first_node_holds_back_the_others) {
+BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
   SimCluster cluster(
-      {.seed = 5, .epochs = 4, .expect = 3, .given = {{"expect", "3"}, {"epochs", "4"}}});
+      {.seed = 5, .epochs = 4, .expect = 3, .explicit_settings = {{"expect", "3"}, {"epochs", "4"}}});
   cluster.start({});
   start_with_defaults(cluster);
   cluster.run_for(20s);
   BOOST_TEST(cluster.events(RunEventType::kCreated).empty());
   cluster.start({0});
-  require_equal_end(cluster, 60s);
+  require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
-  BOOST_TEST(cluster.run(1).info()->settings.epochs == 4.0);
+  BOOST_TEST(cluster.run(1).spec()->settings.epochs == 4.0);
 }
 
 // The first node has the user's settings and reads text, the other has a cache at once. It may be
 // through before the first has loaded.
-BOOST_AUTO_TEST_CASE(the_first_nodes_settings_count_even_if_another_node_loads_sooner) {
+BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_sooner) {
   for (const double speed : {5'000.0, 400'000.0}) {
-    Started cluster({.seed = 6,
+    StartedCluster cluster({.seed = 6,
                      .epochs = 4,
                      .updates_per_second = speed,
-                     .given = {{"epochs", "4"}},
-                     .loading = 3s});
+                     .explicit_settings = {{"epochs", "4"}},
+                     .load_time = 3s});
     start_with_defaults(cluster);
-    require_equal_end(cluster, 60s);
+    require_consistent_result(cluster, 60s);
     BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
-    BOOST_TEST(cluster.run(0).info()->settings.epochs == 4.0);
+    BOOST_TEST(cluster.run(0).spec()->settings.epochs == 4.0);
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_node_that_contradicts_an_older_one_is_refused_before_it_trains) {
-  Started cluster({.seed = 7, .epochs = 4, .given = {{"epochs", "4"}}, .loading = 3s});
-  cluster.options().given = {{"epochs", "5"}};
-  cluster.options().loading = 0s;
+BOOST_AUTO_TEST_CASE(a_node_whose_settings_conflict_with_an_older_node_is_refused_before_it_trains) {
+  StartedCluster cluster({.seed = 7, .epochs = 4, .explicit_settings = {{"epochs", "4"}}, .load_time = 3s});
+  cluster.options().explicit_settings = {{"epochs", "5"}};
+  cluster.options().load_time = 0s;
   cluster.start({0});
   cluster.run_for(2s);
   BOOST_TEST(cluster.events(RunEventType::kRefused).size() == 1U);
@@ -63,33 +63,33 @@ BOOST_AUTO_TEST_CASE(a_node_that_contradicts_an_older_one_is_refused_before_it_t
 }
 
 BOOST_AUTO_TEST_CASE(settings_outlive_the_first_node) {
-  for (const auto life : {0ms, 5ms, 50ms, 100ms, 1000ms}) {
-    for (const auto loading : {0ms, 3000ms}) {
-      Started cluster({.seed = 8, .epochs = 40, .given = {{"epochs", "40"}}, .loading = loading});
+  for (const auto lifetime : {0ms, 5ms, 50ms, 100ms, 1000ms}) {
+    for (const auto load_time : {0ms, 3000ms}) {
+      StartedCluster cluster({.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = load_time});
       start_with_defaults(cluster);
       require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
-      cluster.run_for(life);
+      cluster.run_for(lifetime);
       cluster.crash(0);
-      require_equal_end(cluster, 90s);
+      require_consistent_result(cluster, 90s);
       // Killed at once it may not have told them.
-      if (life > 5ms) BOOST_TEST(cluster.run(1).info()->settings.epochs == 40.0);
+      if (lifetime > 5ms) BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
     }
   }
 }
 
 // With private parts no FOUNDING datagram comes, so there is none to wait for.
-BOOST_AUTO_TEST_CASE(a_founder_that_needs_a_snapshot_asks_for_it_at_once) {
-  Started cluster({.expect = 2, .is_sharded = true});
-  require_within(cluster, 2s, [&] { return cluster.run(0).info() || cluster.run(1).info(); });
-  require_within(cluster, 40ms, [&] { return cluster.all_train(); });
+BOOST_AUTO_TEST_CASE(an_initial_member_that_needs_a_snapshot_requests_it_immediately) {
+  StartedCluster cluster({.expect = 2, .is_sharded = true});
+  require_within(cluster, 2s, [&] { return cluster.run(0).spec() || cluster.run(1).spec(); });
+  require_within(cluster, 40ms, [&] { return cluster.all_training(); });
 }
 
 BOOST_AUTO_TEST_CASE(an_expected_member_gets_the_result_of_a_run_that_ends_before_it_has_joined) {
   SimCluster cluster({.delay = 30ms, .rows = 100, .epochs = 1, .expect = 2});
   cluster.start({});
   cluster.start({0}, /*has_data=*/false);
-  require_equal_end(cluster, 10s);
-  BOOST_TEST(cluster.run(0).holders() == 2U);
+  require_consistent_result(cluster, 10s);
+  BOOST_TEST(cluster.run(0).confirmed_count() == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
@@ -97,97 +97,97 @@ BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
     cluster.run_for(500ms);
     const std::size_t late = cluster.start({1});
     require_within(cluster, 2s, [&] {
-      return cluster.trained(late) > 0 && cluster.run(late).joined()->divergence() == 0;
+      return cluster.trained_updates(late) > 0 && cluster.run(late).joined()->divergence() == 0;
     });
-    require_equal_end(cluster, 30s);
-    BOOST_TEST(cluster.examples(0) == cluster.trained_by_all());
+    require_consistent_result(cluster, 30s);
+    BOOST_TEST(cluster.applied_updates(0) == cluster.total_trained_updates());
   });
 }
 
 BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
-  Started cluster({.seed = 9, .expect = 2});
-  require_equal_end(cluster, 20s);
+  StartedCluster cluster({.seed = 9, .expect = 2});
+  require_consistent_result(cluster, 20s);
   cluster.start({1});
   cluster.run_for(1s);
-  require_equal_end(cluster, 5s);
+  require_consistent_result(cluster, 5s);
   BOOST_TEST(cluster.run(2).links().has_value());
 }
 
 // Members that know as many origins as they may would refuse its work.
-BOOST_AUTO_TEST_CASE(a_joiner_only_follows_a_run_that_has_hardly_room_for_more_origins) {
+BOOST_AUTO_TEST_CASE(a_joiner_does_not_train_if_the_run_is_near_its_origin_limit) {
   for (const std::uint64_t origins : {3'800U, 3'900U}) {
-    Started cluster({.seed = 3, .epochs = 3, .expect = 2});
-    require_within(cluster, 10s, [&] { return cluster.all_train(); });
+    StartedCluster cluster({.seed = 3, .epochs = 3, .expect = 2});
+    require_within(cluster, 10s, [&] { return cluster.all_training(); });
     for (sgd::OriginId origin = 1; origin.bits <= origins; ++origin.bits) {
-      const Bytes stray = sgd::delta_of({cluster.run(0).info()->id, origin, 1}, 1);
-      for (const std::size_t to : {0U, 1U}) cluster.tell(to, 1 - to, stray);
+      const Bytes stray = sgd::make_updates_delta({cluster.run(0).spec()->id, origin, 1}, 1);
+      for (const std::size_t to : {0U, 1U}) cluster.inject_message(to, 1 - to, stray);
     }
     const std::size_t joiner = cluster.start({0});
-    require_equal_end(cluster, 60s);
-    BOOST_TEST((cluster.trained(joiner) == 0) == (origins == 3'900));
+    require_consistent_result(cluster, 60s);
+    BOOST_TEST((cluster.trained_updates(joiner) == 0) == (origins == 3'900));
   }
 }
 
 // What a partition leaves whose sides both ended: the joiner hears of both runs all the time.
-BOOST_AUTO_TEST_CASE(a_joiner_that_hears_of_two_finished_runs_joins_one_of_them_at_once) {
-  Started cluster({.seed = 7, .expect = 3});
+BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_immediately) {
+  StartedCluster cluster({.seed = 7, .expect = 3});
   cluster.start_all();
-  require_equal_end(cluster, 20s, /*may_have_islands=*/true);
+  require_consistent_result(cluster, 20s, /*may_have_islands=*/true);
   cluster.join(3, 0);
   cluster.run_for(3s);
-  BOOST_TEST(cluster.run(0).info()->id != cluster.run(3).info()->id);
+  BOOST_TEST(cluster.run(0).spec()->id != cluster.run(3).spec()->id);
   cluster.start({0});
   BOOST_TEST(cluster.run_until([&] { return cluster.all_done(); }, 2s));
 }
 
 // A state that takes longer than a request may: it is tried again, and no other run created.
-BOOST_AUTO_TEST_CASE(a_joiner_whose_state_does_not_come_creates_no_other_run) {
-  Started cluster({.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer = 70s});
+BOOST_AUTO_TEST_CASE(a_joiner_whose_snapshot_times_out_creates_no_other_run) {
+  StartedCluster cluster({.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer_time = 70s});
   cluster.run_for(3s);
   cluster.start({0});
   cluster.run_for(250s);
   BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
-  cluster.options().transfer = 5s;
-  require_within(cluster, 150s, [&] { return cluster.run(1).info() != nullptr; });
-  BOOST_TEST(cluster.run(1).info()->id == cluster.run(0).info()->id);
+  cluster.options().transfer_time = 5s;
+  require_within(cluster, 150s, [&] { return cluster.run(1).spec() != nullptr; });
+  BOOST_TEST(cluster.run(1).spec()->id == cluster.run(0).spec()->id);
 }
 
 // `sh tests/run.sh long` sets 3,072 MiB, which takes 16 GB of memory.
-BOOST_AUTO_TEST_CASE(a_large_state_arrives_over_a_link_that_breaks_on_the_way) {
+BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   constexpr std::uint32_t kFeatures = 1U << 20U;  // 4 MiB per column
-  const std::uint64_t mebibytes = number_in("HOGWILD_STATE_MIB", 16);
+  const std::uint64_t mebibytes = read_env_integer("HOGWILD_STATE_MIB", 16);
   sgd::Snapshot saved;
-  saved.info.id = 5;
-  saved.info.constants = {.rows = 9, .positives = {}, .metric = {}, .file_index = {}};
-  saved.info.constants.positives.assign(mebibytes / 4, 4);
-  saved.info.constants.labels = {std::vector<float>(mebibytes / 4), /*is_multilabel=*/true};
-  std::vector<float>& labels = saved.info.constants.labels.labels;
+  saved.spec.id = 5;
+  saved.spec.constants = {.rows = 9, .positives = {}, .preconditioner = {}, .feature_ids = {}};
+  saved.spec.constants.positives.assign(mebibytes / 4, 4);
+  saved.spec.constants.labels = {std::vector<float>(mebibytes / 4), /*is_multilabel=*/true};
+  std::vector<float>& labels = saved.spec.constants.labels.labels;
   std::iota(labels.begin(), labels.end(), 1.0F);
-  saved.info.constants.metric.assign(kFeatures, 1.0F);
-  for (std::uint32_t j = 0; j < kFeatures; ++j) saved.info.constants.file_index.push_back(j);
-  sgd::SumsImage& image = saved.state.image.sums;
-  image.scalars.resize(saved.info.layout().scalar_count());
-  image.sums.resize(saved.info.layout().sum_count());
+  saved.spec.constants.preconditioner.assign(kFeatures, 1.0F);
+  for (std::uint32_t j = 0; j < kFeatures; ++j) saved.spec.constants.feature_ids.push_back(j);
+  sgd::SumsSnapshot& image = saved.state.replica.sums;
+  image.scalars.resize(saved.spec.layout().scalar_count());
+  image.sums.resize(saved.spec.layout().sum_count());
   std::iota(image.sums.begin(), image.sums.end(), 1);
-  const std::uint64_t digest = sgd::digest_of(image);
+  const std::uint64_t digest = sgd::compute_digest(image);
 
-  SimCluster cluster({.is_sealed = true});
+  SimCluster cluster({.is_encrypted = true});
   cluster.start({}, /*has_data=*/false, std::move(saved));
   cluster.start({0}, /*has_data=*/false);
-  std::uint64_t pieces = 0;
-  cluster.on_the_way = [&](std::size_t, Bytes& bytes) { pieces += bytes.size() > 100'000 ? 1 : 0; };
-  require_within(cluster, 60s, [&] { return pieces == mebibytes / 2; });
+  std::uint64_t chunks = 0;
+  cluster.intercept = [&](std::size_t, Bytes& bytes) { chunks += bytes.size() > 100'000 ? 1 : 0; };
+  require_within(cluster, 60s, [&] { return chunks == mebibytes / 2; });
   cluster.partition(0b01);
   cluster.run_for(500ms);
   cluster.heal();
-  require_within(cluster, 60s, [&] { return cluster.run(1).info() != nullptr; });
+  require_within(cluster, 60s, [&] { return cluster.run(1).spec() != nullptr; });
   BOOST_TEST(cluster.run(1).replica()->digest() == digest);
-  BOOST_TEST(pieces == mebibytes + 8);  // with the run's constants, and none twice
+  BOOST_TEST(chunks == mebibytes + 8);  // with the run's constants, and none twice
 }
 
 // "A node that joins and names none gets the run's settings, and the data, from its peers."
 BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
-  Started cluster({.seed = 25,
+  StartedCluster cluster({.seed = 25,
                    .drop = 0.1,
                    .epochs = 60,
                    .expect = 3,
@@ -196,37 +196,37 @@ BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
   cluster.run_for(300ms);
   const std::size_t late = cluster.start({1}, /*has_data=*/false);
   cluster.run_for(600ms);
-  BOOST_TEST(!cluster.node(late).fetched.empty());
+  BOOST_TEST(!cluster.node(late).downloaded.empty());
   BOOST_TEST(!cluster.run(late).is_training());
   cluster.crash(1);  // perhaps in the middle of a piece
   require_within(cluster, 6s, [&] { return cluster.run(late).is_training(); });
-  require_equal_end(cluster, 60s);
-  BOOST_TEST(cluster.trained(late) > 0U);
+  require_consistent_result(cluster, 60s);
+  BOOST_TEST(cluster.trained_updates(late) > 0U);
 }
 
 // A donor of wrong data is asked last: three bad donors of four cost three fetches at most.
-BOOST_AUTO_TEST_CASE(a_joiner_that_gets_wrong_data_asks_other_donors) {
-  Started cluster({.seed = 13,
+BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
+  StartedCluster cluster({.seed = 13,
                    .epochs = 20,
                    .expect = 4,
                    .data_bytes = 30'000,
-                   .piece_bytes = 10'000,
+                   .chunk_bytes = 10'000,
                    .bad_donors = 3});
   cluster.run_for(300ms);
   std::vector<std::size_t> joiners;
   for (int i = 0; i < 8; ++i) joiners.push_back(cluster.start({0}, /*has_data=*/false));
-  require_equal_end(cluster, 60s);
+  require_consistent_result(cluster, 60s);
   std::size_t bad = 0;
   for (const std::size_t joiner : joiners) {
-    BOOST_TEST(cluster.trained(joiner) > 0U);
-    BOOST_TEST(cluster.node(joiner).fetched_badly <= 3U);
-    bad += cluster.node(joiner).fetched_badly;
+    BOOST_TEST(cluster.trained_updates(joiner) > 0U);
+    BOOST_TEST(cluster.node(joiner).report_corrupt_data <= 3U);
+    bad += cluster.node(joiner).report_corrupt_data;
   }
   BOOST_TEST(bad > 0U);
 }
 
 // The clock stands until a node brings the data again. An untrained model is no result.
-BOOST_AUTO_TEST_CASE(a_run_whose_only_data_died_waits_for_them) {
+BOOST_AUTO_TEST_CASE(a_run_waits_if_the_only_node_with_data_crashes) {
   in_both_modes({.seed = 9, .epochs = 10, .updates_per_second = 5'000}, [](SimCluster& cluster) {
     cluster.start({0}, false);
     cluster.start({0}, false);
@@ -236,7 +236,7 @@ BOOST_AUTO_TEST_CASE(a_run_whose_only_data_died_waits_for_them) {
     BOOST_TEST(cluster.events(RunEventType::kDataMissing).size() == 2U);
     BOOST_TEST(cluster.run(1).joined()->elapsed_s(cluster.now()) < 10.0);
     cluster.start({1});
-    require_equal_end(cluster, 90s);
+    require_consistent_result(cluster, 90s);
   });
 }
 

@@ -46,15 +46,15 @@ SimOptions on_two_cores(std::uint32_t nodes) {
   return options;
 }
 
-std::uint64_t wanted_updates(const SimOptions& options) {
+std::uint64_t target_updates(const SimOptions& options) {
   return static_cast<std::uint64_t>(options.epochs * static_cast<double>(options.rows));
 }
 
 /// Returns the quality of the model that one node learns alone.
 const sgd::EvaluationReport& single_node_result() {
   static const sgd::EvaluationReport result = [] {
-    Started cluster(full_speed(1));
-    require_equal_end(cluster, 10s);
+    StartedCluster cluster(full_speed(1));
+    require_consistent_result(cluster, 10s);
     return cluster.evaluate(0);
   }();
   return result;
@@ -63,49 +63,49 @@ const sgd::EvaluationReport& single_node_result() {
 /// Runs the cluster to its end, and checks everything that overload must not change.
 void check_run(SimCluster& cluster) {
   const SimOptions& options = cluster.options();
-  const std::uint64_t wanted = wanted_updates(options);
+  const std::uint64_t target = target_updates(options);
   const Instant start = cluster.now();
   const bool has_ended = cluster.run_until([&] { return cluster.all_done(); }, kMaxRunTime);
-  const std::size_t first = cluster.up().front();
-  BOOST_TEST_REQUIRE(cluster.run(first).info() != nullptr, "no run began" << cluster.describe());
+  const std::size_t first = cluster.up_nodes().front();
+  BOOST_TEST_REQUIRE(cluster.run(first).spec() != nullptr, "no run began" << cluster.describe());
 
-  const std::uint64_t updates = cluster.examples(first);
+  const std::uint64_t updates = cluster.applied_updates(first);
   const sgd::EvaluationReport result = cluster.evaluate(first);
-  const sgd::EvaluationReport& alone = single_node_result();
+  const sgd::EvaluationReport& baseline = single_node_result();
   const SimCluster::Drops& drops = cluster.drops();
-  std::ostringstream figures;
-  figures << std::setprecision(3) << (options.is_sync ? "sync " : "async ") << cluster.size()
+  std::ostringstream summary;
+  summary << std::setprecision(3) << (options.is_sync ? "sync " : "async ") << cluster.size()
           << ": " << std::chrono::duration<double>(cluster.now() - start).count() << " s, "
-          << cluster.run(first).info()->epochs_of(updates) << " epochs, objective "
-          << result.objective << " (alone " << alone.objective << "), test loss "
-          << result.test_loss << " (" << alone.test_loss << "), accuracy " << result.test_accuracy
-          << " (" << alone.test_accuracy << "), drops " << drops.link << " link, "
+          << cluster.run(first).spec()->to_epochs(updates) << " epochs, objective "
+          << result.objective << " (alone " << baseline.objective << "), test loss "
+          << result.test_loss << " (" << baseline.test_loss << "), accuracy " << result.test_accuracy
+          << " (" << baseline.test_accuracy << "), drops " << drops.link << " link, "
           << drops.gossip_buffer << " gossip, " << drops.data_buffer << " data";
-  BOOST_TEST_MESSAGE(figures.str());
+  BOOST_TEST_MESSAGE(summary.str());
 
-  const std::uint64_t block_per_node = cluster.size() * sgd::BlockPlan::block_rows(options.rows);
-  BOOST_TEST(updates >= wanted);
-  BOOST_TEST(updates <= wanted + std::max(wanted / 20, block_per_node));
-  BOOST_TEST(result.objective <= kMaxObjectiveRatio * alone.objective);
-  BOOST_TEST(result.test_loss <= kMaxTestLossRatio * alone.test_loss);
+  const std::uint64_t block_per_node = cluster.size() * sgd::BlockSampler::rows_per_block(options.rows);
+  BOOST_TEST(updates >= target);
+  BOOST_TEST(updates <= target + std::max(target / 20, block_per_node));
+  BOOST_TEST(result.objective <= kMaxObjectiveRatio * baseline.objective);
+  BOOST_TEST(result.test_loss <= kMaxTestLossRatio * baseline.test_loss);
   BOOST_TEST(cluster.false_deaths() == 0U);
 
   std::size_t idle_nodes = 0;
   std::size_t unreached_live_nodes = 0;
-  for (const std::size_t node : cluster.up()) {
+  for (const std::size_t node : cluster.up_nodes()) {
     const auto misses_node = [&](std::size_t other) {
-      return std::ranges::count(cluster.run(other).unreached(), cluster.id_of(node)) > 0;
+      return std::ranges::count(cluster.run(other).unreached(), cluster.peer_id(node)) > 0;
     };
-    idle_nodes += cluster.trained(node) == 0;
+    idle_nodes += cluster.trained_updates(node) == 0;
     unreached_live_nodes += cluster.find(misses_node).has_value();
   }
   BOOST_TEST(idle_nodes == 0U);
   BOOST_TEST(unreached_live_nodes == 0U);
   // Only a crash may lose work, so each node's updates are part of the result.
-  if (cluster.up().size() == cluster.size()) BOOST_TEST(updates == cluster.trained_by_all());
+  if (cluster.up_nodes().size() == cluster.size()) BOOST_TEST(updates == cluster.total_trained_updates());
 
   BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
-  has_ended ? require_equal_end(cluster, 0s) : check_invariants(cluster);
+  has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);
 }
 
 /// Runs `test` in both modes. Runs take long, so only every 50th seed of a series is used.
@@ -126,9 +126,9 @@ std::uint32_t max_nodes() {
 
 /// Crashes every other node, the leader among them, when a third of the updates is done.
 void kill_half(SimCluster& cluster) {
-  const std::uint64_t third = wanted_updates(cluster.options()) / 3;
-  require_within(cluster, kMaxRunTime, [&] { return cluster.examples(0) >= third; });
-  const std::size_t leader = cluster.coordinator().value_or(cluster.nominee().value_or(0));
+  const std::uint64_t third = target_updates(cluster.options()) / 3;
+  require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) >= third; });
+  const std::size_t leader = cluster.coordinator().value_or(cluster.leader().value_or(0));
   for (std::size_t node = leader % 2; node < cluster.size(); node += 2) cluster.crash(node);
 }
 
@@ -150,7 +150,7 @@ BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core) {
   SimOptions options = full_speed(std::min(48U, max_nodes()));
   options.limits.cpu.receive = options.limits.cpu.send = 7us;
   options.limits.cores = 1;
-  options.tested = 0;
+  options.nodes_with_test_data = 0;
   for_some_seeds(options);
 }
 
@@ -216,15 +216,15 @@ BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards
     BOOST_CHECK(cluster.run(1).timeouts().broadcast_interval(5ms) == 5ms);
     BOOST_TEST(cluster.false_deaths() == 0U);
     cluster.request_stop(0);
-    require_equal_end(cluster, 10s);
+    require_consistent_result(cluster, 10s);
   });
 }
 
 BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluster) {
   const auto bytes_per_second = [](std::uint32_t nodes) {
-    Started cluster({.epochs = 100'000, .expect = nodes});
-    require_within(cluster, 10s, [&] { return cluster.examples(1) > 50'000; });
-    for (const std::size_t node : cluster.up()) cluster.node(node).speed = 0;  // no more deltas
+    StartedCluster cluster({.epochs = 100'000, .expect = nodes});
+    require_within(cluster, 10s, [&] { return cluster.applied_updates(1) > 50'000; });
+    for (const std::size_t node : cluster.up_nodes()) cluster.node(node).speed = 0;  // no more deltas
     cluster.run_for(2s);
     const std::uint64_t before = cluster.core(1).traffic().sent_bytes_total;
     cluster.run_for(4s);
@@ -236,21 +236,21 @@ BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluste
 BOOST_AUTO_TEST_CASE(any_mix_of_limits_gives_a_good_model) {
   for (const std::uint64_t seed : seeds_to_run(3)) {
     std::mt19937_64 random(seed);
-    const auto below = [&](std::uint32_t end) {
+    const auto random_below = [&](std::uint32_t end) {
       return static_cast<std::uint32_t>(random() % end);
     };
-    SimOptions options = full_speed(2 + below(15));
+    SimOptions options = full_speed(2 + random_below(15));
     options.seed = seed;
-    if (below(3) != 0) options.limits.cores = 1 + below(4);
-    if (below(3) == 0) options.limits.link_bytes_per_second = 250e3 * (1 + below(8));
-    if (below(3) == 0) options.limits.data_buffer_datagrams = 16U << below(4);
-    if (below(3) == 0) options.delay = milliseconds(1 + below(50));
-    if (below(3) == 0) options.drop = 0.05 * (1 + below(3));
-    if (below(2) == 0) options.tested = 0;
-    const bool kills = below(4) == 0;
+    if (random_below(3) != 0) options.limits.cores = 1 + random_below(4);
+    if (random_below(3) == 0) options.limits.link_bytes_per_second = 250e3 * (1 + random_below(8));
+    if (random_below(3) == 0) options.limits.data_buffer_datagrams = 16U << random_below(4);
+    if (random_below(3) == 0) options.delay = milliseconds(1 + random_below(50));
+    if (random_below(3) == 0) options.drop = 0.05 * (1 + random_below(3));
+    if (random_below(2) == 0) options.nodes_with_test_data = 0;
+    const bool should_kill = random_below(4) == 0;
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed << ", " << options.expect << " nodes") {
       in_both_modes(options, [&](SimCluster& cluster) {
-        if (kills) kill_half(cluster);
+        if (should_kill) kill_half(cluster);
         check_run(cluster);
       });
     }

@@ -40,13 +40,13 @@ BOOST_AUTO_TEST_CASE(a_link_delays_datagrams_by_its_backlog_and_drops_them_when_
   BOOST_TEST((link.send_datagram(kBytes, start, limits) == start + 1ms));
   BOOST_TEST((link.send_datagram(kBytes, start, limits) == start + 2ms));
   BOOST_TEST(!link.send_datagram(kBytes, start, limits).has_value());
-  BOOST_TEST((link.send_stream(kBytes, start, limits) == start + 3ms));
+  BOOST_TEST((link.send_tcp_message(kBytes, start, limits) == start + 3ms));
   BOOST_TEST((link.send_datagram(kBytes, start + 10ms, limits) == start + 11ms));
 }
 
 BOOST_AUTO_TEST_CASE(a_run_with_all_limits_and_real_learning_depends_only_on_its_seed) {
-  const auto trace_of = [](std::uint64_t seed) {
-    Started cluster({.seed = seed,
+  const auto run_and_hash = [](std::uint64_t seed) {
+    StartedCluster cluster({.seed = seed,
                      .rows = 5'000,
                      .features = 2'000,
                      .updates_per_second = 1e5,
@@ -57,15 +57,15 @@ BOOST_AUTO_TEST_CASE(a_run_with_all_limits_and_real_learning_depends_only_on_its
                                 .link_bytes_per_second = 1e6,
                                 .link_queue_bytes = 4'000,
                                 .data_buffer_datagrams = 1}});
-    require_equal_end(cluster, 60s);
+    require_consistent_result(cluster, 60s);
     BOOST_TEST(cluster.drops().link > 0U);
     BOOST_TEST(cluster.drops().data_buffer > 0U);
     BOOST_TEST(cluster.drops().gossip_buffer == 0U);
     return cluster.trace_hash();
   };
-  const std::uint64_t first = trace_of(1);
-  BOOST_TEST(trace_of(1) == first);
-  BOOST_TEST(trace_of(2) != first);
+  const std::uint64_t first = run_and_hash(1);
+  BOOST_TEST(run_and_hash(1) == first);
+  BOOST_TEST(run_and_hash(2) != first);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

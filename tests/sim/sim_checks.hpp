@@ -16,65 +16,65 @@ using sgd::RunEventType;
 using std::chrono::milliseconds;
 
 /// A cluster whose founders have started.
-struct Started : SimCluster {
-  explicit Started(SimOptions options) : SimCluster(std::move(options)) { start_all(); }
+struct StartedCluster : SimCluster {
+  explicit StartedCluster(SimOptions options) : SimCluster(std::move(options)) { start_all(); }
 };
 
 inline void check_invariants(SimCluster& cluster) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
-    for (const auto& what : cluster.node(i).violations) BOOST_ERROR("node " << i << ": " << what);
+    for (const auto& violation : cluster.node(i).violations) BOOST_ERROR("node " << i << ": " << violation);
   }
 }
 
-inline void require_within(SimCluster& cluster, milliseconds at_most,
-                           const std::function<bool()>& holds) {
-  const bool did = cluster.run_until(holds, at_most);
-  BOOST_TEST_REQUIRE(did, "not within " << at_most.count() << " ms" << cluster.describe());
+inline void require_within(SimCluster& cluster, milliseconds timeout,
+                           const std::function<bool()>& condition) {
+  const bool is_met = cluster.run_until(condition, timeout);
+  BOOST_TEST_REQUIRE(is_met, "not within " << timeout.count() << " ms" << cluster.describe());
 }
 
 /// Checks that two finished nodes have the same state, history and model.
 inline void check_equal(const sgd::Run& run, const sgd::Run& other) {
-  const auto is_equal = [](const sgd::SumsImage& a, const sgd::SumsImage& b) {
+  const auto is_equal = [](const sgd::SumsSnapshot& a, const sgd::SumsSnapshot& b) {
     return a.sums == b.sums && a.scalars == b.scalars;
   };
   BOOST_TEST(run.replica()->applied_hash() == other.replica()->applied_hash());
-  BOOST_TEST(is_equal(run.replica()->sums().image(), other.replica()->sums().image()));
-  BOOST_TEST(is_equal(run.model_image(), other.model_image()));
+  BOOST_TEST(is_equal(run.replica()->sums().snapshot(), other.replica()->sums().snapshot()));
+  BOOST_TEST(is_equal(run.model_snapshot(), other.model_snapshot()));
   BOOST_TEST(run.history().size() == other.history().size());
 }
 
 /// The run ends in that time, with one result on all nodes that are up. Islands that could not see
 /// each other may have a result each.
-inline void require_equal_end(SimCluster& cluster, milliseconds at_most,
-                              bool may_have_islands = false) {
-  require_within(cluster, at_most, [&] { return cluster.all_done(); });
+inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
+                              bool allows_partitions = false) {
+  require_within(cluster, timeout, [&] { return cluster.all_done(); });
   BOOST_TEST_CONTEXT(cluster.describe()) {
     check_invariants(cluster);
     std::map<std::uint64_t, std::size_t> first_with_record;
     std::map<sgd::RunId, std::map<std::uint64_t, bool>> is_partial_by_digest;
-    for (const std::size_t node : cluster.up()) {
+    for (const std::size_t node : cluster.up_nodes()) {
       const sgd::Run& run = cluster.run(node);
       const sgd::FinalRecord& record = *run.final_record();
       check_equal(run, cluster.run(first_with_record.try_emplace(record.id(), node).first->second));
       BOOST_TEST(run.replica()->digest() == record.digest);
-      BOOST_TEST(cluster.examples(node) == record.examples);
-      BOOST_TEST(record.examples > 0U);
-      BOOST_TEST(run.history().back().updates == record.examples);
-      BOOST_TEST(run.history().at(record.model_row()).updates == run.model_image().examples());
+      BOOST_TEST(cluster.applied_updates(node) == record.updates);
+      BOOST_TEST(record.updates > 0U);
+      BOOST_TEST(run.history().back().updates == record.updates);
+      BOOST_TEST(run.history().at(record.model_row()).updates == run.model_snapshot().updates());
       is_partial_by_digest[record.run][record.digest] |= !run.unreached().empty();
       // No state replaces one with clearly more work, unless the end was made without that node.
-      const auto has_missed_it = [&](std::size_t other) {
-        return std::ranges::count(cluster.run(other).unreached(), cluster.id_of(node)) > 0;
+      const auto lists_as_unreached = [&](std::size_t other) {
+        return std::ranges::count(cluster.run(other).unreached(), cluster.peer_id(node)) > 0;
       };
-      BOOST_TEST((cluster.node(node).most_examples <= record.examples * 5 / 4 + 1000 ||
-                  cluster.find(has_missed_it)));
+      BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
+                  cluster.find(lists_as_unreached)));
     }
     // If a run has several results, each of them is marked as partial.
     for (const auto& [run, by_digest] : is_partial_by_digest) {
       for (const auto& [digest, is_partial] : by_digest)
         BOOST_TEST((is_partial || by_digest.size() == 1));
     }
-    BOOST_TEST((may_have_islands || first_with_record.size() == 1));
+    BOOST_TEST((allows_partitions || first_with_record.size() == 1));
   }
 }
 
@@ -83,7 +83,7 @@ inline void in_both_modes(SimOptions options, const std::function<void(SimCluste
   for (const bool is_sync : {false, true}) {
     BOOST_TEST_CONTEXT("seed " << options.seed << (is_sync ? ", sync" : ", async")) {
       options.is_sync = is_sync;
-      Started cluster(options);
+      StartedCluster cluster(options);
       test(cluster);
     }
   }

@@ -31,21 +31,21 @@ class SimData {
   SimData(std::uint64_t rows, std::uint32_t features)
       : train_(generate(rows, features, 1)), test_(generate(kTestRows, features, 2)) {
     std::vector<double> mean_square(features);
-    for (const std::uint32_t feature : train_.sparse().feature()) {
+    for (const std::uint32_t feature : train_.sparse().all_features()) {
       mean_square[feature] += static_cast<double>(kValue * kValue) / static_cast<double>(rows);
     }
-    metric_ = sgd::metric_of(mean_square, rows);
+    preconditioner_ = sgd::compute_preconditioner(mean_square, rows);
   }
 
   [[nodiscard]] const sgd::TrainingRows& train() const { return train_; }
   /// Returns RunConstants::metric.
-  [[nodiscard]] const std::vector<float>& metric() const { return metric_; }
+  [[nodiscard]] const std::vector<float>& preconditioner() const { return preconditioner_; }
 
   /// Returns the test loss, the test accuracy and the training objective of a state. The objective
   /// takes a pass over the training rows, so it is computed only `with_objective`.
-  [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsImage& state, const sgd::Rule& rule,
+  [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsSnapshot& state, const sgd::UpdateRule& rule,
                                                bool with_objective) const {
-    const sgd::Weights weights = sgd::weights_of(state, rule);
+    const sgd::Weights weights = sgd::compute_weights(state, rule);
     const sgd::Evaluation test = sgd::evaluate(weights, test_, rule.loss, 1);
     sgd::EvaluationReport report{.test_loss = test.mean_loss, .test_accuracy = test.accuracy()};
     if (with_objective) {
@@ -59,36 +59,36 @@ class SimData {
   // Uses only integers, so that the data are equal on all platforms.
   static sgd::TrainingRows generate(std::uint64_t count, std::uint32_t features,
                                     std::uint64_t seed) {
-    constexpr std::uint64_t kWrongLabelOneIn = 50;
+    constexpr std::uint64_t kMislabelOneIn = 50;
     constexpr std::uint32_t kStopWords = 8;
     assert(features >= 2 * kRowEntries);
     std::mt19937_64 random(seed);
     const auto octaves = static_cast<std::uint64_t>(std::bit_width(features - 1));
-    sgd::SparseRows rows(count, count * kRowEntries);
-    std::ranges::fill(rows.value(), kValue);
-    std::vector<float> signs;
+    sgd::CsrMatrix rows(count, count * kRowEntries);
+    std::ranges::fill(rows.all_values(), kValue);
+    std::vector<float> targets;
     for (std::uint64_t row = 0; row < count; ++row) {
       rows.starts()[row + 1] = (row + 1) * kRowEntries;
-      const auto entries = rows.feature().subspan(row * kRowEntries, kRowEntries);
+      const auto entries = rows.all_features().subspan(row * kRowEntries, kRowEntries);
       const bool is_positive = random() % 3 == 0;
       for (std::size_t size = 0; size < kRowEntries;) {
         const std::uint64_t end = std::min<std::uint64_t>(features, 2U << random() % octaves);
         auto feature = static_cast<std::uint32_t>(random() % end);
-        const bool is_hint = feature >= kStopWords && random() % 2 == 0;
-        if (is_hint) feature = (feature & ~1U) | (is_positive ? 1U : 0U);
+        const bool is_informative = feature >= kStopWords && random() % 2 == 0;
+        if (is_informative) feature = (feature & ~1U) | (is_positive ? 1U : 0U);
         if (feature >= features || std::ranges::count(entries.first(size), feature) > 0) continue;
         entries[size++] = feature;
       }
       std::ranges::sort(entries);
-      const bool is_wrong = random() % kWrongLabelOneIn == 0;
-      signs.push_back(is_positive != is_wrong ? 1.0F : -1.0F);
+      const bool is_mislabeled = random() % kMislabelOneIn == 0;
+      targets.push_back(is_positive != is_mislabeled ? 1.0F : -1.0F);
     }
-    return {std::move(rows), std::move(signs), features};
+    return {std::move(rows), std::move(targets), features};
   }
 
   sgd::TrainingRows train_;
   sgd::TrainingRows test_;
-  std::vector<float> metric_;
+  std::vector<float> preconditioner_;
 };
 
 }  // namespace hogwild::sim

@@ -8,7 +8,7 @@ namespace hogwild::sim {
 namespace {
 
 /// The interval at which a short supply of rows is polled, as in the daemon.
-constexpr std::chrono::milliseconds kShortSupply{20};
+constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
 
 /// Of the data that nodes fetch from each other.
 std::byte data_byte(std::uint64_t offset) {
@@ -16,33 +16,33 @@ std::byte data_byte(std::uint64_t offset) {
 }
 
 /// Node `index` has every other feature, from this one on; all together have all.
-std::shared_ptr<const sgd::PartSummary> part_of(const SimOptions& options, std::size_t index) {
-  sgd::PartSummary part{
+std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options, std::size_t index) {
+  sgd::DataSummary summary{
       .rows = options.rows, .fingerprint = 100 + index, .test_fingerprint = 78, .labels = {-1, 1}};
-  for (std::uint32_t j = index % 2; j < options.features; j += 2) part.features.push_back(j);
-  part.frequency.assign(part.features.size(), 5);
-  part.mean_square.assign(part.features.size(), 0.5);
-  return std::make_shared<const sgd::PartSummary>(std::move(part));
+  for (std::uint32_t j = index % 2; j < options.features; j += 2) summary.features.push_back(j);
+  summary.frequency.assign(summary.features.size(), 5);
+  summary.mean_square.assign(summary.features.size(), 0.5);
+  return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
 /// Segments grow in size, and the first one may be empty.
-std::shared_ptr<const sgd::PartSummary> survey_of(const SimOptions& options,
-                                                  sgd::SurveyShare share) {
-  sgd::PartSummary part{.fingerprint = share.index, .test_fingerprint = 78, .share = share};
+std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& options,
+                                                  sgd::StatsAssignment share) {
+  sgd::DataSummary summary{.fingerprint = share.index, .test_fingerprint = 78, .assignment = share};
   const std::uint64_t count = options.text_segments;
   const auto first_row = [&](std::uint64_t i) { return options.rows * i * i / count / count; };
   for (std::uint64_t i = share.index; i < count; i += share.count) {
-    part.segments.push_back({first_row(i + 1) - first_row(i), 0, i});
+    summary.segments.push_back({first_row(i + 1) - first_row(i), 0, i});
   }
-  part.rows = sgd::row_count_of(part.segments);
-  if (part.rows > 0) part.labels = {-1, 1};
-  for (std::uint32_t j = 0; part.rows > 0 && j < options.features; ++j) part.features.push_back(j);
-  part.frequency.assign(part.features.size(), 1);
-  part.mean_square.assign(part.features.size(), 0.5);
-  return std::make_shared<const sgd::PartSummary>(std::move(part));
+  summary.rows = sgd::count_segment_rows(summary.segments);
+  if (summary.rows > 0) summary.labels = {-1, 1};
+  for (std::uint32_t j = 0; summary.rows > 0 && j < options.features; ++j) summary.features.push_back(j);
+  summary.frequency.assign(summary.features.size(), 1);
+  summary.mean_square.assign(summary.features.size(), 0.5);
+  return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
-daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t index,
+daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t index,
                                      bool must_meet_peer, std::mt19937_64& random, Instant now) {
   daemon::NodeCoreOptions core;
   // Drawn one after the other: in which order a call draws its arguments depends on the processor.
@@ -50,12 +50,12 @@ daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t inde
   core.self.id = membership::NodeId::from_words(random(), low);
   core.random_seed = random();
   core.self.name = "node-" + std::to_string(index);
-  core.self.gossip = endpoint_of(index);
+  core.self.gossip = node_endpoint(index);
   core.self.start_time_unix_ms =
       1 + static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
   core.run.must_meet_peer = must_meet_peer;
   core.self.meta = daemon::encode_meta({kDataPort, "127.0.0.1:7421", "sim"});
-  if (options.is_sealed) core.keys.emplace_back().id = 1;
+  if (options.is_encrypted) core.keys.emplace_back().id = 1;
   sgd::RunSettings& settings = core.run.settings;
   settings.epochs = options.epochs;
   settings.expect = options.expect;
@@ -63,20 +63,20 @@ daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t inde
   settings.early_stopping = options.early_stopping;
   settings.is_sharded = options.is_sharded;
   settings.is_split = options.is_split;
-  if (options.has_numbers) settings.loss = sgd::Loss::kSquared;
-  core.run.given = options.given;
-  core.run.given.emplace("early-stopping", std::to_string(options.early_stopping));
+  if (options.is_regression) settings.loss = sgd::Loss::kSquared;
+  core.run.explicit_settings = options.explicit_settings;
+  core.run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
   if (options.is_sync) {
     settings.mode = "sync";
     settings.broadcast_interval = options.round_updates > 0
                                       ? sgd::Interval{true, options.round_updates}
                                       : sgd::Interval{false, 20};
     settings.seed = options.run_seed;
-    core.run.given["broadcast-interval"] = settings.broadcast_interval.text();
+    core.run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
   }
-  core.run.retained_bytes = options.retained_bytes;
+  core.run.retained_bytes = options.delta_log_bytes;
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;
-  core.run.piece_bytes = options.piece_bytes;
+  core.run.chunk_bytes = options.chunk_bytes;
   return core;
 }
 
@@ -84,7 +84,7 @@ daemon::NodeCoreOptions core_options(const SimOptions& options, std::size_t inde
 
 SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t index,
                  bool must_meet_peer, std::mt19937_64& random, Instant now)
-    : core(core_options(options, index, must_meet_peer, random, now), now),
+    : core(make_core_options(options, index, must_meet_peer, random, now), now),
       speed(index < options.slow_nodes ? 0.25 : 1),
       row_counts(options.rows),
       options_(options),
@@ -92,12 +92,12 @@ SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t 
       index_(index),
       random_(random) {}
 
-sgd::LocalData SimNode::data(sgd::SurveyShare share) const {
+sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
   if (!has_data) return {};
   sgd::LocalData data{
-      .has_train = true, .has_test = index_ < options_.tested, .test_fingerprint = 78};
-  if (options_.is_sharded) data.part = part_of(options_, index_);
-  if (share.count > 0) data.part = survey_of(options_, share);
+      .has_train = true, .has_test = index_ < options_.nodes_with_test_data, .test_fingerprint = 78};
+  if (options_.is_sharded) data.summary = make_shard_summary(options_, index_);
+  if (share.count > 0) data.summary = make_scan_summary(options_, share);
   if (options_.text_segments > 0) {
     data.text_id = 79;
     return data;
@@ -105,44 +105,44 @@ sgd::LocalData SimNode::data(sgd::SurveyShare share) const {
   sgd::RunConstants& constants = data.constants.emplace();
   constants.rows = options_.rows;
   constants.positives = {options_.rows / 2};
-  if (options_.has_numbers) constants.labels = sgd::LabelEncoding::numbers();
+  if (options_.is_regression) constants.labels = sgd::LabelEncoding::regression();
   constants.train_fingerprint = 77;
   constants.test_fingerprint = 78;
-  constants.metric.assign(options_.features, 1.0F);
-  for (std::uint32_t j = 0; j < options_.features; ++j) constants.file_index.push_back(j);
-  if (dataset_ != nullptr) constants.metric = dataset_->metric();
-  if (options_.tested == 0) data.test_fingerprint = constants.test_fingerprint = 0;
+  constants.preconditioner.assign(options_.features, 1.0F);
+  for (std::uint32_t j = 0; j < options_.features; ++j) constants.feature_ids.push_back(j);
+  if (dataset_ != nullptr) constants.preconditioner = dataset_->preconditioner();
+  if (options_.nodes_with_test_data == 0) data.test_fingerprint = constants.test_fingerprint = 0;
   return data;
 }
 
-void SimNode::share_data(Instant now) {
+void SimNode::offer_or_fetch_data(Instant now) {
   if (options_.data_bytes == 0) return;
   if (!has_data) {
-    fetched.clear();
-    return core.run().fetch_data(sgd::DataPart::kTrain, 0, 0, now);
+    downloaded.clear();
+    return core.run().fetch_data(sgd::DataSplit::kTrain, 0, 0, now);
   }
   const bool is_bad = index_ < options_.bad_donors;
   const auto read = [is_bad](std::uint64_t offset, std::span<std::byte> bytes) {
     for (std::byte& byte : bytes) byte = data_byte(is_bad ? ~offset++ : offset++);
   };
-  core.run().offer_data(sgd::DataPart::kTrain, {1, options_.data_bytes, read});
+  core.run().offer_data(sgd::DataSplit::kTrain, {1, options_.data_bytes, read});
 }
 
-void SimNode::store(const sgd::Arrival& piece, Instant now, NodeOutbox& out) {
-  if (piece.begins_anew) fetched.clear();
-  require(piece.offset == fetched.size(), "a piece out of order");
-  fetched.insert(fetched.end(), piece.bytes.begin(), piece.bytes.end());
-  if (!piece.is_last) return;
-  for (std::uint64_t i = 0; i < fetched.size(); ++i) {
-    if (fetched[i] == data_byte(i)) continue;
+void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
+  if (chunk.is_restart) downloaded.clear();
+  require(chunk.offset == downloaded.size(), "a piece out of order");
+  downloaded.insert(downloaded.end(), chunk.bytes.begin(), chunk.bytes.end());
+  if (!chunk.is_last) return;
+  for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
+    if (downloaded[i] == data_byte(i)) continue;
     require(options_.bad_donors > 0, "data fetched wrongly");
-    ++fetched_badly;
-    core.run().fetched_badly(sgd::DataPart::kTrain, now);
-    return share_data(now);
+    ++report_corrupt_data;
+    core.run().report_corrupt_data(sgd::DataSplit::kTrain, now);
+    return offer_or_fetch_data(now);
   }
-  require(fetched.size() == options_.data_bytes, "data cut short");
+  require(downloaded.size() == options_.data_bytes, "data cut short");
   has_data = true;
-  core.call_run(now, out, &sgd::Run::data_loaded, data());
+  core.call_run(now, out, &sgd::Run::on_data_loaded, data());
 }
 
 // ── Training ──
@@ -150,9 +150,9 @@ void SimNode::store(const sgd::Arrival& piece, Instant now, NodeOutbox& out) {
 void SimNode::start_training(Instant now, const std::function<void()>& wake) {
   require(!session_, "training started twice");
   sgd::Run& run = core.run();
-  session_.emplace(*run.info(), run.replica()->sums(),
+  session_.emplace(*run.spec(), run.replica()->sums(),
                    dataset_ == nullptr ? nullptr : &dataset_->train(), random_, wake);
-  set_pace(now);
+  update_worker_control(now);
   if (run.rounds() == nullptr) feed(now);
   next_flush_ = now;
 }
@@ -161,10 +161,10 @@ void SimNode::stop_training() {
   if (session_) session_->stop();
 }
 
-void SimNode::take_turn(Instant now, NodeOutbox& out) {
-  if (session_ && session_->has_left()) {
-    require(!session_->pace.has_overflowed, "training overflowed");
-    core.call_run(now, out, &sgd::Run::workers_stopped, &session_->own);
+void SimNode::run_turn(Instant now, NodeOutbox& out) {
+  if (session_ && session_->has_exited()) {
+    require(!session_->control.has_overflowed, "training overflowed");
+    core.call_run(now, out, &sgd::Run::on_workers_stopped, &session_->pending);
     session_.reset();
   }
   core.on_tick(now, out);
@@ -181,20 +181,20 @@ Instant SimNode::next_deadline() const {
 void SimNode::step_training(Instant now, NodeOutbox& out) {
   SimSession& session = *session_;
   if (core.run().rounds() != nullptr) {
-    if (!session.board.is_running() && !core.run().round_work().awaits_border()) set_pace(now);
-    core.call_run(now, out, &sgd::Run::work_round, session.own, session.board, core.may_send(now));
+    if (!session.barrier.is_running() && !core.run().round_driver().is_waiting_for_commit()) update_worker_control(now);
+    core.call_run(now, out, &sgd::Run::drive_round, session.pending, session.barrier, core.can_send(now));
     return;
   }
-  const bool wants_rows = session.pace.wants_rows;
-  if (now >= next_flush_ || (is_held_back_ && wants_rows)) {
+  const bool wants_rows = session.control.wants_rows;
+  if (now >= next_flush_ || (is_throttled_ && wants_rows)) {
     next_flush_ = now + flush_interval();
-    const bool publishes = core.may_send(now);
-    core.with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& wanted) {
-      if (publishes) run.flush(session.own, now, wanted);
+    const bool should_publish = core.can_send(now);
+    core.with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& run_outbox) {
+      if (should_publish) run.flush(session.pending, now, run_outbox);
       feed(now);
     });
-    set_pace(now);
-  } else if (now >= next_feed_ || is_held_back_ || wants_rows) {
+    update_worker_control(now);
+  } else if (now >= next_feed_ || is_throttled_ || wants_rows) {
     feed(now);
   }
 }
@@ -203,40 +203,40 @@ Duration SimNode::flush_interval() const { return core.run().broadcast_interval(
 
 void SimNode::feed(Instant now) {
   sgd::RowQueue& queue = session_->queue;
-  session_->pace.wants_rows = false;
-  const sgd::Supply supply = core.run().feed(queue, now);
-  is_held_back_ = supply == sgd::Supply::kHeldBack;
-  next_feed_ = supply == sgd::Supply::kShort ? now + kShortSupply : Instant::max();
+  session_->control.wants_rows = false;
+  const sgd::FeedResult supply = core.run().feed(queue, now);
+  is_throttled_ = supply == sgd::FeedResult::kBlocked;
+  next_feed_ = supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t half_empty = queue.popped() + (queue.pushed() - queue.popped()) / 2;
-  session_->pace.refill_at = supply == sgd::Supply::kFull ? half_empty : sgd::Pace::kNever;
+  session_->control.refill_at = supply == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
 }
 
-void SimNode::set_pace(Instant now) {
+void SimNode::update_worker_control(Instant now) {
   if (dataset_ == nullptr) return;  // only a real learner reads these
-  session_->pace.lookahead = static_cast<float>(core.lookahead(now));
-  session_->pace.row_weight = static_cast<float>(core.run().row_weight(now));
+  session_->control.lookahead = static_cast<float>(core.lookahead(now));
+  session_->control.row_weight = static_cast<float>(core.run().row_weight(now));
 }
 
 std::optional<Duration> SimNode::step_worker() {
   if (!session_) return std::nullopt;
   return session_->step(speed * options_.updates_per_second, [this](sgd::RowRange rows) {
-    trained += rows.count;
+    trained_updates += rows.count;
     for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
   });
 }
 
 // ── Invariants ──
 
-void SimNode::require(bool holds, const char* otherwise) {
-  if (!holds && std::ranges::count(violations, otherwise) == 0) violations.emplace_back(otherwise);
+void SimNode::require(bool condition, const char* violation) {
+  if (!condition && std::ranges::count(violations, violation) == 0) violations.emplace_back(violation);
 }
 
 bool SimNode::check_progress() {
   const sgd::Run& run = core.run();
-  if (run.info() == nullptr) return false;
-  if (run.info()->id != progress_.run) {
-    progress_ = {.run = run.info()->id};
-    most_examples = 0;
+  if (run.spec() == nullptr) return false;
+  if (run.spec()->id != progress_.run) {
+    progress_ = {.run = run.spec()->id};
+    max_applied_updates = 0;
   }
   // A final record may be replaced by one with more work.
   const sgd::Phase before = std::exchange(progress_.phase, run.phase());
@@ -250,13 +250,13 @@ bool SimNode::check_progress() {
           "trained while its previous contribution was uncommitted");
   // What repair brings after the stop may come too late for the end that the others have made.
   if (run.phase() == sgd::Phase::kTraining) {
-    most_examples = std::max(most_examples, run.replica()->sums().examples());
+    max_applied_updates = std::max(max_applied_updates, run.replica()->sums().updates());
   }
-  const sgd::Border& border = run.rounds()->border();
-  require(border.round >= progress_.round, "the round fell");
-  require(border.number >= progress_.border, "the number of the border fell");
-  progress_.border = border.number;
-  return border.round != std::exchange(progress_.round, border.round);
+  const sgd::RoundCommit& commit = run.rounds()->last_commit();
+  require(commit.round >= progress_.round, "the round fell");
+  require(commit.number >= progress_.commit, "the number of the border fell");
+  progress_.commit = commit.number;
+  return commit.round != std::exchange(progress_.round, commit.round);
 }
 
 }  // namespace hogwild::sim

@@ -27,7 +27,7 @@ struct CpuCosts {
   Duration receive_byte{0};  ///< per byte of a datagram or stream: decoding and applying it
   Duration send{0};          ///< per datagram
   Duration send_byte{0};     ///< per byte of a datagram or stream
-  Duration stream{0};        ///< per TCP request or response, at each end
+  Duration tcp_message{0};        ///< per TCP request or response, at each end
   Duration turn{0};          ///< per turn of the event loop
 
   /// Returns costs like those of the daemon on loopback: 5 to 15 µs to receive a datagram.
@@ -37,13 +37,13 @@ struct CpuCosts {
             .receive_byte = 8ns,
             .send = 5us,
             .send_byte = 1ns,
-            .stream = 50us,
+            .tcp_message = 50us,
             .turn = 5us};
   }
 };
 
 /// Returns the time that `bytes` bytes take at `per_byte` each.
-[[nodiscard]] inline Duration time_for(std::size_t bytes, Duration per_byte) {
+[[nodiscard]] inline Duration time_for_bytes(std::size_t bytes, Duration per_byte) {
   return per_byte * static_cast<Duration::rep>(bytes);
 }
 
@@ -201,11 +201,11 @@ class Link {
     if (queued + static_cast<double>(bytes) > static_cast<double>(limits.link_queue_bytes)) {
       return std::nullopt;
     }
-    return send_stream(bytes, now, limits);
+    return send_tcp_message(bytes, now, limits);
   }
 
   /// Queues a TCP message at `now`, and returns when its last byte has passed. It is never dropped.
-  [[nodiscard]] Instant send_stream(std::size_t bytes, Instant now, const Limits& limits) {
+  [[nodiscard]] Instant send_tcp_message(std::size_t bytes, Instant now, const Limits& limits) {
     if (!limits.link_bytes_per_second) return now;
     const std::chrono::duration<double> serialization(static_cast<double>(bytes + kHeaderBytes) /
                                                       *limits.link_bytes_per_second);

@@ -21,19 +21,19 @@ class SimSession {
  public:
   /// `published`, `rows` and `random` must outlive the session. `rows` may be null. `wake` asks for
   /// a turn of the network thread.
-  SimSession(const sgd::RunInfo& info, const sgd::PublishedSums& published,
+  SimSession(const sgd::RunSpec& info, const sgd::SharedSums& sums,
              const sgd::TrainingRows* rows, std::mt19937_64& random,
              const std::function<void()>& wake)
-      : own(info.layout()),
-        pace{.wake = wake},
-        board(1, wake),
-        is_sync_(info.settings.is_by_rounds()),
+      : pending(info.layout()),
+        control{.wake = wake},
+        barrier(1, wake),
+        is_sync_(info.settings.is_sync()),
         random_(random) {
     if (rows == nullptr) return;
     rule_ = info.rule();
     // The portable kernels give the same bits on every processor.
-    learner_.emplace(sgd::Workplace{*rows, rule_, published, own, queue, pace,
-                                    sgd::kPortableKernels, 1, is_sync_ ? &board : nullptr},
+    learner_.emplace(sgd::WorkerContext{*rows, rule_, sums, pending, queue, control,
+                                    sgd::kPortableKernels, 1, is_sync_ ? &barrier : nullptr},
                      0);
   }
 
@@ -45,36 +45,36 @@ class SimSession {
       learner_ ? learner_->train_rows(*rows) : add_random_work(rows->count);
       on_trained(*rows);
     }
-    if (has_left_ || (rows_per_second == 0 && !queue.is_stopped())) return std::nullopt;
-    current_ = is_sync_ ? take_from_board() : take_from_queue();
+    if (has_exited_ || (rows_per_second == 0 && !queue.is_stopped())) return std::nullopt;
+    current_ = is_sync_ ? take_from_barrier() : take_from_queue();
     if (current_) {
       return std::chrono::ceil<Duration>(
           std::chrono::duration<double>(current_->count / rows_per_second));
     }
-    has_left_ = queue.is_stopped();
-    if (has_left_) pace.wake();
+    has_exited_ = queue.is_stopped();
+    if (has_exited_) control.wake();
     return std::nullopt;
   }
 
   /// Tells the worker to merge its work and leave.
   void stop() {
     queue.stop();
-    board.stop();
+    barrier.stop();
   }
 
   /// Returns true if a parked worker has a reason to wake up.
   [[nodiscard]] bool has_work() const {
-    if (queue.is_stopped()) return !has_left_;
-    return is_sync_ ? board.is_running() : queue.popped() != queue.pushed();
+    if (queue.is_stopped()) return !has_exited_;
+    return is_sync_ ? barrier.is_running() : queue.popped() != queue.pushed();
   }
   /// Returns true while the worker is busy with rows.
   [[nodiscard]] bool is_training() const { return current_.has_value(); }
-  [[nodiscard]] bool has_left() const { return has_left_; }
+  [[nodiscard]] bool has_exited() const { return has_exited_; }
 
-  sgd::OwnWork own;
+  sgd::PendingDelta pending;
   sgd::RowQueue queue{1024};
-  sgd::Pace pace;
-  sgd::RoundBoard board;
+  sgd::WorkerControl control;
+  sgd::RoundBarrier barrier;
 
  private:
   std::optional<sgd::RowRange> take_from_queue() {
@@ -82,23 +82,23 @@ class SimSession {
     const bool was_parked = std::exchange(is_parked_, !rows);
     if (was_parked != is_parked_ || (learner_ && learner_->is_window_full())) synchronize();
     if (rows) {
-      pace.taken(queue.popped());
+      control.on_popped(queue.popped());
     } else if (!was_parked) {
-      pace.ask_for_rows();
+      control.request_rows();
     }
     return rows;
   }
 
-  std::optional<sgd::RowRange> take_from_board() {
+  std::optional<sgd::RowRange> take_from_barrier() {
     if (is_parked_) {
-      if (!board.is_running() || !board.await(0)) return std::nullopt;
+      if (!barrier.is_running() || !barrier.wait_for_round(0)) return std::nullopt;
       is_parked_ = false;
       synchronize();
     }
-    if (const auto rows = board.next(0)) return rows;
+    if (const auto rows = barrier.next(0)) return rows;
     synchronize();
     is_parked_ = true;
-    board.finish(0);
+    barrier.finish(0);
     return std::nullopt;
   }
 
@@ -107,25 +107,25 @@ class SimSession {
   }
 
   void add_random_work(std::uint32_t rows) {
-    own.add_scalar(sgd::SumsLayout::kExamples, rows);
-    own.add_scalar(sgd::SumsLayout::curvature(0), rows * 100);
+    pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
+    pending.add_scalar(sgd::SumsLayout::squared_gradient_cell(0), rows * 100);
     for (std::uint32_t i = 0; i < rows / 4; ++i) {
-      const auto index = static_cast<std::uint32_t>(random_() % own.layout().features());
-      const auto stripe = index / sgd::OwnWork::kStripe;
-      const auto claim = own.try_claim(stripe);
-      own.unsent(stripe)[index - own.stripe_begin(stripe)] +=
+      const auto index = static_cast<std::uint32_t>(random_() % pending.layout().features());
+      const auto stripe = index / sgd::PendingDelta::kStripeSize;
+      const auto claim = pending.try_lock_stripe(stripe);
+      pending.unsent(stripe)[index - pending.stripe_begin(stripe)] +=
           static_cast<std::int32_t>(random_() % 41) - 20;
-      ++own.versions(stripe)[(index - own.stripe_begin(stripe)) / sgd::kBlock];
+      ++pending.versions(stripe)[(index - pending.stripe_begin(stripe)) / sgd::kTileSize];
     }
   }
 
   bool is_sync_;
   std::mt19937_64& random_;
-  sgd::Rule rule_;
+  sgd::UpdateRule rule_;
   std::optional<sgd::Worker> learner_;
   std::optional<sgd::RowRange> current_;  ///< taken by the last step, trained by the next one
   bool is_parked_ = true;
-  bool has_left_ = false;
+  bool has_exited_ = false;
 };
 
 }  // namespace hogwild::sim

@@ -14,7 +14,7 @@ BOOST_AUTO_TEST_SUITE(split)
 namespace {
 
 /// Runs `test` with four founders: in both modes, from a cache and from text.
-void in_each_form(SimOptions options, const std::function<void(SimCluster&)>& test) {
+void in_each_mode_and_format(SimOptions options, const std::function<void(SimCluster&)>& test) {
   options.expect = 4;
   options.is_split = true;
   for (const std::uint32_t segments : {0U, 200U}) {
@@ -32,28 +32,28 @@ std::size_t rows_read(SimCluster& cluster, std::size_t node) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(each_node_reads_its_share_and_each_row_counts_once_per_epoch_at_any_speed) {
-  in_each_form({.drop = 0.05, .epochs = 3, .slow_nodes = 1}, [](SimCluster& cluster) {
-    require_equal_end(cluster, 10s);
+  in_each_mode_and_format({.drop = 0.05, .epochs = 3, .slow_nodes = 1}, [](SimCluster& cluster) {
+    require_consistent_result(cluster, 10s);
     BOOST_TEST(std::ranges::count(cluster.row_counts(), 3U) == 20'000);
-    for (const std::size_t node : cluster.up()) BOOST_TEST(rows_read(cluster, node) < 5'300U);
+    for (const std::size_t node : cluster.up_nodes()) BOOST_TEST(rows_read(cluster, node) < 5'300U);
   });
 }
 
 BOOST_AUTO_TEST_CASE(survivors_keep_their_shares_and_divide_that_of_a_dead_node) {
-  in_each_form({.epochs = 3, .updates_per_second = 10'000}, [](SimCluster& cluster) {
-    require_within(cluster, 10s, [&] { return cluster.trained(0) > 7'000U; });
+  in_each_mode_and_format({.epochs = 3, .updates_per_second = 10'000}, [](SimCluster& cluster) {
+    require_within(cluster, 10s, [&] { return cluster.trained_updates(0) > 7'000U; });
     cluster.crash(0);
-    require_equal_end(cluster, 20s);
+    require_consistent_result(cluster, 20s);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 3U);
-    for (const std::size_t node : cluster.up()) BOOST_TEST(rows_read(cluster, node) < 8'000U);
+    for (const std::size_t node : cluster.up_nodes()) BOOST_TEST(rows_read(cluster, node) < 8'000U);
   });
 }
 
 BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
-  in_each_form({.epochs = 1, .updates_per_second = 2'000}, [](SimCluster& cluster) {
-    require_within(cluster, 10s, [&] { return cluster.trained(0) > 500U; });
+  in_each_mode_and_format({.epochs = 1, .updates_per_second = 2'000}, [](SimCluster& cluster) {
+    require_within(cluster, 10s, [&] { return cluster.trained_updates(0) > 500U; });
     const std::size_t late = cluster.start({1});
-    require_equal_end(cluster, 10s);
+    require_consistent_result(cluster, 10s);
     BOOST_TEST(rows_read(cluster, late) > 2'000U);
     BOOST_TEST(rows_read(cluster, late) < 4'300U);
     BOOST_TEST(std::ranges::min(cluster.row_counts()) == 1U);
@@ -61,14 +61,14 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
 }
 
 BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
-  Started cluster({.epochs = 1, .expect = 2, .is_split = true});
+  StartedCluster cluster({.epochs = 1, .expect = 2, .is_split = true});
   cluster.node(1).speed = 0;
-  require_equal_end(cluster, sgd::SplitPlan::kLongestStandstill + 5s);
+  require_consistent_result(cluster, sgd::SegmentSampler::kStallTimeout + 5s);
   BOOST_TEST(rows_read(cluster, 0) == 20'000U);
 }
 
 // Each node trains on its own rows alone, and the rows that go with a node are reported.
-BOOST_AUTO_TEST_CASE(private_parts_make_one_run_and_one_may_be_lost) {
+BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
   in_both_modes(
       {.seed = 29,
        .drop = 0.1,
@@ -78,33 +78,33 @@ BOOST_AUTO_TEST_CASE(private_parts_make_one_run_and_one_may_be_lost) {
        .expect = 3,
        .is_sharded = true},
       [](SimCluster& cluster) {
-        const std::size_t spectator = cluster.start({0}, /*has_data=*/false);
+        const std::size_t follower = cluster.start({0}, /*has_data=*/false);
         require_within(cluster, 10s, [&] {
-          return cluster.run(0).info() != nullptr && cluster.run(0).joined()->rows_missing() == 0U;
+          return cluster.run(0).spec() != nullptr && cluster.run(0).joined()->rows_missing() == 0U;
         });
         // The union of the parts, whoever made it.
-        BOOST_TEST(cluster.run(0).info()->constants.rows == 30'000U);
-        BOOST_TEST(cluster.run(0).info()->constants.metric.size() == 301U);
+        BOOST_TEST(cluster.run(0).spec()->constants.rows == 30'000U);
+        BOOST_TEST(cluster.run(0).spec()->constants.preconditioner.size() == 301U);
         cluster.run_for(300ms);
         cluster.crash(2);
         require_within(cluster, 10s,
                        [&] { return cluster.run(1).joined()->rows_missing() == 10'000U; });
-        require_equal_end(cluster, 60s);
-        BOOST_TEST(cluster.events(RunEventType::kPartGone).at(0).detail == "10000");
-        BOOST_TEST(cluster.trained(spectator) == 0U);
-        BOOST_TEST(cluster.examples(0) >= 120'000U);
+        require_consistent_result(cluster, 60s);
+        BOOST_TEST(cluster.events(RunEventType::kShardLost).at(0).detail == "10000");
+        BOOST_TEST(cluster.trained_updates(follower) == 0U);
+        BOOST_TEST(cluster.applied_updates(0) >= 120'000U);
         // Each walked through its own rows, more than once since those of the third were missing.
-        for (const std::size_t node : {0U, 1U}) BOOST_TEST(cluster.trained(node) > 40'000U);
+        for (const std::size_t node : {0U, 1U}) BOOST_TEST(cluster.trained_updates(node) > 40'000U);
         for (const std::uint32_t count : cluster.row_counts()) BOOST_TEST(count >= 4U);
       });
 }
 
-BOOST_AUTO_TEST_CASE(no_part_trains_the_run_while_others_still_lay_out_their_rows) {
-  in_both_modes({.rows = 4'000, .epochs = 2, .expect = 3, .is_sharded = true, .layout = 12s},
+BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
+  in_both_modes({.rows = 4'000, .epochs = 2, .expect = 3, .is_sharded = true, .layout_time = 12s},
                 [](SimCluster& cluster) {
-                  require_equal_end(cluster, 40s);
-                  for (const std::size_t node : cluster.up())
-                    BOOST_TEST(cluster.trained(node) > 6'000U);
+                  require_consistent_result(cluster, 40s);
+                  for (const std::size_t node : cluster.up_nodes())
+                    BOOST_TEST(cluster.trained_updates(node) > 6'000U);
                   BOOST_TEST(cluster.run(0).final_record()->rows_missing == 0U);
                 });
 }
@@ -112,31 +112,31 @@ BOOST_AUTO_TEST_CASE(no_part_trains_the_run_while_others_still_lay_out_their_row
 BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
   for (const std::uint64_t seed : seeds_to_run(50)) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
-      std::mt19937_64 draw(seed);
-      Started cluster({.seed = seed,
-                       .drop = static_cast<double>(draw() % 3) / 10,
+      std::mt19937_64 random(seed);
+      StartedCluster cluster({.seed = seed,
+                       .drop = static_cast<double>(random() % 3) / 10,
                        .duplicate = 0.05,
                        .reorder = 0.1,
                        .rows = 8'000,
                        .features = 50,
                        .epochs = 4,
                        .updates_per_second = 5'000,
-                       .expect = static_cast<std::uint32_t>(3 + draw() % 3),
-                       .is_sync = draw() % 2 == 0,
+                       .expect = static_cast<std::uint32_t>(3 + random() % 3),
+                       .is_sync = random() % 2 == 0,
                        .is_split = true,
-                       .text_segments = std::array{0U, 2U, 100U}[draw() % 3]});
+                       .text_segments = std::array{0U, 2U, 100U}[random() % 3]});
       // Some faults come during the survey. A node that goes is replaced, as --expect needs it.
       for (int fault = 0; fault < 2; ++fault) {
-        cluster.run_for(std::chrono::milliseconds(100 + draw() % 800));
-        const std::vector<std::size_t> up = cluster.up();
-        const std::size_t victim = up[draw() % up.size()];
-        const std::uint64_t kind = draw() % 4;
+        cluster.run_for(std::chrono::milliseconds(100 + random() % 800));
+        const std::vector<std::size_t> up = cluster.up_nodes();
+        const std::size_t victim = up[random() % up.size()];
+        const std::uint64_t kind = random() % 4;
         if (kind == 0) cluster.crash(victim);
         if (kind == 1) cluster.leave(victim);
         if (kind == 2) cluster.stall(victim, 1s);
         cluster.start(up);
       }
-      require_equal_end(cluster, 120s);
+      require_consistent_result(cluster, 120s);
       BOOST_TEST(std::ranges::min(cluster.row_counts()) >= 4U);
     }
   }

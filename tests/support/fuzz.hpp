@@ -36,7 +36,7 @@ class FuzzRandom {
 };
 
 /// Changes a few bytes of `bytes`, cuts, repeats and swaps pieces, and puts in some of `words`.
-inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> words,
+inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> tokens,
                    std::string& bytes) {
   for (auto changes = random.below(4) + 1; changes > 0; --changes) {
     const std::size_t at = random.below(bytes.size() + 1);
@@ -58,7 +58,7 @@ inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> w
         if (random.one_in(8)) bytes.resize(at);
         break;
       default:
-        bytes.insert(at, random.one_of(words));
+        bytes.insert(at, random.one_of(tokens));
     }
   }
 }
@@ -67,22 +67,22 @@ inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> w
 /// HOGWILD_FUZZ_SECONDS have room for, from HOGWILD_FUZZ_SEED on (default 1; with seconds the time
 /// of day, so that each run is another). What fails or crashes prints the seed that shows it again.
 template <class Check>
-void fuzz(std::uint64_t usual, const Check& check) {
+void fuzz(std::uint64_t default_cases, const Check& check) {
   using Clock = std::chrono::steady_clock;
-  const auto from_environment = [](const char* name, std::uint64_t otherwise) -> std::uint64_t {
+  const auto from_environment = [](const char* name, std::uint64_t default_value) -> std::uint64_t {
     const char* const text = std::getenv(name);
-    return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+    return text == nullptr ? default_value : std::strtoull(text, nullptr, 10);
   };
   const std::uint64_t seconds = from_environment("HOGWILD_FUZZ_SECONDS", 0);
   const auto end = Clock::now() + std::chrono::seconds(seconds);
   const std::uint64_t cases =
-      from_environment("HOGWILD_FUZZ_CASES", seconds == 0 ? usual : ~std::uint64_t{0});
+      from_environment("HOGWILD_FUZZ_CASES", seconds == 0 ? default_cases : ~std::uint64_t{0});
   static std::uint64_t seed;
-  static const auto tell = [] {
+  static const auto print_seed = [] {
     std::fprintf(stderr, "replay with HOGWILD_FUZZ_CASES=1 HOGWILD_FUZZ_SEED=%llu\n",
                  static_cast<unsigned long long>(seed));
   };
-  if (__sanitizer_set_death_callback != nullptr) __sanitizer_set_death_callback(tell);
+  if (__sanitizer_set_death_callback != nullptr) __sanitizer_set_death_callback(print_seed);
   seed = from_environment("HOGWILD_FUZZ_SEED",
                           seconds == 0 ? 1 : static_cast<std::uint64_t>(std::time(nullptr)) << 20U);
   std::uint64_t done = 0;
@@ -92,7 +92,7 @@ void fuzz(std::uint64_t usual, const Check& check) {
     const std::string failure = check(random);
     if (failure.empty()) continue;
     BOOST_ERROR(failure);
-    tell();
+    print_seed();
     return;
   }
   BOOST_TEST_MESSAGE(done << " cases");

@@ -8,18 +8,18 @@
 namespace hogwild {
 
 /// The number in the environment variable `name`, if that is set.
-inline std::uint64_t number_in(const char* name, std::uint64_t otherwise) {
+inline std::uint64_t read_env_integer(const char* name, std::uint64_t default_value) {
   const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+  return text == nullptr ? default_value : std::strtoull(text, nullptr, 10);
 }
 
 /// The seeds of a test: 1 to HOGWILD_SIM_SEEDS (else `count`) and those that found a bug once;
 /// HOGWILD_SIM_SEED=S alone, to replay a failure.
 inline std::vector<std::uint64_t> seeds_to_run(
-    std::uint64_t count, std::initializer_list<std::uint64_t> that_found_bugs = {}) {
-  if (const std::uint64_t one = number_in("HOGWILD_SIM_SEED", 0); one != 0) return {one};
-  std::vector<std::uint64_t> seeds(that_found_bugs);
-  const std::uint64_t last = number_in("HOGWILD_SIM_SEEDS", count);
+    std::uint64_t count, std::initializer_list<std::uint64_t> regression_seeds = {}) {
+  if (const std::uint64_t seed = read_env_integer("HOGWILD_SIM_SEED", 0); seed != 0) return {seed};
+  std::vector<std::uint64_t> seeds(regression_seeds);
+  const std::uint64_t last = read_env_integer("HOGWILD_SIM_SEEDS", count);
   for (std::uint64_t seed = 1; seed <= last; ++seed) seeds.push_back(seed);
   return seeds;
 }

@@ -37,17 +37,17 @@ class TemporaryDirectory {
   std::filesystem::path path_;
 };
 
-inline std::string content_of(const std::filesystem::path& path) {
+inline std::string read_file_to_string(const std::filesystem::path& path) {
   std::ifstream file(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-inline void put_file(const std::filesystem::path& path, const std::string& content) {
+inline void write_string_to_file(const std::filesystem::path& path, const std::string& content) {
   std::filesystem::create_directories(path.parent_path());
   std::ofstream(path, std::ios::binary) << content;
 }
 
-inline std::size_t entries_of(const std::filesystem::path& directory) {
+inline std::size_t count_directory_entries(const std::filesystem::path& directory) {
   return static_cast<std::size_t>(
       std::distance(std::filesystem::directory_iterator(directory), {}));
 }

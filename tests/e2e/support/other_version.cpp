@@ -8,7 +8,7 @@ namespace hogwild::daemon {
 
 std::string_view version() { return "9.9.9"; }
 
-std::string_view commit() { return ""; }
+std::string_view git_commit() { return ""; }
 
 std::uint8_t protocol_version() {
   static const char* const text = std::getenv("E2E_PROTOCOL");

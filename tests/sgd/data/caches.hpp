@@ -17,17 +17,17 @@
 namespace hogwild::sgd {
 
 /// The bytes of a cache.
-inline std::string cache_of(const TrainingSet& set) {
+inline std::string to_cache_bytes(const TrainingSet& set) {
   std::string bytes;
-  write_cache(set, 1, appending_to(bytes)).value();
+  write_cache(set, 1, make_string_sink(bytes)).value();
   return bytes;
 }
 
-inline std::string cache_of(const Dataset& dataset, LabelKind kind = LabelKind::kClasses) {
-  return cache_of(valid(prepare_training(dataset, 1, kind)));
+inline std::string to_cache_bytes(const Dataset& dataset, LabelKind kind = LabelKind::kClasses) {
+  return to_cache_bytes(valid(prepare_training(dataset, 1, kind)));
 }
 
-inline CacheHeader header_of(const std::string& cache) {
+inline CacheHeader extract_header(const std::string& cache) {
   CacheHeader header;
   std::memcpy(&header, cache.data(), sizeof header);
   return header;
@@ -35,35 +35,35 @@ inline CacheHeader header_of(const std::string& cache) {
 
 /// A cache with a changed header, whose hash agrees.
 inline std::string with_header(std::string cache, const std::function<void(CacheHeader&)>& change) {
-  CacheHeader header = header_of(cache);
+  CacheHeader header = extract_header(cache);
   change(header);
-  header.header_hash = header_hash_of(header);
+  header.header_hash = hash_header(header);
   std::memcpy(cache.data(), &header, sizeof header);
   return cache;
 }
 
 /// Writes the hashes of rows that are there: forged starts may lead anywhere.
-inline void set_row_hashes(std::string& cache, const CacheLayout& layout) {
-  const SparseRows rows = layout.rows_in(cache.data(), std::make_shared<int>());
+inline void set_block_hashes(std::string& cache, const CacheLayout& layout) {
+  const CsrMatrix rows = layout.view_rows(cache.data(), std::make_shared<int>());
   if (rows.starts().back() != rows.nonzero_count() || !std::ranges::is_sorted(rows.starts()))
     return;
-  const auto [offset, bytes] = layout[CacheSection::kRowHashes];
+  const auto [offset, bytes] = layout[CacheSection::kBlockHashes];
   for (std::size_t i = 0; i < bytes / 8; ++i) {
-    const std::uint64_t hash = stretch_hash(rows, i);
+    const std::uint64_t hash = hash_checksum_block(rows, i);
     std::memcpy(cache.data() + offset + 8 * i, &hash, 8);
   }
 }
 
 /// A cache whose hashes all agree with its contents.
-inline std::string with_right_hashes(std::string cache) {
-  const auto layout = CacheLayout::of(header_of(cache));
-  set_row_hashes(cache, *layout);
+inline std::string with_valid_hashes(std::string cache) {
+  const auto layout = CacheLayout::from_header(extract_header(cache));
+  set_block_hashes(cache, *layout);
   return with_header(cache, [&](CacheHeader& header) {
     for (std::size_t section = 0; section < kCacheSections; ++section) {
-      if (has_row_hashes(section)) continue;
-      const CachePlace& place = layout->place[section];
+      if (has_block_hashes(section)) continue;
+      const SectionExtent& extent = layout->extents[section];
       header.section_hash[section] =
-          hash_bytes(std::as_bytes(std::span(cache)).subspan(place.offset, place.bytes), 1);
+          hash_bytes(std::as_bytes(std::span(cache)).subspan(extent.offset, extent.bytes), 1);
     }
   });
 }
@@ -71,9 +71,9 @@ inline std::string with_right_hashes(std::string cache) {
 inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
   return equal_rows(a.rows.sparse(), b.rows.sparse()) && a.rows.labels() == b.rows.labels() &&
          a.rows.feature_count() == b.rows.feature_count() &&
-         equal_bits(a.order.features(), b.order.features()) && a.labels == b.labels &&
+         equal_bits(a.feature_index.features(), b.feature_index.features()) && a.labels == b.labels &&
          a.scale.factor == b.scale.factor && a.scale.median_norm == b.scale.median_norm &&
-         a.scale.largest_norm == b.scale.largest_norm &&
+         a.scale.max_norm == b.scale.max_norm &&
          equal_bits(std::span<const double>(a.mean_square),
                     std::span<const double>(b.mean_square)) &&
          a.fingerprint == b.fingerprint && a.shared_source == b.shared_source && a.names == b.names;

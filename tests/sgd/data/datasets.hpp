@@ -25,37 +25,37 @@
 namespace hogwild::sgd {
 
 /// What parse_svmlight() makes of `text`, with its fingerprint.
-inline Loaded<Dataset> parse(std::string_view text) {
-  auto rows = parse_svmlight(Text::copy_of(text), "train.svm");
-  if (rows) rows->fingerprint = mix64(rows->row_count()) + fingerprint_terms(*rows, 0);
+inline Result<Dataset> parse(std::string_view text) {
+  auto rows = parse_svmlight(TextBuffer::copy_of(text), "train.svm");
+  if (rows) rows->fingerprint = mix64(rows->row_count()) + partial_fingerprint(*rows, 0);
   return rows;
 }
 
 /// The value of a result that must not be an error.
 template <class T>
-T valid(Loaded<T> result) {
+T valid(Result<T> result) {
   if (!result) throw std::runtime_error(result.error().message());
   return std::move(*result);
 }
 
 /// The message of an error, or "accepted".
 template <class T>
-std::string message_of(const Loaded<T>& result) {
+std::string error_message(const Result<T>& result) {
   return result ? "accepted" : result.error().message();
 }
 
 inline Dataset parse_valid(std::string_view text) { return valid(parse(text)); }
 
-inline TrainingSet training_set_of(std::string_view text, unsigned threads = 1) {
+inline TrainingSet make_training_set(std::string_view text, unsigned threads = 1) {
   return valid(prepare_training(parse_valid(text), threads));
 }
 
-inline Loaded<Dataset> load(const std::string& source, unsigned threads = 2) {
+inline Result<Dataset> load(const std::string& source, unsigned threads = 2) {
   return load_data(parse_data_source(source).value(), threads);
 }
 
 /// The words of `text` between `separator`s.
-inline std::vector<std::string> words_of(const std::string& text, char separator = ' ') {
+inline std::vector<std::string> split_words(const std::string& text, char separator = ' ') {
   std::vector<std::string> words;
   std::istringstream stream(text);
   for (std::string word; std::getline(stream, word, separator);) words.push_back(word);
@@ -63,20 +63,20 @@ inline std::vector<std::string> words_of(const std::string& text, char separator
 }
 
 /// Reads a file of these bytes in blocks. Errors name it as parse() does.
-inline Loaded<Dataset> parse_in_blocks(const Files& files, std::string_view bytes,
-                                       std::size_t block_bytes, unsigned threads) {
-  TextBlocks blocks({files.write_file("train.svm", bytes), 0, bytes.size()}, block_bytes);
+inline Result<Dataset> parse_in_chunks(const Files& files, std::string_view bytes,
+                                       std::size_t chunk_bytes, unsigned threads) {
+  LineReader reader({files.write_file("train.svm", bytes), 0, bytes.size()}, chunk_bytes);
   DatasetBuilder builder;
-  auto fed = feed_blocks(blocks, parse_svmlight_lines, threads, nullptr, builder);
+  auto fed = feed_chunks(reader, parse_svmlight_lines, threads, nullptr, builder);
   if (fed && fed->rows > 0) return std::move(builder).finish("train.svm", threads);
-  DataError error = fed ? no_rows("") : fed.error();
+  DataError error = fed ? no_rows_error("") : fed.error();
   error.file = "train.svm";
   return std::unexpected(error);
 }
 
 inline std::string write_all(const Dataset& dataset) {
   std::string text;
-  write_svmlight(dataset, 2, appending_to(text)).value();
+  write_svmlight(dataset, 2, make_string_sink(text)).value();
   return text;
 }
 
@@ -86,9 +86,9 @@ bool equal_bits(std::span<const T> a, std::span<const T> b) {
          (a.empty() || std::memcmp(a.data(), b.data(), a.size_bytes()) == 0);
 }
 
-inline bool equal_rows(const SparseRows& a, const SparseRows& b) {
-  return equal_bits(a.starts(), b.starts()) && equal_bits(a.feature(), b.feature()) &&
-         equal_bits(a.value(), b.value());
+inline bool equal_rows(const CsrMatrix& a, const CsrMatrix& b) {
+  return equal_bits(a.starts(), b.starts()) && equal_bits(a.all_features(), b.all_features()) &&
+         equal_bits(a.all_values(), b.all_values());
 }
 
 /// Equal to the bit in everything but the name and line numbers.
@@ -96,12 +96,12 @@ inline bool equal_contents(const Dataset& a, const Dataset& b) {
   return equal_rows(a.rows, b.rows) &&
          equal_bits(std::span<const float>(a.label), std::span<const float>(b.label)) &&
          equal_bits(std::span<const float>(a.weight), std::span<const float>(b.weight)) &&
-         a.further_label == b.further_label && a.feature_count == b.feature_count &&
+         a.extra_labels == b.extra_labels && a.feature_count == b.feature_count &&
          a.fingerprint == b.fingerprint;
 }
 
 /// `dataset` as a file of compressed sparse rows.
-inline std::string csr_of(const Dataset& dataset) {
+inline std::string to_csr_bytes(const Dataset& dataset) {
   std::string file(kCsrMagic);
   const auto append = [&file](auto numbers) {
     const auto bytes = std::as_bytes(std::span(numbers));
@@ -110,8 +110,8 @@ inline std::string csr_of(const Dataset& dataset) {
   append(std::vector<std::uint64_t>{dataset.row_count(), dataset.rows.nonzero_count(),
                                     dataset.weight.empty() ? 0U : 1U});
   append(dataset.rows.starts());
-  append(dataset.rows.feature());
-  append(dataset.rows.value());
+  append(dataset.rows.all_features());
+  append(dataset.rows.all_values());
   append(std::span(dataset.label));
   append(std::span(dataset.weight));
   return file;

@@ -25,7 +25,7 @@ struct Files {
 };
 
 /// A file without a name, for rows that are to wait on disk.
-inline int nameless_file() { return ::memfd_create("rows", MFD_CLOEXEC); }
+inline int create_anonymous_file() { return ::memfd_create("rows", MFD_CLOEXEC); }
 
 /// `text` as one gzip member.
 inline std::string gzip(std::string_view text) {
@@ -35,41 +35,41 @@ inline std::string gzip(std::string_view text) {
       Z_OK) {
     throw std::runtime_error("deflateInit2");
   }
-  std::string packed(deflateBound(&stream, static_cast<uLong>(text.size())), '\0');
+  std::string compressed(deflateBound(&stream, static_cast<uLong>(text.size())), '\0');
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(text.data()));
   stream.avail_in = static_cast<uInt>(text.size());
-  stream.next_out = reinterpret_cast<Bytef*>(packed.data());
-  stream.avail_out = static_cast<uInt>(packed.size());
+  stream.next_out = reinterpret_cast<Bytef*>(compressed.data());
+  stream.avail_out = static_cast<uInt>(compressed.size());
   const int result = deflate(&stream, Z_FINISH);
-  packed.resize(stream.total_out);
+  compressed.resize(stream.total_out);
   deflateEnd(&stream);
   if (result != Z_STREAM_END) throw std::runtime_error("deflate");
-  return packed;
+  return compressed;
 }
 
 /// `text` as one bzip2 stream.
 inline std::string bzip2(std::string_view text) {
   auto size = static_cast<unsigned>(text.size() + text.size() / 50 + 1000);
-  std::string packed(size, '\0');
+  std::string compressed(size, '\0');
   std::string source(text);  // the interface is not const-correct
-  const int result = BZ2_bzBuffToBuffCompress(packed.data(), &size, source.data(),
+  const int result = BZ2_bzBuffToBuffCompress(compressed.data(), &size, source.data(),
                                               static_cast<unsigned>(source.size()), 1, 0, 0);
   if (result != BZ_OK) throw std::runtime_error("BZ2_bzBuffToBuffCompress");
-  packed.resize(size);
-  return packed;
+  compressed.resize(size);
+  return compressed;
 }
 
 /// `text` as one zstd frame with a checksum.
 inline std::string zstd(std::string_view text) {
   ZSTD_CCtx* const context = ZSTD_createCCtx();
   ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1);
-  std::string packed(ZSTD_compressBound(text.size()), '\0');
+  std::string compressed(ZSTD_compressBound(text.size()), '\0');
   const std::size_t size =
-      ZSTD_compress2(context, packed.data(), packed.size(), text.data(), text.size());
+      ZSTD_compress2(context, compressed.data(), compressed.size(), text.data(), text.size());
   ZSTD_freeCCtx(context);
   if (ZSTD_isError(size) != 0U) throw std::runtime_error("ZSTD_compress2");
-  packed.resize(size);
-  return packed;
+  compressed.resize(size);
+  return compressed;
 }
 
 }  // namespace hogwild::sgd

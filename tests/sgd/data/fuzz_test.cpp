@@ -33,7 +33,7 @@ BOOST_FIXTURE_TEST_SUITE(data_fuzz, Files)
 // ── svmlight text ──
 
 // clang-format off
-const std::initializer_list<std::string_view> kWords = {
+const std::initializer_list<std::string_view> kSvmlightTokens = {
     ":", " ", "\n", "\r\n", "\t", ",", "#", "-", "+", ".", "e", "0", "1:", " 2147483647:1",
     " 2147483648:1", "qid:7 ", " 1:1e38", " 2:1e39", " 3:1e-46", " 4:nan", " 5:inf", "0x1p3",
     "\xef\xbb\xbf", "1e", "99999999999999999999", "0.000000000000000000000000000001", "3,17 ",
@@ -50,8 +50,8 @@ std::string make_text(FuzzRandom& random) {
       id += random.below(random.one_in(5) ? 100'000 : 9) + 1;
       const double unit = static_cast<double>(random.bits()) * 0x1p-64;
       text += random.one_of({" ", " ", " ", "\t", "  "}) + std::to_string(id) + ":";
-      text += random.one_of({number_text(random.below(2000)), fmt::format("{:g}", unit),
-                             number_text(-unit / 64), fmt::format("{:.17e}", unit * 1e-11)});
+      text += random.one_of({format_number(random.below(2000)), fmt::format("{:g}", unit),
+                             format_number(-unit / 64), fmt::format("{:.17e}", unit * 1e-11)});
     }
     text += random.one_of({"\n", "\n", "\n", " \n", "\r\n", " # 9:9\n"});
   }
@@ -59,17 +59,17 @@ std::string make_text(FuzzRandom& random) {
   return text;
 }
 
-bool equal_outcome(const Loaded<Dataset>& a, const Loaded<Dataset>& b) {
-  if (!a || !b) return message_of(a) == message_of(b);
+bool equal_outcome(const Result<Dataset>& a, const Result<Dataset>& b) {
+  if (!a || !b) return error_message(a) == error_message(b);
   const auto has_same_line = [&](std::size_t row) {
-    return a->lines.line_of(row) == b->lines.line_of(row);
+    return a->lines.line_number(row) == b->lines.line_number(row);
   };
   return equal_contents(*a, *b) &&
          std::ranges::all_of(std::views::iota(std::size_t{0}, a->row_count()), has_same_line);
 }
 
 /// What is wrong with what was made of `text`; empty where nothing is.
-std::string complaint_of(const Loaded<Dataset>& parsed, const std::string& text) {
+std::string find_violation(const Result<Dataset>& parsed, const std::string& text) {
   if (!parsed) {
     const DataError& error = parsed.error();
     const auto lines = static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
@@ -81,12 +81,12 @@ std::string complaint_of(const Loaded<Dataset>& parsed, const std::string& text)
   return equal_contents(*parsed, *again) ? "" : "what it writes is another set";
 }
 
-BOOST_AUTO_TEST_CASE(each_truncation_of_a_text_is_read_or_refused) {
+BOOST_AUTO_TEST_CASE(every_truncated_text_is_parsed_or_rejected) {
   std::string text = "+1 qid:7 1:0.25 12:-3e-2 # note\r\n3,17 2:1\t2147483647:1e38\n";
-  for (; !text.empty(); text.pop_back()) BOOST_TEST(complaint_of(parse(text), text) == "", text);
+  for (; !text.empty(); text.pop_back()) BOOST_TEST(find_violation(parse(text), text) == "", text);
 }
 
-BOOST_AUTO_TEST_CASE(values_are_those_of_from_chars_in_any_text) {
+BOOST_AUTO_TEST_CASE(values_match_from_chars_in_random_text) {
   fuzz(2000, [](FuzzRandom& random) -> std::string {
     const std::string text = make_text(random);
     std::vector<float> expected;
@@ -100,42 +100,42 @@ BOOST_AUTO_TEST_CASE(values_are_those_of_from_chars_in_any_text) {
     }
     const auto parsed = parse(text);
     if (!parsed) return parsed.error().message();
-    return equal_bits<float>(parsed->rows.value(), expected) ? complaint_of(parsed, text)
+    return equal_bits<float>(parsed->rows.all_values(), expected) ? find_violation(parsed, text)
                                                              : "other values";
   });
 }
 
-BOOST_AUTO_TEST_CASE(any_bytes_are_read_alike_in_every_way_or_refused_alike) {
+BOOST_AUTO_TEST_CASE(chunked_and_whole_text_parsing_agree_on_mutated_input) {
   fuzz(2000, [this](FuzzRandom& random) -> std::string {
     std::string text = make_text(random);
-    mutate(random, kWords, text);
+    mutate(random, kSvmlightTokens, text);
     const auto parsed = parse(text);
-    const std::string complaint = complaint_of(parsed, text);
-    if (!complaint.empty()) return complaint;
-    if (looks_packed(text)) return "";
+    const std::string violation = find_violation(parsed, text);
+    if (!violation.empty()) return violation;
+    if (looks_compressed(text)) return "";
     const auto threads = static_cast<unsigned>(random.below(4) + 1);
-    const auto in_blocks = parse_in_blocks(*this, random.one_in(4) ? gzip(text) : text,
+    const auto in_chunks = parse_in_chunks(*this, random.one_in(4) ? gzip(text) : text,
                                            random.below(200) + 1, threads);
-    return equal_outcome(parsed, in_blocks) ? "" : "blocks differ";
+    return equal_outcome(parsed, in_chunks) ? "" : "blocks differ";
   });
 }
 
-BOOST_AUTO_TEST_CASE(changed_packed_bytes_are_refused_or_give_sound_rows) {
+BOOST_AUTO_TEST_CASE(mutated_compressed_input_is_rejected_or_gives_valid_rows) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
     const std::string text = make_text(random);
     const bool is_gzip = random.one_in(3);
-    std::string packed = is_gzip ? gzip(text) : random.one_in(2) ? bzip2(text) : zstd(text);
-    std::string changed = packed;
+    std::string compressed = is_gzip ? gzip(text) : random.one_in(2) ? bzip2(text) : zstd(text);
+    std::string changed = compressed;
     mutate(random, {"\x1f\x8b", "BZh9", "\x28\xb5\x2f\xfd", std::string_view("\0\0\0", 3)},
            changed);
-    const auto parsed = parse_in_blocks(*this, changed, random.below(300) + 1, 2);
+    const auto parsed = parse_in_chunks(*this, changed, random.below(300) + 1, 2);
     // Whole members may have been cut away or doubled; gzip's header has no checksum.
     if (!parsed || parsed->row_count() == 0) return "";
-    return complaint_of(parsed, text);
+    return find_violation(parsed, text);
   });
 }
 
-BOOST_AUTO_TEST_CASE(any_bytes_in_files_of_rcv1_are_read_or_refused) {
+BOOST_AUTO_TEST_CASE(mutated_rcv1_files_are_parsed_or_rejected) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
     std::string qrels;
     std::string vectors;
@@ -144,20 +144,20 @@ BOOST_AUTO_TEST_CASE(any_bytes_in_files_of_rcv1_are_read_or_refused) {
       qrels += "CCAT " + std::to_string(document) + " 1\nGCAT " + std::to_string(document) + " 1\n";
     }
     std::string& changed = random.one_in(2) ? qrels : vectors;
-    mutate(random, kWords, changed);
+    mutate(random, kSvmlightTokens, changed);
     write_file("rcv1-v2.topics.qrels", qrels);
     write_file("lyrl2004_vectors_train.dat", vectors);
     const char* const topic = random.one_of({"", "&topic=CCAT", "&topic=X"});
     const auto rows = load("lyrl2004:" + path_of(".") + "?part=test" + topic);
     if (!rows) return rows.error().reason.empty() ? "no reason" : "";
-    return complaint_of(rows, vectors);
+    return find_violation(rows, vectors);
   });
 }
 
 // ── Compressed sparse rows ──
 
 /// What is wrong with rows that were accepted; empty if nothing is.
-std::string complaint_of(const Dataset& dataset) {
+std::string find_violation(const Dataset& dataset) {
   const auto is_finite = [](float value) { return std::isfinite(value); };
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
     const auto features = dataset.rows.features(row);
@@ -165,12 +165,12 @@ std::string complaint_of(const Dataset& dataset) {
     if (std::ranges::adjacent_find(features, std::greater_equal()) != features.end())
       return "no order";
   }
-  return std::ranges::all_of(dataset.rows.value(), is_finite) ? "" : "a value that is not finite";
+  return std::ranges::all_of(dataset.rows.all_values(), is_finite) ? "" : "a value that is not finite";
 }
 
-BOOST_AUTO_TEST_CASE(changed_csr_files_are_refused_or_have_sound_rows) {
+BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
   fuzz(3000, [this](FuzzRandom& random) -> std::string {
-    std::string file = csr_of(parse_valid(make_text(random)));
+    std::string file = to_csr_bytes(parse_valid(make_text(random)));
     if (random.one_in(3)) {
       mutate(random, {"HWR", std::string_view("\0\0\0\0", 4)}, file);
     } else {
@@ -182,7 +182,7 @@ BOOST_AUTO_TEST_CASE(changed_csr_files_are_refused_or_have_sound_rows) {
       std::memcpy(file.data() + 8 + 4 * random.below((file.size() - 12) / 4), &number, size);
     }
     const auto dataset = load(write_file("f.csr", file));
-    return dataset ? complaint_of(*dataset) : dataset.error().reason.empty() ? "no reason" : "";
+    return dataset ? find_violation(*dataset) : dataset.error().reason.empty() ? "no reason" : "";
   });
 }
 
@@ -210,11 +210,11 @@ Dataset make_dataset(FuzzRandom& random) {
 }
 
 /// Changes some numbers in one section, or in the header.
-void change_numbers(FuzzRandom& random, std::string& cache) {
-  const auto layout = CacheLayout::of(header_of(cache));
-  const CachePlace& place = layout->place[random.below(kCacheSections)];
-  for (auto changes = random.below(3) + 1; changes > 0 && place.bytes >= 4; --changes) {
-    const std::size_t at = place.offset + 4 * random.below(place.bytes / 4);
+void mutate_section(FuzzRandom& random, std::string& cache) {
+  const auto layout = CacheLayout::from_header(extract_header(cache));
+  const SectionExtent& extent = layout->extents[random.below(kCacheSections)];
+  for (auto changes = random.below(3) + 1; changes > 0 && extent.bytes >= 4; --changes) {
+    const std::size_t at = extent.offset + 4 * random.below(extent.bytes / 4);
     auto word = static_cast<std::uint32_t>(
         random.one_of<std::uint64_t>({0, 1, 2, random.below(40), 0x7fffffff, 0x80000000, 0xffffffff,
                                       0x7f800000, 0x3f800000, 0xbf800000, random.bits()}));
@@ -223,71 +223,71 @@ void change_numbers(FuzzRandom& random, std::string& cache) {
 }
 
 /// Reads all that an accepted cache gives; what is wrong with it.
-std::string use(const TrainingSet& set) {
+std::string exercise_set(const TrainingSet& set) {
   double sum = 0;
   for (std::uint64_t row = 0; row < set.rows.row_count(); ++row) {
-    const auto ranks = set.rows.features(row);
-    for (std::size_t i = 0; i < ranks.size(); ++i) {
-      if (ranks[i] >= set.rows.feature_count()) return "a rank that is none";
-      sum += static_cast<double>(set.rows.values(row)[i]) * set.mean_square[ranks[i]];
+    const auto indices = set.rows.features(row);
+    for (std::size_t i = 0; i < indices.size(); ++i) {
+      if (indices[i] >= set.rows.feature_count()) return "a rank that is none";
+      sum += static_cast<double>(set.rows.values(row)[i]) * set.mean_square[indices[i]];
     }
-    if (set.rows.column_count() == 1) {
-      sum += static_cast<double>(set.rows.sign(row));
+    if (set.rows.output_count() == 1) {
+      sum += static_cast<double>(set.rows.target(row));
     } else {
-      for (const std::uint32_t column : set.rows.positives(row)) {
-        if (column >= set.rows.column_count()) return "a column that is none";
+      for (const std::uint32_t output : set.rows.positives(row)) {
+        if (output >= set.rows.output_count()) return "a column that is none";
       }
     }
   }
   if (!std::isfinite(sum)) return "not finite";
-  const Dataset dataset = dataset_of(set, 2);
+  const Dataset dataset = to_dataset(set, 2);
   write_all(dataset);
   return dataset.row_count() == set.rows.row_count() ? "" : "another number of rows";
 }
 
-BOOST_AUTO_TEST_CASE(changed_caches_are_refused) {
+BOOST_AUTO_TEST_CASE(mutated_caches_are_rejected) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
-    const std::string whole = cache_of(make_dataset(random));
-    std::string changed = whole;
+    const std::string original = to_cache_bytes(make_dataset(random));
+    std::string changed = original;
     if (random.one_in(2)) {
-      change_numbers(random, changed);
+      mutate_section(random, changed);
     } else {
       mutate(random, {"HWD", std::string_view("\0\0\0\0", 4)}, changed);
     }
     const auto cache = open_cache(write_file("f.hwd", changed), 2);
     if (!cache) return cache.error().reason.empty() ? "no reason" : "";
     // Zeros between sections count for nothing.
-    const auto original = open_cache(write_file("g.hwd", whole), 1);
-    return equal_sets(*cache, *original) ? "" : "accepted with other rows";
+    const auto expected = open_cache(write_file("g.hwd", original), 1);
+    return equal_sets(*cache, *expected) ? "" : "accepted with other rows";
   });
 }
 
-BOOST_AUTO_TEST_CASE(forged_caches_are_refused_or_safe_to_use) {
+BOOST_AUTO_TEST_CASE(forged_caches_are_rejected_or_safe_to_use) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
-    std::string forged = cache_of(make_dataset(random));
+    std::string forged = to_cache_bytes(make_dataset(random));
     if (random.one_in(4)) {
       forged = with_header(std::move(forged), [&random](CacheHeader& header) {
         std::uint64_t* const counts[] = {&header.rows, &header.nonzeros, &header.positives,
                                          &header.source_bytes, &header.file_bytes};
         *counts[random.below(5)] = random.one_in(2) ? random.below(100) : random.bits();
-        if (random.one_in(2)) header.ranks = static_cast<std::uint32_t>(random.below(100));
+        if (random.one_in(2)) header.index_count = static_cast<std::uint32_t>(random.below(100));
         if (random.one_in(2)) header.labels = static_cast<std::uint32_t>(random.below(5));
         if (random.one_in(2)) header.feature_count = static_cast<std::uint32_t>(random.bits());
         if (random.one_in(2)) header.is_multilabel ^= 1;
       });
     } else {
-      change_numbers(random, forged);
-      forged = with_right_hashes(std::move(forged));
+      mutate_section(random, forged);
+      forged = with_valid_hashes(std::move(forged));
     }
     const auto cache = open_cache(write_file("f.hwd", forged), 2);
     if (!cache) return cache.error().reason.empty() ? "no reason" : "";
-    return use(*cache);
+    return exercise_set(*cache);
   });
 }
 
 // ── Raw data ──
 
-const std::initializer_list<std::string_view> kRawWords = {
+const std::initializer_list<std::string_view> kCsvTokens = {
     ",",  "\"",  "\"\"", "\n",    "\r\n",         "\t", ";",  "1e308",
     "-1", "nan", "a,b",  "label", "\xef\xbb\xbf", " ",  "%0a"};
 
@@ -319,7 +319,7 @@ std::string check_round_trip(FuzzRandom& random) {
     text += random.one_of<const char*>({"\n", "\r\n", "\n\n"});
   }
   CsvReader reader(text, "f", ',');
-  RawRecord record;
+  TableRecord record;
   for (const auto& row : rows) {
     if (!reader.next(record) || record.fields != row) return "a record did not come back";
   }
@@ -327,44 +327,44 @@ std::string check_round_trip(FuzzRandom& random) {
 }
 
 /// Changed CSV gives rows that can be, or an error with a place.
-std::string check_changed(FuzzRandom& random) {
+std::string check_mutated_csv(FuzzRandom& random) {
   std::string text =
       "label,a,b,c\n1,2.5,x,some words that are many\n-1,3,y,other words that are few\n";
-  mutate(random, kRawWords, text);
-  const RecipeOptions options{.form = random.one_in(4) ? RawForm::kText : RawForm::kCsv,
+  mutate(random, kCsvTokens, text);
+  const RecipeOptions options{.format = random.one_in(4) ? InputFormat::kText : InputFormat::kCsv,
                               .hash_bits = 6,
                               .ngrams = static_cast<unsigned>(random.below(3)) + 1};
-  const Text raw = Text::copy_of(text);
+  const TextBuffer raw = TextBuffer::copy_of(text);
   std::vector<std::string> notes;
   const auto recipe = fit_recipe(options, raw, "f", notes);
   if (!recipe) return recipe.error().reason.empty() ? "an error without a reason" : "";
-  const auto parsed = parse_recipe(to_text(*recipe), "r");
+  const auto parsed = parse_recipe(format_recipe(*recipe), "r");
   if (!parsed) return "a recipe does not read back: " + parsed.error().message();
   if (*parsed != *recipe) return "a recipe reads back as another";
-  const auto dataset = transform(*recipe, raw, "f", 2);
+  const auto dataset = apply_recipe(*recipe, raw, "f", 2);
   if (!dataset) return dataset.error().line > 0 ? "" : "an error without a place";
-  return dataset->feature_count > 64 ? "more features than the hash has" : complaint_of(*dataset);
+  return dataset->feature_count > 64 ? "more features than the hash has" : find_violation(*dataset);
 }
 
 /// Changed recipes are read or refused, and what is read can be used.
-std::string check_recipe(FuzzRandom& random) {
-  const Recipe recipe{.form = RawForm::kCsv,
+std::string validate_recipe(FuzzRandom& random) {
+  const Recipe recipe{.format = InputFormat::kCsv,
                       .hash_bits = 5,
                       .columns = {{"a", ColumnKind::kNumeric, 1, 2}, {"c", ColumnKind::kText}},
                       .classes = {"x", "y"},
-                      .texts = 9,
-                      .frequency = {{1, 2}, {7, 9}, {31, 1}}};
-  std::string text = to_text(recipe);
-  mutate(random, kRawWords, text);
+                      .document_count = 9,
+                      .document_frequency = {{1, 2}, {7, 9}, {31, 1}}};
+  std::string text = format_recipe(recipe);
+  mutate(random, kCsvTokens, text);
   const auto parsed = parse_recipe(text, "r");
   if (!parsed) return "";
-  const auto dataset = transform(*parsed, Text::copy_of("a,c\n1,some text here\n"), "f", 1);
+  const auto dataset = apply_recipe(*parsed, TextBuffer::copy_of("a,c\n1,some text here\n"), "f", 1);
   return dataset && dataset->row_count() != 1 ? "rows from nowhere" : "";
 }
 
-BOOST_AUTO_TEST_CASE(csv_comes_back) { fuzz(3000, check_round_trip); }
-BOOST_AUTO_TEST_CASE(changed_csv_is_rows_or_an_error) { fuzz(3000, check_changed); }
-BOOST_AUTO_TEST_CASE(changed_recipes_are_used_or_refused) { fuzz(3000, check_recipe); }
+BOOST_AUTO_TEST_CASE(quoted_csv_round_trips) { fuzz(3000, check_round_trip); }
+BOOST_AUTO_TEST_CASE(mutated_csv_gives_rows_or_an_error) { fuzz(3000, check_mutated_csv); }
+BOOST_AUTO_TEST_CASE(mutated_recipes_are_usable_or_rejected) { fuzz(3000, validate_recipe); }
 
 BOOST_AUTO_TEST_SUITE_END()
 

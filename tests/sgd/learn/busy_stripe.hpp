@@ -10,19 +10,19 @@ namespace hogwild::sgd {
 /// A stripe that another thread has claimed as long as this lives.
 class BusyStripe {
  public:
-  BusyStripe(OwnWork& own, std::uint32_t stripe)
-      : holder_([this, &own, stripe] {
-          const OwnWork::Claim claim = own.claim(stripe);
-          claimed_.count_down();
-          over_.wait();
+  BusyStripe(PendingDelta& pending, std::uint32_t stripe)
+      : holder_([this, &pending, stripe] {
+          const PendingDelta::StripeLock lock = pending.lock_stripe(stripe);
+          locked_.count_down();
+          released_.wait();
         }) {
-    claimed_.wait();
+    locked_.wait();
   }
-  ~BusyStripe() { over_.count_down(); }
+  ~BusyStripe() { released_.count_down(); }
 
  private:
-  std::latch claimed_{1};
-  std::latch over_{1};
+  std::latch locked_{1};
+  std::latch released_{1};
   std::jthread holder_;  // the last: it is joined before the latches go
 };
 

@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(row_queue)
 
-BOOST_AUTO_TEST_CASE(ranges_come_out_once_and_in_order) {
+BOOST_AUTO_TEST_CASE(ranges_are_popped_once_and_in_order) {
   RowQueue queue(4);
   for (std::uint64_t i = 0; i < 4; ++i) BOOST_TEST(queue.push({i * 100, 7}));
   BOOST_TEST(!queue.push({1, 1}));
@@ -35,7 +35,7 @@ BOOST_AUTO_TEST_CASE(a_closed_queue_is_drained_and_a_stopped_one_is_not) {
   BOOST_TEST(!queue.wait());
 }
 
-BOOST_AUTO_TEST_CASE(parked_consumers_wake_for_rows_and_for_the_end) {
+BOOST_AUTO_TEST_CASE(blocked_consumers_wake_up_on_push_and_on_close) {
   RowQueue queue(64);
   constexpr std::uint64_t kRanges = 20'000;
   std::vector<std::atomic<int>> seen(kRanges);
@@ -56,19 +56,19 @@ BOOST_AUTO_TEST_CASE(parked_consumers_wake_for_rows_and_for_the_end) {
   for (const auto& count : seen) BOOST_TEST_REQUIRE(count == 1);
 }
 
-BOOST_AUTO_TEST_CASE(rows_are_asked_for_once_when_so_many_are_taken) {
+BOOST_AUTO_TEST_CASE(rows_are_requested_once_when_the_refill_mark_is_reached) {
   int woken = 0;
-  Pace pace{.wake = [&woken] { ++woken; }};
-  pace.taken(1'000'000);  // nobody filled a queue
+  WorkerControl control{.wake = [&woken] { ++woken; }};
+  control.on_popped(1'000'000);  // nobody filled a queue
   BOOST_TEST(woken == 0);
-  pace.refill_at = 50;
-  pace.taken(49);
+  control.refill_at = 50;
+  control.on_popped(49);
   BOOST_TEST(woken == 0);
-  BOOST_TEST(!pace.wants_rows);
-  pace.taken(51);
-  pace.taken(52);
+  BOOST_TEST(!control.wants_rows);
+  control.on_popped(51);
+  control.on_popped(52);
   BOOST_TEST(woken == 1);
-  BOOST_TEST(pace.wants_rows);
+  BOOST_TEST(control.wants_rows);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

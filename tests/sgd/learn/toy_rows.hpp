@@ -14,15 +14,15 @@ namespace hogwild::sgd {
 /// Pairs of feature and value.
 using Entries = std::vector<std::pair<std::uint32_t, float>>;
 
-inline TrainingRows rows_of(const std::vector<Entries>& rows, RowLabels labels,
+inline TrainingRows make_rows(const std::vector<Entries>& rows, RowLabels labels,
                             std::uint32_t feature_count) {
   std::size_t size = 0;
   for (const Entries& row : rows) size += row.size();
-  SparseRows sparse(rows.size(), size);
+  CsrMatrix sparse(rows.size(), size);
   for (std::size_t row = 0, at = 0; row < rows.size(); sparse.starts()[++row] = at) {
     for (const auto& [feature, value] : rows[row]) {
-      sparse.feature()[at] = feature;
-      sparse.value()[at++] = value;
+      sparse.all_features()[at] = feature;
+      sparse.all_values()[at++] = value;
     }
   }
   return {std::move(sparse), std::move(labels), feature_count};
@@ -32,11 +32,11 @@ inline TrainingRows rows_of(const std::vector<Entries>& rows, RowLabels labels,
 inline TrainingRows one_row(float value, std::vector<std::uint32_t> positive,
                             bool is_multilabel = false) {
   const std::uint64_t size = positive.size();
-  return rows_of({{{0, value}}}, RowLabels(3, is_multilabel, {0, size}, std::move(positive)), 1);
+  return make_rows({{{0, value}}}, RowLabels(3, is_multilabel, {0, size}, std::move(positive)), 1);
 }
 
 /// Rows of two classes, with the mean squares of their features.
-inline TrainingSet set_of(const std::vector<Entries>& rows, std::vector<float> signs,
+inline TrainingSet make_training_set(const std::vector<Entries>& rows, std::vector<float> targets,
                           std::uint32_t feature_count) {
   TrainingSet set{.mean_square = std::vector<double>(feature_count)};
   for (const Entries& row : rows) {
@@ -45,7 +45,7 @@ inline TrainingSet set_of(const std::vector<Entries>& rows, std::vector<float> s
           static_cast<double>(value * value) / static_cast<double>(rows.size());
     }
   }
-  set.rows = rows_of(rows, RowLabels(std::move(signs)), feature_count);
+  set.rows = make_rows(rows, RowLabels(std::move(targets)), feature_count);
   return set;
 }
 
@@ -58,7 +58,7 @@ inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double no
   std::vector<float> hidden(features);
   for (float& h : hidden) h = random() % 2 == 0 ? 1.0F : -1.0F;
   std::vector<Entries> entries(rows);
-  std::vector<float> signs;
+  std::vector<float> targets;
   for (std::size_t row = 0; row < rows; ++row) {
     float score = 0;
     std::uint32_t feature = random() % (features / kPerRow);
@@ -69,28 +69,28 @@ inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double no
       feature += 1 + random() % (features / kPerRow - 1);
     }
     const bool is_flipped = static_cast<double>(random() % 1000) < noise * 1000;
-    signs.push_back((score >= 0) == !is_flipped ? 1.0F : -1.0F);
+    targets.push_back((score >= 0) == !is_flipped ? 1.0F : -1.0F);
   }
-  return rows_of(entries, RowLabels(std::move(signs)), features);
+  return make_rows(entries, RowLabels(std::move(targets)), features);
 }
 
 /// Weights of both signs without a pattern, for `columns` columns.
-inline Weights toy_weights(std::uint32_t features, std::uint32_t columns = 1) {
+inline Weights toy_weights(std::uint32_t features, std::uint32_t outputs = 1) {
   Weights weights{.w = {}, .bias = {}};
-  for (std::uint32_t i = 0; i < features * columns; ++i) weights.w.push_back(std::sin(i));
-  for (std::uint32_t c = 0; c < columns; ++c) weights.bias.push_back(std::cos(c + 2));
+  for (std::uint32_t i = 0; i < features * outputs; ++i) weights.w.push_back(std::sin(i));
+  for (std::uint32_t c = 0; c < outputs; ++c) weights.bias.push_back(std::cos(c + 2));
   return weights;
 }
 
 /// The score of a row in a column, by its definition.
 inline double naive_score(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
-                          std::uint32_t column = 0) {
+                          std::uint32_t output = 0) {
   double score = 0;
   for (std::size_t i = 0; i < rows.features(row).size(); ++i) {
     score += static_cast<double>(rows.values(row)[i]) *
-             weights.w[rows.features(row)[i] * weights.column_count() + column];
+             weights.w[rows.features(row)[i] * weights.output_count() + output];
   }
-  return score + weights.bias[column];
+  return score + weights.bias[output];
 }
 
 }  // namespace hogwild::sgd

@@ -22,7 +22,7 @@ inline TrainingSet make_unbalanced_set() {
   std::vector<double> hidden(kFeatures);
   for (double& h : hidden) h = 4 * uniform() - 2;
   std::vector<Entries> rows(kRows);
-  std::vector<float> signs;
+  std::vector<float> targets;
   const float value = 1.0F / std::sqrt(static_cast<float>(kPerRow));
   for (std::uint32_t row = 0; row < kRows; ++row) {
     double score = uniform() + uniform() - 12.0;
@@ -32,9 +32,9 @@ inline TrainingSet make_unbalanced_set() {
       rows[row].emplace_back(feature, value);
       score += hidden[feature] + 0.5;
     }
-    signs.push_back(score > 0 ? 1.0F : -1.0F);
+    targets.push_back(score > 0 ? 1.0F : -1.0F);
   }
-  return set_of(rows, std::move(signs), kFeatures);
+  return make_training_set(rows, std::move(targets), kFeatures);
 }
 
 /// Returns make_unbalanced_set(), which is computed once.

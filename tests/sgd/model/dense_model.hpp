@@ -15,27 +15,27 @@ namespace hogwild::sgd {
 /// A model whose `weight` is that of all ids from 1 on, zeros included, put in its proper form.
 inline LinearModel dense(LinearModel model) {
   const std::vector<double> weight = std::exchange(model.weight, {});
-  const std::size_t columns = model.column_count();
-  model.feature_count = static_cast<std::uint32_t>(weight.size() / columns);
+  const std::size_t outputs = model.output_count();
+  model.feature_count = static_cast<std::uint32_t>(weight.size() / outputs);
   for (std::uint32_t i = 0; i < model.feature_count; ++i) {
-    model.add_feature(i, std::span(weight).subspan(i * columns, columns));
+    model.add_feature(i, std::span(weight).subspan(i * outputs, outputs));
   }
   return model;
 }
 
 struct Outcome {
   std::string lines{};
-  Predicted tally{};
+  PredictionResult stats{};
 
-  [[nodiscard]] Measures measures() const { return MeasureTally(tally.value().measures).finish(); }
+  [[nodiscard]] Metrics metrics() const { return MetricsAccumulator(stats.value().metrics).finish(); }
 };
 
 /// Predicts a data set, or the blocks of a text.
 template <class Rows>
-Outcome predict(const LinearModel& model, PredictionForm form, Rows&& rows, unsigned threads = 1) {
+Outcome predict(const LinearModel& model, PredictionFormat format, Rows&& rows, unsigned threads = 1) {
   Outcome outcome;
-  outcome.tally = Predictor(model, form)
-                      .predict(std::forward<Rows>(rows), threads, appending_to(outcome.lines));
+  outcome.stats = Predictor(model, format)
+                      .predict(std::forward<Rows>(rows), threads, make_string_sink(outcome.lines));
   return outcome;
 }
 

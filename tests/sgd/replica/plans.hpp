@@ -12,79 +12,79 @@
 namespace hogwild::sgd {
 
 /// The block plans of one cluster, whose members have the keys 0, 1, and so on.
-class Plans {
+class SamplerCluster {
  public:
-  Plans(std::uint64_t rows, std::size_t members) : rows_(rows) {
-    for (std::uint64_t key = 0; key < members; ++key) sharers_[key] = {};
+  SamplerCluster(std::uint64_t rows, std::size_t members) : rows_(rows) {
+    for (std::uint64_t key = 0; key < members; ++key) participants_[key] = {};
     for (std::uint64_t key = 0; key < members; ++key)
-      start(key, BlockTally(BlockPlan::block_count_of(rows)));
+      start(key, BlockCounts(BlockSampler::count_blocks(rows)));
   }
 
   /// A member trains on its next block. The others learn of it in hear().
   std::optional<RowRange> train(std::uint64_t key) {
     Member& member = members_.at(key);
-    if (const auto later = member.plan.epoch_to_skip_to(0)) member.plan.skip_to(*later);
-    const auto rows = member.plan.next(member.tally);
-    for (const auto& block : member.plan.take_finished(0)) {
-      const auto epoch = member.tally.add(block.index, block.times);
-      if (block.times == BlockTally::kOwn) ++member.blocks[*epoch];
-      unheard_.emplace_back(key, block);
+    if (const auto later = member.sampler.epoch_to_skip_to(0)) member.sampler.skip_to(*later);
+    const auto rows = member.sampler.next(member.counts);
+    for (const auto& block : member.sampler.take_finished(0)) {
+      const auto epoch = member.counts.add(block.index, block.increment);
+      if (block.increment == BlockCounts::kAssigned) ++member.blocks[*epoch];
+      undelivered_.emplace_back(key, block);
     }
     return rows;
   }
   /// All hear what all have done.
-  void hear() {
-    for (const auto& [from, block] : std::exchange(unheard_, {})) {
+  void exchange_deltas() {
+    for (const auto& [from, block] : std::exchange(undelivered_, {})) {
       for (auto& [key, member] : members_) {
-        if (key != from) member.tally.add(block.index, block.times);
+        if (key != from) member.counts.add(block.index, block.increment);
       }
     }
-    std::uint64_t open = tally().end_epoch();
+    std::uint64_t open = counts().end_epoch();
     for (auto& [key, member] : members_)
-      open = std::min(open, sharers_[key].epoch = member.plan.epoch());
+      open = std::min(open, participants_[key].epoch = member.sampler.epoch());
     for (auto& [key, member] : members_) {
-      member.plan.set_sharers(sharers_);
-      member.plan.take_left_over(
-          member.tally, [&, self = key](std::uint64_t epoch) { return share_of(self, epoch); });
-      member.tally.pass(open);
+      member.sampler.set_participants(participants_);
+      member.sampler.claim_leftovers(
+          member.counts, [&, self = key](std::uint64_t epoch) { return compute_share(self, epoch); });
+      member.counts.advance_to(open);
     }
   }
   void kill(std::uint64_t key) {
     members_.erase(key);
-    sharers_.erase(key);
+    participants_.erase(key);
   }
   void join(std::uint64_t key) {
-    sharers_[key] = {tally().end_epoch(), tally().end_epoch()};
-    start(key, tally());
+    participants_[key] = {counts().end_epoch(), counts().end_epoch()};
+    start(key, counts());
   }
   [[nodiscard]] bool contains(std::uint64_t key) const { return members_.contains(key); }
   /// That of the first member.
-  [[nodiscard]] BlockTally& tally() { return members_.begin()->second.tally; }
+  [[nodiscard]] BlockCounts& counts() { return members_.begin()->second.counts; }
 
  private:
   struct Member {
-    BlockPlan plan;
-    BlockTally tally;
+    BlockSampler sampler;
+    BlockCounts counts;
     std::map<std::uint64_t, std::uint64_t> blocks{};  ///< of its own pieces that it did, by epoch
   };
 
-  void start(std::uint64_t key, const BlockTally& tally) {
-    members_.emplace(key, Member{BlockPlan(rows_, 1, key), tally});
-    members_.at(key).plan.start(sharers_[key].first_epoch, sharers_);
+  void start(std::uint64_t key, const BlockCounts& counts) {
+    members_.emplace(key, Member{BlockSampler(rows_, 1, key), counts});
+    members_.at(key).sampler.start(participants_[key].first_epoch, participants_);
   }
-  BlockPlan::Share share_of(std::uint64_t self, std::uint64_t epoch) {
-    BlockPlan::Share share{.count = members_.at(self).blocks[epoch]};
+  BlockSampler::WorkShare compute_share(std::uint64_t self, std::uint64_t epoch) {
+    BlockSampler::WorkShare share{.count = members_.at(self).blocks[epoch]};
     for (auto& [key, member] : members_) {
       share.first += key < self ? member.blocks[epoch] : 0;
-      share.all += member.blocks[epoch];
+      share.total += member.blocks[epoch];
     }
     return share;
   }
 
   std::uint64_t rows_;
   std::map<std::uint64_t, Member> members_;
-  BlockPlan::Sharers sharers_;
-  std::vector<std::pair<std::uint64_t, BlockPlan::FinishedBlock>> unheard_;
+  BlockSampler::Participants participants_;
+  std::vector<std::pair<std::uint64_t, BlockSampler::FinishedBlock>> undelivered_;
 };
 
 }  // namespace hogwild::sgd

@@ -17,13 +17,13 @@ constexpr std::uint64_t kRows = 50'000;
 
 /// The objective after one epoch, and after two.
 std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions options,
-                                     bool has_plan) {
-  Plans plans(kRows, options.rows_a_tick.size());
-  std::vector<RowRange> rest(options.rows_a_tick.size());  // of each node's block
-  if (has_plan) {
-    options.next_rows = [&](std::size_t node, std::uint32_t most) {
-      while (rest[node].count == 0) rest[node] = plans.train(node).value_or(RowRange{});
-      const RowRange rows{rest[node].first, std::min(most, rest[node].count)};
+                                     bool uses_sampler) {
+  SamplerCluster samplers(kRows, options.rows_per_tick.size());
+  std::vector<RowRange> rest(options.rows_per_tick.size());  // of each node's block
+  if (uses_sampler) {
+    options.next_rows = [&](std::size_t node, std::uint32_t max_rows) {
+      while (rest[node].count == 0) rest[node] = samplers.train(node).value_or(RowRange{});
+      const RowRange rows{rest[node].first, std::min(max_rows, rest[node].count)};
       rest[node] = {rows.first + rows.count, rest[node].count - rows.count};
       return rows;
     };
@@ -33,9 +33,9 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
   for (const std::uint64_t epochs : {1U, 2U}) {
     while (cluster.updates() < epochs * kRows) {
       cluster.tick();
-      plans.hear();
+      samplers.exchange_deltas();
     }
-    found.push_back(cluster.objective_of(0));
+    found.push_back(cluster.compute_objective(0));
   }
   return {found[0], found[1]};
 }
@@ -44,12 +44,12 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
 
 // The best that there can be is a cluster whose nodes take each row in turn, as if they knew at
 // once which ones are done.
-BOOST_AUTO_TEST_CASE(slow_nodes_cost_little_of_the_model) {
+BOOST_AUTO_TEST_CASE(slow_nodes_barely_worsen_the_objective) {
   const TrainingSet set = *load_training(*parse_data_source("synth:rcv1?n=50000"), /*threads=*/2);
   for (const std::size_t slow : {0U, 2U, 4U, 7U}) {
     if (slow != 4 && !is_thorough()) continue;
-    LockstepOptions options{.rows_a_tick = std::vector<std::uint32_t>(8, 48)};
-    for (std::size_t i = 0; i < slow; ++i) options.rows_a_tick[i * 8 / slow] = 12;
+    LockstepOptions options{.rows_per_tick = std::vector<std::uint32_t>(8, 48)};
+    for (std::size_t i = 0; i < slow; ++i) options.rows_per_tick[i * 8 / slow] = 12;
     const auto [best_one, best_two] = objectives(set, options, false);
     const auto [one, two] = objectives(set, options, true);
     BOOST_TEST_MESSAGE(slow << " of 8 slow: " << one / best_one - 1 << ", " << two / best_two - 1);
