@@ -1,10 +1,11 @@
-// The time of an epoch without loading, in ns per nonzero, by number of threads.
+// Measures the time of an epoch, without loading, in ns per nonzero for each number of threads.
 //
 //     ninja -C build bench/epoch_bench
 //     build/bench/epoch_bench [DATA [THREADS [EPOCHS [RUNS [PATH]]]]]
 //
-// The thread counts take turns, so that a busy machine slows all of them. The limit beside them is
-// the best that one core can do: it reads the rows and their weights, and writes nothing.
+// PATH is the instruction set. The thread counts alternate, so that background load affects all of
+// them equally. The "limit of reading" is a lower bound for one core: a pass that reads the rows
+// and the weights, and writes nothing.
 
 #include <fmt/format.h>
 

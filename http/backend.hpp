@@ -14,71 +14,89 @@
 
 namespace hogwild::http {
 
-/// Which requests a node accepts.
+/// The rules that decide which HTTP requests a node accepts.
 struct AccessPolicy {
-  /// The bearer token that changes need. Without one, all changes are refused.
+  /// The bearer token that mutating requests must carry. If unset, they are all rejected.
   std::optional<std::string> token;
-  /// Names that a Host header may have besides `localhost` and any address.
+  /// Host names accepted in the Host header, in addition to `localhost` and any IP address.
   std::vector<std::string> hosts;
 };
 
-/// Why a node refuses a request. Its state is unchanged.
+/// An error with which a Backend rejects a request. The request has had no effect.
 struct ApiError {
+  /// The HTTP status code of the error response.
   enum Code : unsigned { kInvalid = 400, kNotFound = 404, kConflict = 409, kUnavailable = 503 };
   Code status = kUnavailable;
-  std::string detail;  ///< One sentence for people.
+  std::string detail;  ///< A human-readable sentence.
 };
 
+/// The file format of a model download.
 enum class ModelFormat { kLiblinear, kCsv, kBinary };
-/// The form of the rows to predict. CSV and text need a model that was trained on that form.
+/// The format of the rows sent to /v1/predict. CSV and text need a model trained on that format.
 enum class RowFormat { kSvmlight, kCsv, kText };
+/// The arguments of `POST /v1/predict`.
 struct PredictionQuery {
-  std::string rows;
+  std::string rows;  ///< The request body: the rows to predict, not yet parsed.
   RowFormat from = RowFormat::kSvmlight;
-  bool with_probabilities = false;
+  bool with_probabilities = false;  ///< True to return class probabilities instead of scores.
 };
 
+/// The result of a Backend call: a value, or the error to send to the client.
 template <typename T> using ApiResult = std::expected<T, ApiError>;
+/// The bytes of an exported model file, or an error.
 using ExportResult = ApiResult<SharedBytes>;
-/// One line per row.
+/// The predictions as text with one line per input row, or an error.
 using PredictResult = ApiResult<std::string>;
 
-/// What the router needs from a node: values to show, and a few actions.
+/// The interface through which the HTTP API reads the state of a node and controls the node.
 ///
-/// Threads: everything is called on the network thread and must not block. Slow work belongs to
-/// export_model() and predict(), which call their completion once, from any thread.
+/// Thread safety: all methods are called on the network thread and must not block. The slow
+/// methods, export_model() and predict(), are asynchronous: they call `completion` exactly once,
+/// from any thread.
 class Backend {
  public:
   virtual ~Backend() = default;
 
+  /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
   [[nodiscard]] virtual NodeStatus status() const = 0;
+  /// Returns all known members, including dead ones, for `GET /v1/members`.
   [[nodiscard]] virtual MemberList members() const = 0;
+  /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
   [[nodiscard]] virtual History history() const = 0;
+  /// Returns the delta traffic with each peer, for `GET /v1/deltas`.
   [[nodiscard]] virtual Deltas deltas() const = 0;
+  /// Returns the digest, size and norm of the current model, for `GET /v1/model`.
   [[nodiscard]] virtual ModelSummary model_summary() const = 0;
+  /// Writes all Prometheus metrics of the node to `out`, for `GET /metrics`.
   virtual void metrics(MetricsWriter& out) const = 0;
+  /// Returns the results of the liveness, readiness and startup checks.
   [[nodiscard]] virtual Health health() const = 0;
-  /// Oldest first.
+  /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
+  /// Returns the effective settings and their sources, for `GET /v1/config`.
   [[nodiscard]] virtual Config config() const = 0;
-  /// Clients may download the files that it lists.
+  /// Returns the output files of the run, for `GET /v1/report`. Only these can be downloaded.
   [[nodiscard]] virtual ReportStatus report() const = 0;
 
-  /// Identifies the current model, and changes with it. Empty without a model.
+  /// Returns a string that changes whenever the model changes, for use in an ETag. Returns an
+  /// empty string if there is no model yet.
   [[nodiscard]] virtual std::string model_tag() const = 0;
+  /// Serializes the current model in `format` and passes the bytes to `completion`.
   virtual void export_model(ModelFormat format,
                             std::move_only_function<void(ExportResult)> completion) = 0;
+  /// Applies the current model to the rows of `query` and passes the output to `completion`.
   virtual void predict(PredictionQuery query,
                        std::move_only_function<void(PredictResult)> completion) = 0;
 
-  /// Ends the run of the whole cluster. `reason` becomes its stop_reason.
+  /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   virtual ApiResult<void> request_stop(std::string_view reason) = 0;
-  /// This node leaves the cluster and ends.
+  /// Asks this node to leave the cluster and exit.
   virtual ApiResult<void> request_leave() = 0;
+  /// Asks this node to join a cluster through the node at `peer`. Does not wait for the join.
   virtual ApiResult<void> request_join(const HostPort& peer) = 0;
-  /// REQUIRES: 0 <= level <= 3.
+  /// Changes the log level of this node. REQUIRES: 0 <= level <= 3.
   virtual ApiResult<void> set_log_level(int level) = 0;
-  /// Declares that a suspect or dead member has left.
+  /// Marks a suspect or dead member as having left. `id` is its id, or a unique prefix of it.
   virtual ApiResult<void> remove_member(std::string_view id) = 0;
 };
 

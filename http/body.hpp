@@ -9,9 +9,10 @@
 
 namespace hogwild::http {
 
-/// Bytes that others may still hold, such as an exported model.
+/// An immutable buffer that several owners can share without copying, such as an exported model.
 using SharedBytes = std::shared_ptr<const std::string>;
-/// The bytes of an answer or an upload: own, shared, or of a file that is read while it is sent.
+/// The body of a response or an upload: an owned string, a shared buffer, or the path of a file
+/// that is read while it is sent.
 using Body = std::variant<std::string, SharedBytes, std::filesystem::path>;
 
 inline constexpr std::string_view kJsonType = "application/json";
@@ -20,7 +21,7 @@ inline constexpr std::string_view kCsvType = "text/csv; charset=utf-8";
 inline constexpr std::string_view kHtmlType = "text/html; charset=utf-8";
 inline constexpr std::string_view kBinaryType = "application/octet-stream";
 
-/// The Content-Type of a file of a run.
+/// Returns the Content-Type for a run's output file by its extension. The default is plain text.
 [[nodiscard]] constexpr std::string_view guess_content_type(std::string_view name) {
   if (name.ends_with(".json")) return kJsonType;
   if (name.ends_with(".csv")) return kCsvType;
@@ -28,15 +29,16 @@ inline constexpr std::string_view kBinaryType = "application/octet-stream";
   return name.ends_with(".bin") ? kBinaryType : kTextType;
 }
 
-/// A file that the build put into the program (http/page/embed.py makes the list).
+/// A file of the web page that is compiled into the program by http/page/embed.py.
 struct EmbeddedFile {
-  std::string_view name;
-  std::string_view type;    ///< The value of Content-Type.
-  std::string_view digest;  ///< Of its bytes, in hex.
-  std::string_view uncompressed;
-  std::string_view compressed;  ///< With gzip.
+  std::string_view name;  ///< The file name, without a directory.
+  std::string_view type;  ///< The value of the Content-Type header.
+  std::string_view digest;  ///< A hash of the uncompressed content in hex, used in the ETag.
+  std::string_view uncompressed;  ///< The content of the file.
+  std::string_view compressed;  ///< The content, compressed with gzip.
 };
 
+/// Returns all files of the web page. They stay valid for the life of the program.
 [[nodiscard]] std::span<const EmbeddedFile> embedded_files();
 
 }  // namespace hogwild::http

@@ -31,7 +31,7 @@ TlsContext make_context(ssl::context::method method) {
 std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::path& ca_file) {
   auto context = make_context(ssl::context::tls_client);
   context->set_verify_mode(ssl::verify_peer);
-  // As in curl, any certificate of the file is trusted, not only a root.
+  // Like curl, trust every certificate in the file, even if it is not a root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
                               X509_V_FLAG_PARTIAL_CHAIN);
   boost::system::error_code error;
@@ -49,7 +49,7 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
 std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
                                                   const std::filesystem::path& key) {
   auto context = make_context(ssl::context::tls_server);
-  // Otherwise OpenSSL would ask the terminal for the password of a key that has one, and wait.
+  // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
   context->set_password_callback([](std::size_t, auto) { return std::string(); });
   boost::system::error_code error;
   context->use_certificate_chain_file(certificate.string(), error);
@@ -59,7 +59,7 @@ std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::pa
   }
   context->use_private_key_file(key.string(), ssl::context::pem, error);
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
-  // Loading compares the two only if they are of one type, such as RSA.
+  // Loading checks that key and certificate match only if they have the same type, such as RSA.
   if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
     return std::unexpected("the key " + key.string() + " is not that of " + certificate.string());
   }
@@ -83,7 +83,8 @@ Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoin
 Connection::Operation Connection::handshake(asio::ssl::context& context, std::string host) {
   SSL* const session = tls_.emplace(stream_, context).native_handle();
   X509_VERIFY_PARAM* const verify_params = SSL_get0_param(session);
-  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) != 1) {  // a name
+  // If `host` is not an IP address, verify it as a DNS name and send it with SNI.
+  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) != 1) {
     X509_VERIFY_PARAM_set1_host(verify_params, host.c_str(), 0);
     SSL_set_tlsext_host_name(session, host.c_str());
   }
@@ -139,7 +140,7 @@ std::string describe_error(const Connection::Error& error) {
 std::expected<BodyReader, std::string> BodyReader::open(Body body) {
   BodyReader reader;
   if (const auto* path = std::get_if<std::filesystem::path>(&body)) {
-    // Without O_NONBLOCK, a named pipe in the place of the file would block the thread.
+    // Without O_NONBLOCK, opening would block the thread if the path is a named pipe.
     reader.file_.native_handle(::open(path->c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
     struct stat status {};
     if (!reader.file_.is_open() || ::fstat(reader.file_.native_handle(), &status) != 0) {

@@ -1,5 +1,21 @@
 #pragma once
 
+// http: the HTTP interface of a node, and the HTTP clients of the commands.
+//
+// This folder includes nothing from the rest of hogwild. The daemon implements the Backend
+// interface, and the API turns the values that it returns into responses.
+//
+//   util/    strings, tables, number formats and JSON; no networking
+//   api/     the routes, their response types, authorization, OpenAPI, metrics and events
+//   server/  accepts connections, parses requests, enforces limits and writes responses
+//   client/  a blocking client for the commands, and the uploader for a run's output files
+//   page/    the web page of a node, which is embedded in the program
+//
+// The files at this level are shared by the server and the clients: Connection (this file) is a
+// TCP connection with optional TLS and timeouts, body.hpp defines message bodies, url.hpp parses
+// addresses and URLs, and resolver.hpp resolves host names. I/O uses Asio coroutines, and Beast
+// parses the messages.
+
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
@@ -23,52 +39,61 @@
 
 namespace hogwild::http {
 
-/// For TLS 1.2 and later. Errors are sentences that name the file.
+/// A shared TLS configuration that allows TLS 1.2 and later.
 using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
 
-/// For a client that trusts the authorities in the PEM file `authorities`, or if that is empty,
-/// those of the system (or of SSL_CERT_FILE, SSL_CERT_DIR).
+/// Creates a TLS context for a client that trusts the CA certificates in the PEM file `ca_file`.
+/// If `ca_file` is empty, it trusts the system's CAs (or SSL_CERT_FILE and SSL_CERT_DIR). Returns
+/// an error message if the certificates cannot be loaded.
 [[nodiscard]] std::expected<TlsContext, std::string> make_client_tls(
     const std::filesystem::path& ca_file);
-/// For a server with this certificate, its chain behind it, and its key, both PEM.
+/// Creates a TLS context for a server from two PEM files: the certificate followed by its chain,
+/// and the private key. Returns an error message if a file is unusable or the two do not match.
 [[nodiscard]] std::expected<TlsContext, std::string> make_server_tls(
     const std::filesystem::path& certificate, const std::filesystem::path& key);
 
-/// A TCP connection, with or without TLS, for the server, the client and the uploader.
+/// A TCP connection with optional TLS, used by the server, the client and the uploader.
 ///
-/// Call limit() before each phase. If the limit passes, the socket closes, and the operation fails
-/// with beast::error::timeout. Threads: one.
+/// Call set_timeout() before each phase of a request. When the timeout expires, the socket is
+/// closed and the pending operation fails with beast::error::timeout.
+///
+/// Thread safety: use it only on the thread that runs the socket's executor.
 class Connection {
  public:
   using Error = boost::system::error_code;
+  /// An asynchronous operation. Awaiting it yields an error code, which is empty on success.
   using Operation = boost::asio::awaitable<Error>;
 
   explicit Connection(boost::asio::ip::tcp::socket socket) : stream_(std::move(socket)) {}
 
+  /// Sets the deadline for the following operations to now + min(`timeout`, time_left()).
   void set_timeout(Duration timeout) { stream_.expires_after(std::min(timeout, time_left())); }
-  /// Tries each address for at most `each`, until one accepts. Ends an earlier connection.
+  /// Closes any earlier connection, then tries `addresses` in order until a connection succeeds.
+  /// Yields the last error if none does.
   Operation connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
                std::chrono::milliseconds timeout_per_address);
-  /// Opens TLS, as the side that `context` is for. A client expects a certificate for `host`, or
-  /// for any name if that is empty.
+  /// Performs the TLS handshake, as client or server depending on `context`. A client verifies that
+  /// the certificate was issued for `host`, unless `host` is empty.
   Operation handshake(boost::asio::ssl::context& context, std::string host = {});
+  /// Writes all of `first` followed by all of `second`, without concatenating them.
   Operation write(std::string_view first, std::string_view second = {});
-  /// Reads at least one byte into `buffer`.
+  /// Reads at least one byte and appends it to `buffer`.
   Operation read_some();
-  /// Reads a whole header, or a part of a body.
+  /// Feeds `parser` either the complete message header or the next chunk of the body.
   template <bool kIsRequest>
   Operation read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
-  /// Ends TLS and the sending side. Later reads return bytes as they are on the wire.
+  /// Shuts down TLS and the sending side of the socket. Later reads return undecrypted bytes.
   Operation shutdown_write();
   void close() { stream_.close(); }
 
   [[nodiscard]] boost::asio::ip::tcp::socket& socket() { return stream_.socket(); }
-  /// Why the handshake refused the server's certificate. Empty if that was not the reason.
+  /// Returns the reason why the server's certificate failed verification, or an empty string if it
+  /// did not fail. REQUIRES: handshake() has been called.
   [[nodiscard]] std::string_view certificate_error();
 
-  /// Bytes that are read but not parsed yet.
+  /// The bytes that have been received but not yet parsed.
   boost::beast::flat_buffer buffer;
-  /// No phase lasts longer than this.
+  /// Returns the time until an overall deadline, which caps each timeout. Unlimited by default.
   std::function<Duration()> time_left = Duration::max;
 
  private:
@@ -76,26 +101,27 @@ class Connection {
   std::optional<boost::asio::ssl::stream<boost::beast::tcp_stream&>> tls_;
 };
 
-/// The message of `error` for people.
+/// Returns a human-readable message for a connection error.
 [[nodiscard]] std::string describe_error(const Connection::Error& error);
 
-/// Reads a Body in pieces of 64 KiB. A call may wait for the disk.
+/// Reads a message body from memory or from a file in chunks of 64 KiB. File reads block.
 class BodyReader {
  public:
-  /// Fails for a path that is not a readable, regular file. The error names it and the cause.
+  /// Opens `body` for reading. Returns an error message if it is a path but not a readable file.
   [[nodiscard]] static std::expected<BodyReader, std::string> open(Body body);
 
-  /// The size at the time of open(). A file that grows is read up to here.
+  /// Returns the body's size in bytes when it was opened. Bytes appended later are not read.
   [[nodiscard]] std::uint64_t size() const { return size_; }
+  /// Returns the number of bytes read so far.
   [[nodiscard]] std::uint64_t offset() const { return offset_; }
-  /// Returns the next piece, which is valid until the next call. It is empty at the end.
-  /// Returns nothing if the file became shorter or cannot be read.
+  /// Returns the next chunk, which is valid until the next call, or an empty chunk at the end.
+  /// Returns std::nullopt if the file was truncated or cannot be read.
   [[nodiscard]] std::optional<std::string_view> next();
 
  private:
-  SharedBytes bytes_;  // Null for a file
+  SharedBytes bytes_;  // Null if the body is a file.
   boost::beast::file_posix file_;
-  std::string chunk_;  // Of the file
+  std::string chunk_;  // The last chunk read from the file.
   std::uint64_t size_ = 0;
   std::uint64_t offset_ = 0;
 };

@@ -7,7 +7,7 @@ namespace json = boost::json;
 void append_quoted(std::string& out, std::string_view text) {
   const bool needs_no_escaping = std::ranges::all_of(
       text, [](char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; });
-  if (needs_no_escaping) {  // Nearly all are: no copies for them.
+  if (needs_no_escaping) {  // The common case, which needs no temporary string.
     out.append(1, '"').append(text).append(1, '"');
   } else {
     out += json::serialize(json::string_view{sanitize_utf8(text)});

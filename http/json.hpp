@@ -19,30 +19,36 @@
 #include "http/numbers.hpp"
 #include "http/text.hpp"
 
-/// JSON of structs, written and read by their descriptions (BOOST_DESCRIBE_STRUCT).
+// Converts structs to and from JSON, using the member lists given by BOOST_DESCRIBE_STRUCT.
 namespace hogwild::http {
 
+/// A struct whose members are listed with BOOST_DESCRIBE_STRUCT. It maps to a JSON object.
 template <typename T>
 concept Described = boost::describe::has_describe_members<T>::value;
+/// A type like std::optional. An empty value maps to JSON null.
 template <typename T>
 concept OptionalLike = requires(T value) {
   value.has_value();
 };
+/// A type that converts to std::string_view. It maps to a JSON string.
 template <typename T>
 concept StringLike = std::convertible_to<T, std::string_view>;
-/// A list of names with their values: an object in JSON.
+/// A map, or a sequence of (name, value) pairs. It maps to a JSON object.
 template <typename T>
 concept MapLike = std::same_as<T, boost::json::object> || requires(T value) {
   value.begin()->first;
 };
+/// A range that is neither a string nor a map. It maps to a JSON array.
 template <typename T>
 concept ListLike = std::ranges::range<T> && !StringLike<T> && !MapLike<T>;
 
-/// A member that JSON leaves out if it is empty. An empty std::optional is null instead.
+/// An optional struct member that is left out of the JSON object when it is empty. In contrast, an
+/// empty std::optional is written as null.
 template <typename T>
 struct Omissible : std::optional<T> {
   using std::optional<T>::optional;
 };
+/// Returns true if a struct member is left out of JSON, which only an empty Omissible is.
 template <typename T>
 bool is_omitted(const T&) {
   return false;
@@ -52,13 +58,14 @@ bool is_omitted(const Omissible<T>& member) {
   return !member;
 }
 
-/// Calls `visit` with the description (name, pointer) of each member of T, inherited ones first.
+/// Calls `visit` with the Boost.Describe descriptor (`name`, `pointer`) of each public member of T,
+/// inherited members first.
 template <Described T>
 void for_each_member(auto visit) {
   using namespace boost::describe;
   boost::mp11::mp_for_each<describe_members<T, mod_public | mod_inherited>>(visit);
 }
-/// Calls `visit` with the name and the value of each member that JSON has.
+/// Calls `visit(name, member)` for each member of `value`, except for empty Omissible members.
 template <Described T>
 void for_each_member(const T& value, auto visit) {
   for_each_member<T>([&](auto member) {
@@ -68,11 +75,11 @@ void for_each_member(const T& value, auto visit) {
 
 // ── Writing ──
 
-/// Appends `text` as a JSON string. Replaces bytes that are not UTF-8.
+/// Appends `text` to `out` as a quoted and escaped JSON string. Invalid UTF-8 becomes U+FFFD.
 void append_quoted(std::string& out, std::string_view text);
 
-/// Appends `value` as JSON, straight into text: a tree of values first would cost three times as
-/// much.
+/// Appends `value` to `out` as JSON. It writes the text directly, because building a
+/// boost::json::value first would take three times as long.
 template <typename T>
 void append_json(std::string& out, const T& value) {
   const auto append_all = [&out](char open, const auto& elements, char close, auto append) {
@@ -122,7 +129,7 @@ void append_json(std::string& out, const T& value) {
   }
 }
 
-/// `value` as JSON, in one line without its end. Numbers are as number_text() writes them.
+/// Returns `value` as single-line JSON without a trailing newline. NaN and infinity become null.
 template <typename T>
 [[nodiscard]] std::string format_json(const T& value) {
   std::string out;
@@ -130,10 +137,11 @@ template <typename T>
   return out;
 }
 
-/// json_of() for a tree of values.
+/// Returns a JSON tree as single-line text, like format_json(). It also accepts any argument that
+/// converts to boost::json::value.
 [[nodiscard]] std::string format_json_value(const boost::json::value& value);
 
-/// `value` as a tree, for code that walks over all members.
+/// Converts `value` to a JSON tree, for code that iterates over or edits its members.
 template <typename T>
 [[nodiscard]] boost::json::value to_json(const T& value) {
   if constexpr (std::is_enum_v<T>) {
@@ -162,15 +170,17 @@ template <typename T>
 
 // ── Reading ──
 
-/// Returns null if `text` is not JSON.
+/// Parses `text` as JSON. Returns JSON null if it is invalid.
 [[nodiscard]] boost::json::value parse_json(std::string_view text);
-/// The member `name` of an object. Null if there is none.
+/// Returns the member `name` of `from`, or JSON null if `from` is not an object with that member.
 [[nodiscard]] const boost::json::value& get_member(const boost::json::value& from, std::string_view name);
 
-/// Reads what json_of() wrote, to show it to people. All strings become printable().
+/// Converts JSON that format_json() wrote back to a T, for display. Control characters in strings
+/// are replaced by "?".
 ///
-/// The writer may be an older or newer program. Unknown members are skipped. A value that is
-/// missing or has another type becomes an empty optional, "-", NaN, or else zero.
+/// It never fails, because the writer may be another version of hogwild. Unknown members are
+/// ignored. A missing or mistyped value becomes an empty optional, "-" (strings), NaN (floating
+/// point), or zero.
 template <typename T>
 [[nodiscard]] T from_json(const boost::json::value& from) {
   T value{};
@@ -188,7 +198,7 @@ template <typename T>
   } else if constexpr (std::is_arithmetic_v<T>) {
     boost::system::error_code error;
     value = from.to_number<T>(error);
-    if (error) value = std::numeric_limits<T>::quiet_NaN();  // 0 for integers
+    if (error) value = std::numeric_limits<T>::quiet_NaN();  // This is 0 for integers.
   } else if constexpr (OptionalLike<T>) {
     using Value = typename T::value_type;
     boost::system::error_code error;
@@ -200,7 +210,8 @@ template <typename T>
     for_each_member<T>([&](auto member) {
       auto& each = value.*member.pointer;
       each = from_json<std::remove_cvref_t<decltype(each)>>(get_member(from, member.name));
-      if constexpr (std::same_as<decltype(each), Omissible<double>&>) {  // unknown, not omitted
+      // A member that is present but null was unknown to the writer, rather than omitted.
+      if constexpr (std::same_as<decltype(each), Omissible<double>&>) {
         if (!each && from.is_object() && from.get_object().contains(member.name)) {
           each = std::numeric_limits<double>::quiet_NaN();
         }
@@ -219,13 +230,15 @@ template <typename T>
   return value;
 }
 
-// ── For people ──
+// ── Human-readable output ──
 
-/// A printable() string, a rounded number, "yes" or "no". "-" for anything else.
+/// Formats a scalar for display: a string without control characters, a rounded number, or "yes" or
+/// "no" for a boolean. Returns "-" for null, arrays and objects.
 [[nodiscard]] std::string to_display(const boost::json::value& value);
+/// Converts `value` to JSON and formats it for display. An empty optional becomes "-".
 [[nodiscard]] std::string to_display(const auto& value) { return to_display(to_json(value)); }
 
-/// Puts the word() of each value into `form`.
+/// Formats like fmt::format(), but converts each value with to_display() first.
 [[nodiscard]] std::string format_display(std::string_view pattern, const auto&... values) {
   return fmt::format(fmt::runtime(pattern), to_display(values)...);
 }

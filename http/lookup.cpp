@@ -23,7 +23,7 @@ using asio::ip::tcp;
 constexpr std::chrono::milliseconds kMinPollInterval{1};
 constexpr std::chrono::milliseconds kMaxPollInterval{100};
 
-/// The resolver's thread leaves its answer here.
+/// The state shared with the resolver thread, which writes `result` and then sets `is_done`.
 struct PendingLookup {
   std::atomic<bool> is_done = false;
   ResolveResult result;
@@ -75,8 +75,8 @@ ResolveResult call_getaddrinfo(const HostPort& server) {
 
 }  // namespace
 
-// The thread cannot wake this coroutine, which may be gone by then. So the coroutine looks for the
-// answer, less and less often.
+// The resolver thread cannot wake this coroutine, whose executor may have been destroyed by then.
+// So the coroutine polls for the result, with exponential backoff.
 asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::milliseconds timeout) {
   boost::system::error_code parse_error;
   const auto address = asio::ip::make_address(server.host, parse_error);
@@ -84,6 +84,7 @@ asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::millisecond
   const auto lookup = std::make_shared<PendingLookup>();
   std::thread([lookup, server] {
     lookup->result = call_getaddrinfo(server);
+    // The release store pairs with the acquire load below, and publishes `result`.
     lookup->is_done.store(true, std::memory_order_release);
   }).detach();
   asio::steady_timer timer(co_await asio::this_coro::executor);

@@ -11,26 +11,25 @@
 
 #include "http/url.hpp"
 
-// At -O1, GCC 12 inlines one half of how Asio allocates coroutine frames, and sees a mismatch.
+// At -O1, GCC 12 inlines only one of Asio's coroutine frame operators and gives a false warning.
 #pragma GCC diagnostic ignored "-Wmismatched-new-delete"
 
 namespace hogwild::http {
 
-/// For co_await: the error is the first element of a tuple, not an exception.
+/// An Asio completion token that makes co_await yield a tuple (error, ...) instead of throwing.
 inline constexpr auto kAwait = boost::asio::as_tuple(boost::asio::use_awaitable);
 
-/// At least one address with its port, in the system's order of preference. The error names the
-/// host.
+/// The result of resolving a host name: at least one endpoint, in the system's order of preference,
+/// or an error message that names the host.
 using ResolveResult = std::expected<std::vector<boost::asio::ip::tcp::endpoint>, std::string>;
 
-/// Looks up a name for at most `limit`.
+/// Resolves `server` to IP endpoints asynchronously. Yields an error after `timeout`.
 ///
-/// The system's resolver cannot be interrupted, so it runs in a thread of its own. Neither the
-/// caller nor the end of the process waits for that thread.
+/// getaddrinfo() cannot be interrupted, so it runs on a detached thread. A DNS server that does not
+/// respond therefore delays neither the caller nor the exit of the process.
 boost::asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::milliseconds timeout);
 
-/// The same, but blocks the caller, for at most 2 seconds. Both limits are tested in
-/// test_a_silent_name_server_holds_neither_start_nor_end.
+/// Resolves `server` to IP endpoints, blocking the calling thread for at most 2 seconds.
 [[nodiscard]] ResolveResult resolve_blocking(const HostPort& server);
 
 }  // namespace hogwild::http

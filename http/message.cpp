@@ -22,7 +22,7 @@ Response make_too_large_response(const Request& request) {
   return make_error_response(413, fmt::format("the body may have {} bytes at most", max_body_bytes(request)));
 }
 
-/// The weight in parameters such as "; q=0.5". 1 without one, 0 if it is not a number.
+/// Returns the quality value in parameters such as "; q=0.5": 1 if absent, 0 if not a number.
 double parse_quality(std::string_view parameters) {
   while (!parameters.empty()) {
     std::string_view value = trim_ascii(take_until(parameters, ';'));
@@ -32,7 +32,8 @@ double parse_quality(std::string_view parameters) {
   return 1;
 }
 
-/// The weight of the first of `names` that `list` has, else 0.
+/// Returns the quality value of the first of `names` that occurs in the comma-separated header
+/// value `list`, or 0 if none occurs.
 double find_quality(std::initializer_list<std::string_view> names, std::string_view list) {
   for (const std::string_view name : names) {
     for (std::string_view rest = list; !rest.empty();) {
@@ -100,7 +101,7 @@ Response::Response(unsigned status, std::string_view content_type, Body content)
 
 Response make_error_response(unsigned status, std::string_view detail) {
   Response response(status, "application/problem+json", {});
-  if (status == 413) response.reason("Content Too Large");  // RFC 9110 renamed it.
+  if (status == 413) response.reason("Content Too Large");  // The name since RFC 9110.
   if (status == 503) response.set("Retry-After", "1");
   const std::string_view title = response.reason();
   const boost::json::value body = {
@@ -111,7 +112,7 @@ Response make_error_response(unsigned status, std::string_view detail) {
 
 Response apply_etag(Response response, std::string_view tag, std::string_view if_none_match) {
   response.set("ETag", tag);
-  response.set("Cache-Control", "no-cache");  // Clients may keep it, but must ask before each use.
+  response.set("Cache-Control", "no-cache");  // Clients may cache it, but must revalidate.
   while (!if_none_match.empty()) {
     const auto candidate = trim_ascii(take_until(if_none_match, ','));
     if (candidate != "*" && candidate.substr(candidate.starts_with("W/") ? 2 : 0) != tag) continue;

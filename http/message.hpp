@@ -14,15 +14,16 @@
 
 namespace hogwild::http {
 
-/// A request as it arrived. Nothing in it is trusted or decoded.
+/// An HTTP request as it was received. Its contents are untrusted and not yet decoded.
 using Request = boost::beast::http::request<boost::beast::http::string_body>;
 
-/// An answer without Content-Length, Connection and Date, which the server adds.
+/// An HTTP response. The server adds the Content-Length, Connection and Date headers.
 struct Response : boost::beast::http::response_header<> {
-  /// By default, an answer must not be cached, taken for another type, or embedded by another site.
+  /// Creates a response with the Content-Type `type`, and with headers that forbid caching, MIME
+  /// sniffing and embedding by other sites.
   Response(unsigned status, std::string_view type, Body content);
 
-  /// Sets a field, in the place of one with that name.
+  /// Sets the header `name`, replacing any earlier value, and returns the response for chaining.
   Response&& with_header(std::string_view name, std::string_view value) && {
     set(name, value);
     return std::move(*this);
@@ -31,32 +32,37 @@ struct Response : boost::beast::http::response_header<> {
   Body body;
 };
 
+/// The maximum size of the request line and the headers together.
 inline constexpr std::uint32_t kMaxHeaderBytes = 8 * 1024;
-/// The most bytes that the body of `request` may have. Looks only at its header.
+/// Returns the maximum body size for `request`: 1 MiB for `POST /v1/predict`, otherwise 64 KiB. The
+/// body need not have been read.
 [[nodiscard]] std::size_t max_body_bytes(const Request& request);
-/// The answer to a request that Beast refuses. `request` is the part that was read.
+/// Returns the 4xx response for a request that the HTTP parser rejected with `error`. `request`
+/// holds whatever was parsed before the error.
 [[nodiscard]] Response make_parse_error_response(const boost::system::error_code& error, const Request& request);
-/// The checks of a header that Beast leaves to its user. Returns the error answer, or nothing.
+/// Checks the target length, Transfer-Encoding, Expect and Content-Length of a request before its
+/// body is read. Returns the error response, or std::nullopt if the request is acceptable.
 [[nodiscard]] std::optional<Response> check_header(const Request& request,
                                                    std::uint64_t content_length);
 
-/// Adds Date and Connection to `response`, and returns its bytes before the body.
+/// Adds the Date and Connection headers to `response`, and serializes its status line and headers.
 [[nodiscard]] std::string format_response_head(Response& response, bool keep_alive, WallTime now);
 
-/// An application/problem+json answer (RFC 9457). With 503 it asks the client to retry.
+/// Returns an application/problem+json response (RFC 9457) with the message `detail`. A 503
+/// response also gets a Retry-After header.
 [[nodiscard]] Response make_error_response(unsigned status, std::string_view detail);
 
-/// Gives `response` the entity tag `tag`. Makes it 304 if `if_none_match` names that tag, by weak
-/// comparison (RFC 9110, 13.1.2).
+/// Returns `response` with the ETag `tag`. If the request's `if_none_match` header matches the tag
+/// (weak comparison, RFC 9110, 13.1.2), the result is 304 Not Modified with an empty body.
 [[nodiscard]] Response apply_etag(Response response, std::string_view tag,
                               std::string_view if_none_match);
 
-/// Chooses the type of `offered` with the highest weight in an Accept field (RFC 9110, 12.5.1). Of
-/// equal ones, and if none fits, the first one wins. REQUIRES: `offered` is not empty.
+/// Returns the media type in `offered` that the Accept header `accept` prefers (RFC 9110, 12.5.1).
+/// In a tie, or if no type is acceptable, the earliest wins. REQUIRES: `offered` is not empty.
 [[nodiscard]] std::string_view negotiate_content_type(std::string_view accept,
                                               std::initializer_list<std::string_view> offered);
 
-/// Whether an Accept-Encoding field allows gzip (RFC 9110, 12.5.3).
+/// Returns true if the Accept-Encoding header allows gzip (RFC 9110, 12.5.3).
 [[nodiscard]] bool accepts_gzip(std::string_view accept_encoding);
 
 }  // namespace hogwild::http

@@ -72,10 +72,11 @@ MetricsWriter& MetricsWriter::append_line(std::string_view suffix, std::string_v
 }
 
 void add_process_metrics(MetricsWriter& out) {
-  // proc(5), from the third field on: the second may hold spaces, and ends at the last ')'.
+  // Fields are indexed by their numbers in proc(5). Parsing starts at field 3, after the last ')',
+  // because field 2 (the command name) may contain spaces.
   std::ifstream file("/proc/self/stat");
   std::string line;
-  if (!std::getline(file, line)) return;  // there is no /proc
+  if (!std::getline(file, line)) return;  // /proc is not mounted.
   std::istringstream rest(line.substr(line.rfind(')') + 1));
   std::vector<std::string> fields(3);
   for (std::string field; rest >> field;) fields.push_back(field);
@@ -103,7 +104,7 @@ void add_process_metrics(MetricsWriter& out) {
       .sample(field(24) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)));
   out.gauge("process_virtual_memory_bytes", "Virtual memory.").sample(field(23));
   out.gauge("process_open_fds", "Open file descriptors.")
-      .sample(open_fds - 1);  // without the one that counted
+      .sample(open_fds - 1);  // Exclude the descriptor of the directory iterator.
   out.gauge("process_max_fds", "Maximum number of open file descriptors.")
       .sample(::sysconf(_SC_OPEN_MAX));
   out.gauge("process_threads", "Threads of the process.").sample(field(20));

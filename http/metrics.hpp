@@ -11,66 +11,71 @@
 
 namespace hogwild::http {
 
-/// Counts of observations by size, as Prometheus keeps them.
+/// A Prometheus histogram: the number of observations in each bucket, and their sum.
 struct Histogram {
-  std::vector<double> bounds;  ///< Finite and ascending.
-  /// Per bucket, not cumulated. The last one is for values above all bounds.
+  std::vector<double> bounds;  ///< The inclusive upper bounds of the buckets, finite and ascending.
+  /// The count of each bucket, not cumulative. The last bucket is for values above all bounds.
   std::vector<std::uint64_t> counts = std::vector<std::uint64_t>(bounds.size() + 1);
   double sum = 0;
 
-  /// Counts `value` under the first bound that it does not exceed. Ignores NaN.
+  /// Adds `value` to the first bucket whose bound is at least `value`. Ignores NaN.
   void observe(double value);
 };
 
-/// Writes the Prometheus text exposition, format 0.0.4.
+/// Writes metrics in the Prometheus text exposition format, version 0.0.4.
 ///
-/// A metric is begun with its kind and help; samples follow. A metric without samples leaves no
-/// trace. Label values are escaped, whatever they hold. Invariant: text() is whole lines.
+/// Start a metric with counter() or gauge(), then add its values with sample(). A metric without
+/// samples is left out. Label values are escaped, so they may contain any bytes.
+///
+///     out.gauge("members", "Members by state.").sample(3, {{"state", "alive"}});
 class MetricsWriter {
  public:
+  /// The name and the value of a label.
   using Label = std::pair<std::string_view, std::string_view>;
   using Labels = std::initializer_list<Label>;
 
-  /// Begins the metric `name`. REQUIRES: `name` and `help` are constants of the program without
-  /// line feeds.
+  /// Starts a counter metric. REQUIRES: `name` and `help` need no escaping.
   MetricsWriter& counter(std::string_view name, std::string_view help) {
     return begin_metric(name, "counter", help);
   }
+  /// Starts a gauge metric. REQUIRES: `name` and `help` need no escaping.
   MetricsWriter& gauge(std::string_view name, std::string_view help) {
     return begin_metric(name, "gauge", help);
   }
 
-  /// Adds a sample to the metric begun last.
+  /// Adds a sample to the current metric, which counter() or gauge() started.
   MetricsWriter& sample(double value, Labels labels = {});
+  /// Adds an integer sample to the current metric, without rounding it to a double.
   MetricsWriter& sample(std::integral auto value, Labels labels = {}) {
     return append_line("", std::to_string(value), labels);
   }
-  /// The same for a value that may be unknown, which adds nothing.
+  /// Adds a sample to the current metric if `value` is set, and otherwise does nothing.
   template <typename T>
   MetricsWriter& sample(const std::optional<T>& value, Labels labels = {}) {
     return value ? sample(*value, labels) : *this;
   }
-  /// Adds a sample for each value of `label`.
+  /// Adds one sample to the current metric for each (label value, number) pair in `values`.
   template <typename Values = std::initializer_list<std::pair<std::string_view, std::uint64_t>>>
   MetricsWriter& samples(std::string_view label, const Values& values) {
     for (const auto& [value, count] : values) sample(count, {{label, value}});
     return *this;
   }
-  /// A whole histogram with cumulated buckets.
+  /// Writes a complete histogram metric: the cumulative buckets, the sum and the count.
   MetricsWriter& histogram(std::string_view name, std::string_view help, const Histogram& histogram);
 
+  /// Returns all lines written so far, and consumes the writer.
   [[nodiscard]] std::string text() && { return std::move(text_); }
 
  private:
   MetricsWriter& begin_metric(std::string_view name, std::string_view kind, std::string_view help);
   MetricsWriter& append_line(std::string_view suffix, std::string_view value, Labels labels);
 
-  std::string name_;
-  std::string pending_header_;  // HELP and TYPE of a metric that has no sample yet
+  std::string name_;  // The name of the current metric.
+  std::string pending_header_;  // Its HELP and TYPE lines, until its first sample is written.
   std::string text_;
 };
 
-/// Adds the metrics of the process, with the names of Prometheus's own libraries.
+/// Writes the standard `process_*` metrics (CPU, memory, descriptors, threads), read from /proc.
 void add_process_metrics(MetricsWriter& out);
 
 }  // namespace hogwild::http

@@ -20,9 +20,9 @@ constexpr Unit kTimeUnits[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
                            {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
 constexpr Unit kBandwidthUnits[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
 
-/// A number that is not negative with one of `units`, in the smallest unit.
+/// Parses a non-negative number followed by one of `units`, and converts it to the smallest unit.
 std::optional<std::int64_t> parse_amount(std::string_view text, std::span<const Unit> units) {
-  constexpr double kMaxExactInteger = 0x1p53;  // 104 days in nanoseconds; options have lower limits
+  constexpr double kMaxExactInteger = 0x1p53;  // 104 days in nanoseconds. Options allow less.
   for (const auto& [name, factor] : units) {
     if (!text.ends_with(name)) continue;
     const auto number = parse_finite_double(text.substr(0, text.size() - name.size()));
@@ -31,7 +31,7 @@ std::optional<std::int64_t> parse_amount(std::string_view text, std::span<const 
   return std::nullopt;
 }
 
-/// `amount` in the largest unit of which it is a whole number.
+/// Formats `amount` in the largest of `units` that divides it exactly.
 std::string format_amount(double amount, std::span<const Unit> units) {
   Unit best = units.front();
   for (const Unit& unit : units) {
@@ -40,7 +40,8 @@ std::string format_amount(double amount, std::span<const Unit> units) {
   return fmt::format("{}{}", amount / best.factor, best.name);
 }
 
-/// The two largest parts of a time. `gap` separates numbers and units.
+/// Formats a time span in its two largest units, such as hours and minutes. `gap` separates numbers
+/// and units, and `minute` is the symbol for minutes.
 std::string format_two_units(std::int64_t seconds, std::string_view gap, std::string_view minute) {
   const auto parts = [gap](auto large, std::string_view unit, auto small, std::string_view next) {
     return fmt::format("{1}{0}{2}{0}{3:02}{0}{4}", gap, large, unit, small, next);
@@ -70,7 +71,7 @@ std::optional<double> parse_finite_double(std::string_view text) {
 std::string format_shortest(double number, std::string_view fallback) {
   if (!std::isfinite(number)) return std::string(fallback);
   char text[32];
-  // Plain notation if it is short. to_chars would write 200000 as 2e+05.
+  // Prefer fixed notation while it is short. By default, to_chars writes 200000 as 2e+05.
   const double magnitude = std::abs(number);
   const bool is_plain = magnitude == 0 || (magnitude >= 1e-6 && magnitude < 1e15);
   const auto end = is_plain ? std::to_chars(text, std::end(text), number, std::chars_format::fixed)
@@ -82,7 +83,7 @@ std::string format_rounded(std::optional<double> number) {
   if (!number || !std::isfinite(*number)) return "-";
   const double magnitude = std::abs(*number);
   return magnitude >= 1e5 && magnitude < 1e15 ? format_fixed(number, 0)
-                                              : fmt::format("{:.6g}", *number + 0.0);  // never -0
+                                              : fmt::format("{:.6g}", *number + 0.0);  // + 0.0 turns -0 into 0.
 }
 
 std::string format_fixed(std::optional<double> number, int digits, std::string_view unit) {

@@ -8,15 +8,16 @@
 #include <string>
 #include <string_view>
 
-/// Numbers, percentages, durations, rates and dates as text, and back.
-///
-/// Nothing here depends on the locale. A parser reads the whole text, or returns nothing. Text for
-/// people shows a number that is unknown or not finite as "-".
+// Formats and parses numbers, percentages, durations, bandwidths and dates.
+//
+// No function depends on the locale. The parsers reject trailing characters. The human-readable
+// formats show an unknown or non-finite number as "-".
 namespace hogwild::http {
 
 // Numbers
 
-/// Reads a whole number from `least` to `most`, written with digits only.
+/// Parses all of `text` as a decimal integer. Returns std::nullopt if it is malformed or outside
+/// [min, max]. Spaces and a leading '+' are not allowed.
 template <std::integral Number>
 [[nodiscard]] std::optional<Number> parse_integer(std::string_view text, Number min, Number max) {
   Number number{};
@@ -25,59 +26,69 @@ template <std::integral Number>
   if (!is_valid || number < min || number > max) return std::nullopt;
   return number;
 }
-/// Reads a finite number, such as 0.5 or 1e-4.
+/// Parses all of `text` as a number such as 0.5 or 1e-4. Returns std::nullopt if it is malformed,
+/// infinite or NaN. Spaces and a leading '+' are not allowed.
 [[nodiscard]] std::optional<double> parse_finite_double(std::string_view text);
 
-/// For programs: the shortest text that reads back as `number`, or `unknown` if it is not finite.
+/// Returns the shortest text that parses back to exactly `number`, or `fallback` if `number` is not
+/// finite. Magnitudes from 1e-6 to 1e15 are written without an exponent.
 [[nodiscard]] std::string format_shortest(double number, std::string_view fallback = "null");
-/// Six significant digits, or all digits before the point. No exponent from 1e-4 to 1e15.
+/// Formats `number` with six significant digits, but writes all integer digits up to 1e15. Returns
+/// "-" if it is unset or not finite.
 [[nodiscard]] std::string format_rounded(std::optional<double> number);
-/// A number with this many decimals, or none from 100,000 on. `unit` follows if it is known.
+/// Formats `number` with `digits` decimal places (none from 100,000 up) and appends `unit`. Returns
+/// "-" if it is unset or not finite.
 [[nodiscard]] std::string format_fixed(std::optional<double> number, int digits,
                                    std::string_view unit = "");
-/// A share as "94.42 %".
+/// Formats a fraction as a percentage: 0.9442 gives "94.42 %". Returns "-" if it is unknown.
 [[nodiscard]] std::string format_percent(std::optional<double> fraction, std::string_view suffix = " %");
-/// "950", "12.3 k", "1.20 M"; with a unit "950 B", "1.20 MB".
+/// Formats `number` with three digits and an SI prefix: "950", "12.3 k", or "1.20 MB" for unit "B".
 [[nodiscard]] std::string format_si(double number, std::string_view unit = "");
-/// For the axis of a chart: "0.25", "2500", "12.5k", "3M".
+/// Formats `number` compactly for the axis of a chart: "0.25", "2500", "12.5k", "3M".
 [[nodiscard]] std::string format_axis_tick(double number);
 
-// Durations and rates, as options have them. A parser reads each text back as the same value.
+// Durations and bandwidths in the syntax of command-line options
 
 using Duration = std::chrono::nanoseconds;
 
-/// Reads `250us`, `5ms`, `1.5s`, `2m` or `1h`, but never a number alone.
+/// Parses a duration such as `250us`, `5ms`, `1.5s`, `2m` or `1h`. Returns std::nullopt if it is
+/// malformed, negative or has no unit. The result is capped at 2^53 ns (104 days).
 [[nodiscard]] std::optional<Duration> parse_duration(std::string_view text);
+/// Formats `duration` in the largest unit that divides it exactly, such as "90s" or "2m".
 [[nodiscard]] std::string format_duration(Duration duration);
-/// Reads `500kbit`, `200Mbit` or `1Gbit` as bits per second, in steps of 1000.
+/// Parses a bandwidth such as `500kbit`, `200Mbit` or `1Gbit` (powers of 1000). Returns bits per
+/// second, or std::nullopt if it is malformed, negative or has no unit.
 [[nodiscard]] std::optional<std::uint64_t> parse_bandwidth(std::string_view text);
+/// Formats a bandwidth in the largest unit that divides it exactly, such as "200Mbit".
 [[nodiscard]] std::string format_bandwidth(std::uint64_t bits_per_second);
 
-// Durations, rounded for people
+// Rounded, human-readable durations
 
-/// "0.3 s", "42 s", "3 min 12 s", "1 h 03 min", "2 d 04 h".
+/// Formats a time span for display: "0.3 s", "42 s", "3 min 12 s", "1 h 03 min", "2 d 04 h".
 [[nodiscard]] std::string format_elapsed(double seconds);
-/// As one word, for columns: "45s", "12m30s", "3h05m", "17d04h".
+/// Formats a time span without spaces, for table columns: "45s", "12m30s", "3h05m", "17d04h".
 [[nodiscard]] std::string format_age(std::chrono::milliseconds time);
-/// The milliseconds of `seconds`, with about three digits.
+/// Converts `seconds` to milliseconds and formats them with about three digits and no unit.
 [[nodiscard]] std::string format_milliseconds(double seconds);
 
 // Dates and clocks
 
-/// An instant of the wall clock.
+/// A point in wall-clock time, with millisecond resolution.
 using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
 
-/// The clocks of the process. This folder reads none by itself.
+/// The clock functions that the caller injects. Code in http/ never reads a clock directly.
 struct Clocks {
   using Instant = std::chrono::steady_clock::time_point;
-  Instant (*now)();    ///< For all that waits, expires or is measured: the clock of Asio's timers.
-  WallTime (*wall)();  ///< For dates.
+  /// Returns the monotonic time, for timeouts and durations. It must be the clock of Asio's timers.
+  Instant (*now)();
+  WallTime (*wall)();  ///< Returns the wall-clock time, for timestamps only.
 };
 
-/// "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, 5.6.7).
+/// Formats `time` for an HTTP Date header: "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, 5.6.7).
 [[nodiscard]] std::string format_http_date(WallTime time);
-/// "2026-11-23T04:13:00.123Z".
+/// Formats `time` in UTC with milliseconds: "2026-11-23T04:13:00.123Z".
 [[nodiscard]] std::string format_iso_8601(WallTime time);
+/// Parses a UTC timestamp such as "2026-11-23T04:13:00.123Z". Returns std::nullopt if malformed.
 [[nodiscard]] std::optional<WallTime> parse_iso_8601(const std::string& text);
 
 }  // namespace hogwild::http

@@ -1,4 +1,4 @@
-// The OpenAPI document: paths from the routes, and schemas from the descriptions of the answers.
+// Generates the OpenAPI document: paths from the route table, and schemas from the response types.
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -12,6 +12,7 @@ namespace {
 
 namespace json = boost::json;
 
+/// The fixed part of the document, including the schemas that are not generated from structs.
 constexpr std::string_view kDocumentTemplate = R"({
   "openapi": "3.1.0",
   "info": {
@@ -45,6 +46,7 @@ constexpr std::string_view kDocumentTemplate = R"({
   }
 })";
 
+/// The schemas of the query parameters, by name.
 constexpr std::string_view kParameterSchemas = R"({
   "address": {"type": "string", "description": "HOST:PORT, with IPv6 addresses in brackets."},
   "format": {"enum": ["json", "text", "csv"],
@@ -64,7 +66,7 @@ constexpr std::string_view kParameterSchemas = R"({
   "verbose": {"enum": ["", "1", "true"], "description": "List the checks."}
 })";
 
-/// Descriptions of members whose names are not enough.
+/// Descriptions of the JSON fields whose names are not self-explanatory, by field name.
 constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"age_seconds", "Time since the last checkpoint."},
     {"balanced_accuracy", "The mean of the recalls of all classes."},
@@ -131,7 +133,7 @@ std::string_view find_description(std::string_view name) {
   return {};
 }
 
-/// The schema (JSON Schema 2020-12) of what json_of() gives for a T.
+/// Returns the schema (JSON Schema 2020-12) of the JSON that format_json() writes for a T.
 template <typename T>
 json::object make_schema() {
   if constexpr (std::same_as<T, bool>) {
@@ -207,7 +209,7 @@ json::object describe_operation(const Route& route) {
       {"description", "An error."},
       {"content",
        {{"application/problem+json", {{"schema", make_schema_ref("Problem")}}},
-        {"text/plain", json::object()}}}};  // the checks that fail
+        {"text/plain", json::object()}}}};  // Failed health checks are plain text.
   json::object operation = {
       {"summary", route.summary},
       {"parameters", describe_parameters(route)},
@@ -235,7 +237,7 @@ std::string make_openapi_document(std::span<const Route> routes) {
   schemas["Model"] = make_schema<ModelSummary>();
   schemas["Logs"] = make_schema<Logs>();
   schemas["Report"] = make_schema<ReportStatus>();
-  // The data of events, by their types: "status" has the schema Status.
+  // The schemas of event data, named after the event types. The "status" event uses Status.
   schemas["member"] = make_schema<MemberStatus>();
   schemas["coordinator"] = make_schema<LeaderEvent>();
   schemas["evaluation"] = make_schema<HistoryRow>();

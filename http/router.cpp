@@ -15,21 +15,23 @@
 
 namespace hogwild::http {
 
-/// A request that is allowed, and has only parameters of its route.
+/// The input of a route handler: a request that has passed the authorization and parameter checks.
 struct ApiCall {
   const Request& request;
   RequestTarget target;
-  std::string_view argument;  ///< The text for the pattern's {placeholder}.
+  std::string_view argument;  ///< The path segment that matched the pattern's {placeholder}.
   Backend& backend;
 
-  /// The parameter `name` as a whole number, or `missing` without it. Nothing if it is invalid.
+  /// Returns the integer parameter `name`, or `default_value` if it is absent. Returns std::nullopt
+  /// if it is malformed or outside [min, max].
   template <typename Number>
   [[nodiscard]] std::optional<Number> get_integer(std::string_view name, Number min, Number max,
                                             Number default_value) const {
     const auto text = target.find(name);
     return text ? parse_integer(*text, min, max) : default_value;
   }
-  /// Whether the parameter `name`, which needs no value, is there. Nothing if it is invalid.
+  /// Returns true if the flag `name` is present, either without a value or with "true" or "1".
+  /// Returns false if it is absent, and std::nullopt if it has any other value.
   [[nodiscard]] std::optional<bool> get_flag(std::string_view name) const {
     const auto value = target.find(name);
     if (!value || value->empty() || *value == "true" || *value == "1") return value.has_value();
@@ -47,9 +49,9 @@ Response make_parameter_error(std::string_view name, std::string_view requiremen
 
 Response to_response(const ApiError& error) { return make_error_response(error.status, error.detail); }
 
-// ── Reading ──
+// ── Read-only handlers ──
 
-/// `value` as JSON or text: as ?format= asks for, else as Accept does.
+/// Renders `value` as JSON, text or CSV. The `format` parameter takes priority over Accept.
 template <typename Value>
 HandlerResult render(const ApiCall& call, const Value& value) {
   constexpr bool kHasCsv = std::same_as<Value, History>;
@@ -68,13 +70,13 @@ HandlerResult render(const ApiCall& call, const Value& value) {
   return make_parameter_error("format", kHasCsv ? "json, text or csv" : "json or text");
 }
 
-/// Shows the result of the Backend's function `kRead`.
+/// Responds with the value that the Backend method `kRead` returns.
 template <auto kRead>
 HandlerResult get(const ApiCall& call) {
   return render(call, (call.backend.*kRead)());
 }
 
-/// Lists the member `kChecks` of Health, as the components of Kubernetes do.
+/// Responds with the checks in the Health member `kChecks`, in the format that Kubernetes uses.
 template <auto kChecks>
 HandlerResult get_health(const ApiCall& call) {
   const auto is_verbose = call.get_flag("verbose");
@@ -89,7 +91,7 @@ HandlerResult get_health(const ApiCall& call) {
   }
   text += call.target.path.substr(1) + (is_healthy ? " check passed\n" : " check failed\n");
   if (is_healthy && !*is_verbose) text = "ok\n";
-  // The page of another node may see that there is an answer, but not read it.
+  // The web page of another node probes this path for failover. It cannot read the body.
   return Response(is_healthy ? 200 : 503, kTextType, text)
       .with_header("Cross-Origin-Resource-Policy", "cross-origin");
 }
@@ -152,7 +154,7 @@ HandlerResult get_logs(const ApiCall& call) {
 }
 
 HandlerResult get_report_file(const ApiCall& call) {
-  // The name comes from the network. It becomes part of a path only if the report lists it.
+  // The file name is untrusted. To prevent path traversal, serve only files that the report lists.
   const ReportStatus report = call.backend.report();
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
     return make_error_response(404, "the run has no such file; /v1/report lists its files");
@@ -195,7 +197,7 @@ Response serve_asset(const Request& request, std::string_view name) {
 
 HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, call.argument); }
 
-// ── Changes ──
+// ── Mutating handlers ──
 
 HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status, const json::value& body) {
   if (!outcome) return to_response(outcome.error());
@@ -229,7 +231,7 @@ HandlerResult delete_member(const ApiCall& call) {
   return make_action_response(call.backend.remove_member(call.argument), 200, {{"removed", call.argument}});
 }
 
-// ── The routes ──
+// ── The route table ──
 
 HandlerResult get_index(const ApiCall& call);
 HandlerResult get_openapi(const ApiCall& call);
@@ -279,7 +281,7 @@ constexpr Route kRoutes[] = {
 // clang-format on
 
 HandlerResult get_index(const ApiCall& call) {
-  // The page loads nothing from other sites. It connects to other nodes to see if they answer.
+  // The page loads nothing from other sites, but it probes other nodes for failover.
   constexpr std::string_view kPolicy =
       "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self' http: https:; "
       "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -299,7 +301,8 @@ HandlerResult get_openapi(const ApiCall& call) {
   return apply_etag({200, kJsonType, kDocument}, kTag, call.request["If-None-Match"]);
 }
 
-/// The text in `path` for the placeholder of `pattern`, "" without one. Nothing if they differ.
+/// Matches `path` against a route pattern. Returns the segment that matched the placeholder ("" if
+/// the pattern has none), or std::nullopt if the path does not match.
 std::optional<std::string_view> match_pattern(std::string_view pattern, std::string_view path) {
   const auto fixed = pattern.substr(0, pattern.find('{'));
   if (!path.starts_with(fixed)) return std::nullopt;
@@ -308,10 +311,10 @@ std::optional<std::string_view> match_pattern(std::string_view pattern, std::str
   return argument;
 }
 
-// ── Checks. Each one returns the error answer, or nothing. ──
+// ── Request checks. Each returns an error response, or std::nullopt if the request passes. ──
 
-/// Refuses other names than this node's. A foreign site could point its name at this node, and its
-/// pages could then read the answers (DNS rebinding).
+/// Rejects a request whose host is not a name of this node. Otherwise another site could point its
+/// own DNS name at this node, and its pages could then read the responses (DNS rebinding).
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
                                    const AccessPolicy& access) {
   for (const std::string header : {"Host", "Origin", "Authorization"}) {
@@ -322,7 +325,7 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
   }
   if (!host) return std::nullopt;
   if (auto named = parse_host_port(*host, 0)) {
-    if (named->host.ends_with('.')) named->host.pop_back();  // the root of DNS
+    if (named->host.ends_with('.')) named->host.pop_back();  // "name." is the same as "name".
     const auto matches_host = [&](std::string_view name) { return ascii_iequal(name, named->host); };
     if (named->is_address() || matches_host("localhost")) return std::nullopt;
     if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
@@ -330,7 +333,8 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
   return make_error_response(421, "this node is not called " + to_printable(*host) + "; --http-host adds a name");
 }
 
-/// A change needs the token, even from this machine: a proxy here forwards requests of strangers.
+/// Checks the Origin header and the bearer token of a mutating request. Requests from localhost
+/// need the token too, because a local proxy may forward requests from anyone.
 std::optional<Response> check_authorization(const Request& request, std::string_view host,
                                      const AccessPolicy& access) {
   const UrlParts origin(request["Origin"]);
@@ -347,7 +351,7 @@ std::optional<Response> check_authorization(const Request& request, std::string_
   std::string_view given = request["Authorization"];
   const bool is_bearer = ascii_iequal(take_until(given, ' '), "bearer");
   given = trim_ascii(given);
-  // In constant time, so that the time of an answer reveals no part of the token.
+  // Compare in constant time, so that the response time reveals nothing about the token.
   if (is_bearer && given.size() == access.token->size() &&
       CRYPTO_memcmp(given.data(), access.token->data(), given.size()) == 0) {
     return std::nullopt;
@@ -357,7 +361,8 @@ std::optional<Response> check_authorization(const Request& request, std::string_
       .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
 }
 
-/// Also adds the parameters in the JSON body of a change to those of the query.
+/// Rejects compressed bodies, and unknown or repeated parameters. For a mutating route, it also
+/// copies the parameters from the JSON body into `call.target.query`.
 std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const std::string& text = call.request.body();
   const std::string_view coding = call.request["Content-Encoding"];
@@ -397,7 +402,7 @@ RouteResult route_request(const Request& request, const AccessPolicy& access, Ba
   if (!host && request.count("Host") > 0) host = request["Host"];
   if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
 
-  // Each path has one method.
+  // Each path has exactly one method, so the path alone selects the route.
   const auto found = std::ranges::find_if(
       kRoutes, [&](const Route& each) { return match_pattern(each.pattern, target->path).has_value(); });
   if (found == std::end(kRoutes)) {

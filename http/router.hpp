@@ -1,5 +1,21 @@
 #pragma once
 
+// http/api: the HTTP API of a node, as a function from a request to a response. It does no I/O.
+//
+// The server passes each parsed request to route_request(), which
+//   1. checks the Host header, to prevent DNS rebinding (auth.hpp),
+//   2. finds the Route for the path and the method (routes.cpp),
+//   3. checks the Origin header and the bearer token if the route changes state (auth.hpp),
+//   4. rejects unknown parameters, and calls the route's handler.
+//
+// A handler calls the Backend (backend.hpp), which the daemon implements. The Backend returns plain
+// structs (types.hpp), and the handler renders them as JSON or as text (text_views.hpp). Slow
+// handlers return a DeferredResponse, so that they do not block the network thread.
+//
+// The OpenAPI document (openapi.cpp) is generated from the route table and the same structs.
+// prometheus.hpp writes the format of /metrics, and sse.hpp the events of /v1/events.
+// docs/http.md describes the API for users.
+
 #include <array>
 #include <cstddef>
 #include <functional>
@@ -13,42 +29,49 @@
 
 namespace hogwild::http {
 
-/// The answer of /v1/events, which lasts as long as the client listens.
+/// A handler result that tells the server to stream Server-Sent Events on this connection.
 struct EventStream {};
-/// Delivers the answer of a deferred request. Call it once, from any thread.
+/// A callback that delivers the response to a deferred request. Call it once, from any thread.
 using ResponseCallback = std::move_only_function<void(Response)>;
-/// Starts the work of a deferred request. The Reply may be called at once or later.
+/// A function that starts the work for a slow request. It passes the response to its callback,
+/// either immediately or later.
 using DeferredResponse = std::move_only_function<void(ResponseCallback)>;
+/// The result of a route handler: a finished response, a deferred response, or an event stream.
 using HandlerResult = std::variant<Response, DeferredResponse, EventStream>;
 
-/// An answer, and the name under which it is counted.
+/// The result of routing a request: the handler's result, and the route that matched.
 struct RouteResult {
-  std::string_view pattern;  ///< Such as "/v1/members/{id}", or "other" if no route fits.
+  /// The route's label in metrics, such as "/v1/members/{id}", or "other" if no route matched.
+  std::string_view pattern;
   HandlerResult result;
 };
 
-/// Answers one request from the values of `backend`, without I/O. Errors are answers, too.
+/// Validates and authorizes `request`, and calls the handler of its route. Performs no I/O. An
+/// invalid request results in an error response.
 ///
-/// An answer to HEAD has the body of GET; the server leaves it out. A Deferred refers to `backend`.
+/// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
+/// DeferredResponse.
 [[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend);
 
 struct ApiCall;
 
-/// One method of one path.
+/// An entry of the route table: an HTTP method, a path pattern and their handler.
 struct Route {
   std::string_view method;
-  std::string_view pattern;  ///< A path. A last segment in braces stands for any one segment.
-  std::string_view summary;
-  std::array<std::string_view, 4> parameters;  ///< Of the query. Unused places are empty.
+  std::string_view pattern;  ///< The path. A last segment in braces matches any one segment.
+  std::string_view summary;  ///< A short description, for `GET /` and the OpenAPI document.
+  /// The names of the allowed query parameters. Unused elements are empty.
+  std::array<std::string_view, 4> parameters;
   HandlerResult (*handle)(const ApiCall& call);
-  /// For OpenAPI: a media type, or the name of a schema. Empty for changes.
+  /// The media type or the OpenAPI schema name of the response. Empty for mutating routes.
   std::string_view response_type = {};
 
-  /// Changes need the token, and may have their parameters in a JSON body.
+  /// Returns true if the route changes state. Such a route requires the bearer token, and also
+  /// accepts its parameters in a JSON body.
   [[nodiscard]] bool is_mutating() const { return response_type.empty(); }
 };
 
-/// An OpenAPI 3.1 document of `routes`, with a schema for each JSON answer.
+/// Returns the OpenAPI 3.1 document for `routes` as JSON text, including the response schemas.
 [[nodiscard]] std::string make_openapi_document(std::span<const Route> routes);
 
 }  // namespace hogwild::http

@@ -10,51 +10,64 @@
 
 namespace hogwild::http {
 
-/// What one client takes of a server.
+/// The server's state for one client: its connection, and the data that ConnectionLimiter uses.
 struct ClientSlot {
   Connection connection;
-  boost::asio::steady_timer status_timer{connection.socket().get_executor()};  ///< Until the next status.
-  std::uint64_t last_activity = 0;                                     ///< See Seats::touch().
-  std::size_t buffered_bytes = 0;                                          ///< Of a body or an answer.
-  std::optional<std::uint64_t> stream_start{};  ///< Only an event stream has one.
-  bool is_awaiting_handler = false;                    ///< The client waits for this side.
-  bool is_idle = false;                         ///< Between two requests.
+  /// Expires when an event stream should send the next status event.
+  boost::asio::steady_timer status_timer{connection.socket().get_executor()};
+  /// The logical time at which the client last sent or received data.
+  std::uint64_t last_activity = 0;
+  /// The size of the request or response body that is held in memory for this client.
+  std::size_t buffered_bytes = 0;
+  /// The logical time at which the event stream began. Unset for other connections.
+  std::optional<std::uint64_t> stream_start{};
+  /// True while a deferred handler computes the response. The client is then never evicted.
+  bool is_awaiting_handler = false;
+  /// True if no request is in progress, so that a graceful shutdown may close the connection.
+  bool is_idle = false;
 
   [[nodiscard]] bool is_open() { return connection.socket().is_open(); }
-  /// Makes an event stream look for news.
+  /// Wakes the coroutine of an event stream, so that it checks for new events.
   void wake() { status_timer.cancel(); }
+  /// Closes the connection, which makes the coroutine that serves it finish.
   void close() {
     connection.close();
     wake();
   }
 };
 
-/// The clients of a server. At each limit, the client that makes least use of its seat loses it.
-/// So slow or silent clients cannot keep others out. Threads: one.
+/// Tracks the clients of the HTTP server, and enforces the limits on connections, buffered bytes
+/// and event streams.
+///
+/// When a limit is reached, it closes the least recently active connection or the oldest stream, so
+/// that slow or idle clients cannot lock others out. Not thread-safe.
 class ConnectionLimiter {
  public:
+  /// Starts tracking `slot`, which must stay at its address until remove() is called.
   void add(ClientSlot& slot);
+  /// Stops tracking `slot` and releases its reserved bytes.
   void remove(ClientSlot& slot);
   [[nodiscard]] const std::unordered_set<ClientSlot*>& slots() const { return slots_; }
-  /// Notes that the client has sent or read something.
+  /// Records that the client has just sent or received data, which defers its eviction.
   void touch(ClientSlot& slot) { slot.last_activity = ++logical_time_; }
 
-  // Each of these returns false if there is no room, and none can be made.
-
-  /// Closes the connection with the longest silence.
+  /// Closes the least recently active connection. Returns false if there is none to close, because
+  /// all open connections are waiting for a handler.
   [[nodiscard]] bool evict_least_active();
-  /// Counts the body or answer that `seat` holds now. All together may hold `most` bytes.
+  /// Sets the number of bytes buffered for `slot`, and evicts less recently active clients until
+  /// the total is at most `max_bytes`. Returns false if it cannot free enough.
   [[nodiscard]] bool reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes);
-  /// Makes `seat` an event stream. If there are `most` streams already, closes the oldest one.
+  /// Registers `slot` as an event stream. If `max_streams` streams are already open, closes the
+  /// oldest. Returns false only if `max_streams` is 0.
   [[nodiscard]] bool start_stream(ClientSlot& slot, std::size_t max_streams);
 
  private:
-  /// Among the seats that hold at least `bytes`, the one with the longest silence. May be null.
+  /// Returns the least recently active evictable client that buffers at least `min_bytes`, or null.
   [[nodiscard]] ClientSlot* find_least_active(std::size_t min_bytes) const;
 
   std::unordered_set<ClientSlot*> slots_;
-  std::uint64_t logical_time_ = 0;
-  std::size_t buffered_bytes_ = 0;
+  std::uint64_t logical_time_ = 0;  // Incremented for each activity of a client.
+  std::size_t buffered_bytes_ = 0;  // The total of all slots.
 };
 
 }  // namespace hogwild::http

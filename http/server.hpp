@@ -1,5 +1,18 @@
 #pragma once
 
+// http/server: the HTTP/1.1 server of a node.
+//
+// Server accepts connections and runs one coroutine for each, all on the node's network thread.
+// The coroutine repeats these steps:
+//   1. Read a request, with a timeout and a size limit for the header and the body (message.hpp).
+//   2. Call route_request() (http/api), and wait if the response is deferred.
+//   3. Write the response in chunks of 64 KiB, or stream events until the connection closes.
+//
+// Clients are untrusted, and the server shares its thread with the cluster protocol. So every phase
+// has a timeout, and ConnectionLimiter (connection_limits.hpp) bounds the connections, the buffered
+// bytes and the event streams. At a limit it evicts an existing client instead of refusing the new
+// one, so that idle connections cannot lock others out.
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -20,75 +33,87 @@ class io_context;
 
 namespace hogwild::http {
 
-/// A limit that is reached ends one connection, never the server. docs/http.md lists the limits.
+/// The TLS files, limits and timeouts of the HTTP server. Exceeding a limit closes a connection,
+/// but never stops the server. docs/http.md lists the limits for users.
 struct ServerOptions {
   using Time = std::chrono::milliseconds;
 
-  std::filesystem::path certificate{};  ///< PEM, with its chain. With one, only HTTPS is served.
-  std::filesystem::path key{};          ///< of the certificate, PEM
-  std::string instance = "0";           ///< separates the event ids of different processes
+  /// A PEM file with the certificate and its chain. If set, the server accepts only HTTPS.
+  std::filesystem::path certificate{};
+  std::filesystem::path key{};  ///< A PEM file with the certificate's private key.
+  std::string instance = "0";  ///< The prefix of event ids. It should be unique to this process.
 
   std::size_t max_connections = 256;
-  std::size_t max_buffered_bytes = 32 << 20;  ///< of all bodies and answers together
-  std::size_t max_streams = 64;           ///< clients of /v1/events
+  /// The maximum total size of the request and response bodies that are held in memory.
+  std::size_t max_buffered_bytes = 32 << 20;
+  /// The maximum number of clients of /v1/events. 0 disables that endpoint.
+  std::size_t max_streams = 64;
 
-  Time idle_timeout{60'000};      ///< between two requests of a connection
-  Time read_timeout{10'000};      ///< for a handshake, for a header, and for a body
-  Time response_timeout{30'000};    ///< for a deferred answer
-  Time write_timeout{20'000};     ///< for each 64 KiB of an answer
-  Time linger_timeout{2'000};     ///< for what a refused client still sends
-  Time status_interval{1'000};  ///< between the statuses of /v1/events
+  Time idle_timeout{60'000};  ///< The time allowed between two requests on a connection.
+  Time read_timeout{10'000};  ///< The time allowed for each of TLS handshake, header and body.
+  Time response_timeout{30'000};  ///< The time allowed for a deferred handler.
+  Time write_timeout{20'000};  ///< The time allowed for sending each 64 KiB of a response.
+  Time linger_timeout{2'000};  ///< The time spent discarding input before closing a connection.
+  Time status_interval{1'000};  ///< The time between two status events of /v1/events.
 };
 
+/// The reason why Server::listen() failed.
 struct ListenError {
-  std::string message;             ///< Names the address and the cause.
-  bool is_port_in_use = false;  ///< Another port may work.
+  std::string message;  ///< A human-readable message with the address or file, and the cause.
+  bool is_port_in_use = false;  ///< True if the port is taken, so that another port may work.
 };
 
+/// The request and connection statistics of the HTTP server, for Prometheus.
 struct ServerMetrics {
-  /// By method, route and status. All three come from fixed sets.
+  /// Request counts by (method, route pattern, status code). Each comes from a fixed set.
   std::map<std::tuple<std::string_view, std::string_view, unsigned>, std::uint64_t> requests;
   Histogram request_duration_seconds{{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5}};
-  std::uint64_t connections = 0;
-  std::uint64_t connections_refused_total = 0;
-  std::uint64_t connections_evicted_total = 0;
+  std::uint64_t connections = 0;  ///< The number of connections that are open now.
+  std::uint64_t connections_refused_total = 0;  ///< New connections rejected at the limit.
+  std::uint64_t connections_evicted_total = 0;  ///< Connections closed to admit new connections.
 
+  /// Writes these statistics to `out` as the `hogwild_http_*` metrics.
   void write_to(MetricsWriter& out) const;
 };
 
-/// The HTTP/1.1 server of a node (RFC 9112), with keep-alive and a time limit on each phase.
+/// The HTTP/1.1 server of a node (RFC 9112), with keep-alive, optional TLS, and a timeout for each
+/// phase of a request.
 ///
-/// Threads: the one that runs `context`. It also reads files, a piece at a time.
+/// Thread safety: use it only on the thread that runs its io_context. That thread also reads the
+/// files that are served, 64 KiB at a time.
 class Server {
  public:
-  /// `context` and `backend` must outlive the server.
+  /// Creates a server that is not listening yet. `context` and `backend` must outlive it.
   Server(boost::asio::io_context& context, Clocks clocks, ServerOptions options, Backend& backend);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
   /// Closes all connections. The backend is not called afterwards.
   ~Server();
 
-  /// Loads the certificate and starts to accept connections. Returns the address that it is bound
-  /// to: the system chooses a port for 0. After a failure you may try another address.
+  /// Loads the TLS certificate, if any, and starts accepting connections. Returns the bound
+  /// address; for port 0 the system picks a free port. After an error you may call it again.
   [[nodiscard]] std::expected<HostPort, ListenError> listen(const HostPort& at);
-  /// Takes over a connected socket, as if it had been accepted.
+  /// Takes ownership of a connected socket and serves it like an accepted connection.
   void serve(int descriptor);
 
   [[nodiscard]] const ServerMetrics& metrics() const;
-  /// Sends an event to the clients of /v1/events. `data` is one line.
+  /// Sends an event to all clients of /v1/events. REQUIRES: `data` contains no newline.
   void publish(std::string_view type, std::string_view data);
+  /// Replaces the bearer token and the allowed host names, for all later requests.
   void set_access(AccessPolicy access);
-  /// Reads the certificate and its key again, for new connections. On failure the old ones stay.
+  /// Loads or reloads the TLS certificate and key for new connections. On error, returns a message
+  /// and keeps the previous certificate. Does nothing if no certificate is configured.
   [[nodiscard]] std::expected<void, std::string> load_certificate();
 
-  /// Stops accepting, closes idle connections, and answers the requests that have begun. Closes the
-  /// remaining connections after `limit`. Calls `drained` when the last connection is gone.
+  /// Starts a graceful shutdown: stops accepting, closes idle connections, and lets running
+  /// requests finish for up to `timeout`. Calls `on_drained` when the last connection has closed.
   void drain(std::chrono::milliseconds timeout, std::move_only_function<void()> on_drained);
 
  private:
   struct Shared;
   class Session;
-  std::shared_ptr<Shared> shared_;  // The coroutines end one turn after the server.
+  // Shared with the connection coroutines, which finish shortly after the server is destroyed.
+  std::shared_ptr<Shared> shared_;
 };
 
 }  // namespace hogwild::http

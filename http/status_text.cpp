@@ -19,7 +19,7 @@ namespace json = boost::json;
 
 std::string join_with_commas(const TableRow& words) { return fmt::to_string(fmt::join(words, ",")); }
 
-/// One value in a cell: lists joined by commas, objects as key=value. Null is an empty text.
+/// Formats a table cell: arrays comma-separated, objects as key=value, and null as empty text.
 std::string format_cell(const json::value& value) {
   if (value.is_string()) return std::string(value.get_string());
   if (value.is_double()) return format_rounded(value.get_double());
@@ -50,10 +50,10 @@ std::string format_leaves(const Described auto& value) {
   return format_table({}, std::move(rows));
 }
 
-/// Enough digits to distinguish members. `DELETE /v1/members/{id}` accepts them.
+/// The number of id digits shown. It is enough for `DELETE /v1/members/{id}`.
 constexpr std::size_t kShortIdDigits = 8;
 
-/// A column for each member of the rows. Ids are long and come last.
+/// Formats `values` as a table with one column per struct member. The long id column goes last.
 template <Described Row>
 std::string format_rows(const std::vector<Row>& values) {
   TableRow columns;
@@ -68,7 +68,7 @@ std::string format_rows(const std::vector<Row>& values) {
   return format_table(columns, std::move(rows));
 }
 
-/// The port alone if the host is that of `other`.
+/// Returns only ":PORT" if `address` has the same host as `other`, and otherwise all of `address`.
 std::string shorten_address(const std::string& address, const std::string& other) {
   const std::size_t host = address.rfind(':');
   const bool is_same = host != std::string::npos && host == other.rfind(':') &&
@@ -79,10 +79,10 @@ std::string shorten_address(const std::string& address, const std::string& other
 constexpr std::size_t kSummaryWidth = 80;
 constexpr std::size_t kLabelWidth = 10;
 
-/// Rows of a label and facts with commas between them. Long rows are wrapped between facts.
+/// Builds rows that consist of a label and comma-separated items. Long rows wrap between items.
 class SummaryBuilder {
  public:
-  /// Leaves out empty facts, and a row without facts.
+  /// Adds a row. Skips empty items, and adds nothing if all items are empty.
   void add_row(std::string_view label, std::vector<std::string> items) {
     std::erase(items, "");
     if (items.empty()) return;
@@ -103,11 +103,11 @@ class SummaryBuilder {
   std::string text_;
 };
 
-/// phrase(), or nothing if `value` is unknown.
+/// Formats `value` with `pattern`, or returns an empty string if `value` is unset.
 std::string format_if_known(std::string_view pattern, const OptionalLike auto& value) {
   return value ? format_display(pattern, value) : "";
 }
-/// phrase(), or nothing if `count` is 0.
+/// Formats `count` with `pattern`, or returns an empty string if `count` is 0.
 std::string format_if_nonzero(std::string_view pattern, std::uint64_t count) {
   return count > 0 ? format_display(pattern, count) : "";
 }

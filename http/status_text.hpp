@@ -5,31 +5,39 @@
 
 #include "http/status.hpp"
 
-/// The same values in aligned columns for people; unknown is "-". Control characters are shown as
-/// "?", so that no name from the network can command a terminal.
+// Human-readable views of the API's response types. Unknown values are shown as "-". Control
+// characters are shown as "?", so that a name from the network cannot inject terminal commands.
 namespace hogwild::http {
 
+/// Formats the status as one line per field, such as "node.state  training".
 [[nodiscard]] std::string format_text(const NodeStatus& status);
+/// Formats the members as a table, followed by the number of members in each state.
 [[nodiscard]] std::string format_text(const MemberList& list);
+/// Formats the history as a table with one row per evaluation.
 [[nodiscard]] std::string format_text(const History& history);
+/// Formats the delta traffic as a table with one row per peer.
 [[nodiscard]] std::string format_text(const Deltas& deltas);
+/// Formats the model summary as one line per field.
 [[nodiscard]] std::string format_text(const ModelSummary& model);
-/// One line each, as they were logged.
+/// Returns the text of the log lines, one per line.
 [[nodiscard]] std::string format_text(const Logs& logs);
+/// Formats the run's output files as a table with one row per file.
 [[nodiscard]] std::string format_text(const ReportStatus& report);
+/// Formats the settings as a table with the name, value and source of each.
 [[nodiscard]] std::string format_text(const Config& config);
 
-/// Comma-separated with a header line; unknown is an empty field.
+/// Formats the history as CSV with a header line. Unknown values are empty fields.
 [[nodiscard]] std::string format_history_csv(const History& history);
 
-/// Shown in place of an accuracy.
+/// The text that is shown instead of a test metric if the run has no test data.
 inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
-/// What a model of this loss is judged by: "RMSE" or "accuracy".
+/// Returns the name of the main test metric for a loss: "RMSE" for regression, else "accuracy".
 [[nodiscard]] constexpr std::string_view primary_metric_name(std::string_view loss) {
   return loss == "squared" || loss == "huber" ? "RMSE" : "accuracy";
 }
 
-/// A summary of 80 columns. `scheme` is that of the node's URL.
+/// Formats the status as the multi-line summary that `hogwild status` prints, wrapped at 80
+/// columns. `scheme` ("http" or "https") is used to show the node's URL.
 [[nodiscard]] std::string format_status_summary(const NodeStatus& status,
                                          std::string_view scheme = "http");
 

@@ -25,13 +25,15 @@ std::string sanitize(std::string_view text, bool replace_controls) {
   return out;
 }
 
+/// Returns true unless `byte` is a UTF-8 continuation byte.
 bool is_character_start(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
 
 std::size_t count_characters(std::string_view text) {
   return static_cast<std::size_t>(std::ranges::count_if(text, is_character_start));
 }
 
-/// False for versions and addresses, which only look like numbers. True for "-".
+/// Returns true if a table cell looks like a number or is "-". Versions and IP addresses do not
+/// count. REQUIRES: `text` is not empty.
 bool is_number(std::string_view text) {
   return (is_digit(text.front()) || text.front() == '-') &&
          text.find_first_not_of("0123456789.e+-") == std::string_view::npos &&

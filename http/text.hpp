@@ -1,5 +1,19 @@
 #pragma once
 
+// http/util: text helpers for the HTTP API and for the output of the commands.
+//
+//   strings.hpp  ASCII character classes, trimming, splitting and UTF-8 sanitizing
+//   table.hpp    plain-text tables with aligned columns
+//   format.hpp   formatting and parsing of numbers and timestamps
+//   units.hpp    durations and bandwidths in the syntax of command-line options
+//   json.hpp     conversion between structs and JSON, driven by BOOST_DESCRIBE_STRUCT
+//
+// Nothing here uses the network or depends on the locale. Text that comes from the network or from
+// a file may hold any bytes: pass it through sanitize_utf8() before it goes into JSON or metrics,
+// and through to_printable() before it goes to a terminal. The JSON and table writers do so.
+//
+// http/ and sgd/ may not include each other, so sgd/base has a few similar helpers.
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdlib>
@@ -7,31 +21,32 @@
 #include <string_view>
 #include <vector>
 
-/// Characters and tables. Nothing here depends on the locale.
 namespace hogwild::http {
 
 // Characters
 
+/// Converts an ASCII letter to lower case, and returns any other byte unchanged.
 [[nodiscard]] constexpr char ascii_lower(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
 }
 [[nodiscard]] constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
+/// Returns true if `c` is an ASCII control character (below 0x20, or DEL).
 [[nodiscard]] constexpr bool is_control(char c) {
   return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
 }
-/// Printable ASCII, except the space.
+/// Returns true if `c` is a printable ASCII character other than the space.
 [[nodiscard]] constexpr bool is_visible(char c) { return c > 0x20 && c < 0x7f; }
-/// Names of hosts and nodes consist of A to Z, digits, "-", "_" and ".".
+/// Returns true if `c` may appear in a host or node name: [A-Za-z0-9._-].
 [[nodiscard]] constexpr bool is_name_char(char c) {
   return (ascii_lower(c) >= 'a' && ascii_lower(c) <= 'z') || is_digit(c) || c == '-' || c == '_' ||
          c == '.';
 }
-/// Compares without regard to case.
+/// Returns true if `a` and `b` are equal when the case of ASCII letters is ignored.
 [[nodiscard]] constexpr bool ascii_iequal(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
 }
 
-/// `text` without blanks, tabs and line ends around it.
+/// Returns `text` without leading and trailing spaces, tabs, carriage returns and newlines.
 [[nodiscard]] constexpr std::string_view trim_ascii(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
@@ -45,25 +60,28 @@ namespace hogwild::http {
   return head;
 }
 
-/// The value of an environment variable. Empty if it is not set.
+/// Returns the value of the environment variable `name`, or an empty string if it is not set.
 [[nodiscard]] inline std::string_view get_env(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
 }
 
-/// Replaces each byte that is not part of valid UTF-8 (RFC 3629) with U+FFFD.
+/// Returns `text` with each byte that is not part of valid UTF-8 (RFC 3629) replaced by U+FFFD.
 [[nodiscard]] std::string sanitize_utf8(std::string_view text);
-/// As valid_utf8(), and replaces control characters with "?", including U+0080 to U+009F.
+/// Returns `text` in a form that is safe to print on a terminal. Invalid UTF-8 becomes U+FFFD, and
+/// control characters (including newlines and U+0080 to U+009F) become "?".
 [[nodiscard]] std::string to_printable(std::string_view text);
-/// Cuts `text` to `height` lines of `width` characters.
+/// Returns the first `height` lines of `text`, each cut to `width` UTF-8 characters and ending with
+/// a newline.
 [[nodiscard]] std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height);
 
 // Tables
 
+/// The cells of one table row, from left to right.
 using TableRow = std::vector<std::string>;
 
-/// Aligns `rows` in columns below `header`, if there is one. Columns of numbers align to the right.
-/// Cells are made printable(), and an empty one becomes "-".
+/// Formats `rows` as a table with aligned columns, below `header` unless that is empty. Numeric
+/// columns are right-aligned. An empty cell is shown as "-", and a control character as "?".
 [[nodiscard]] std::string format_table(const TableRow& header, std::vector<TableRow> rows);
 
 }  // namespace hogwild::http

@@ -27,19 +27,19 @@ using ResponseParser = beast::http::response_parser<beast::http::string_body>;
 struct AttemptResult {
   enum Kind {
     kStored,
-    kRejected,   ///< The server refused this file, or it cannot be read.
+    kRejected,  ///< The server rejected this file, or the file cannot be read.
     kRetryable,    ///< A later attempt may succeed.
     kFatal,  ///< No attempt for any file can succeed.
   };
   Kind kind = kRetryable;
-  std::string text{};  ///< The link to the stored file, or the reason as a sentence.
+  std::string text{};  ///< The link to the stored file, or an error message.
 };
 
 bool is_retryable(unsigned status) {
   return status == 408 || status == 425 || status == 429 || status >= 500;
 }
 
-/// "404 Not Found".
+/// Returns the status code and the reason phrase, such as "404 Not Found".
 std::string format_status(const ResponseParser& parser) {
   return fmt::format("{} {}", parser.get().result_int(), to_printable(parser.get().reason()));
 }
@@ -52,7 +52,8 @@ bool is_link(std::string_view text) {
 
 }  // namespace
 
-/// Makes one connection per attempt. A proxy forwards http requests, and opens a tunnel for https.
+/// The state and the coroutines of an Uploader. Each attempt opens a new connection. A proxy
+/// forwards http:// requests, and opens a CONNECT tunnel for https://.
 class Uploader::UploadTask {
  public:
   UploadTask(asio::io_context& context, Clocks clocks, UploadOptions options, Completion completion)
@@ -65,7 +66,7 @@ class Uploader::UploadTask {
     connection_.time_left = [this] { return deadline() - clocks_.now(); };
   }
 
-  /// `self` keeps the members alive.
+  /// Uploads all files and calls the completion. `self` keeps this object alive until then.
   asio::awaitable<void> send_all([[maybe_unused]] std::shared_ptr<UploadTask> self,
                                  std::vector<Upload> files) {
     if (options_.url.is_tls) {
@@ -79,7 +80,7 @@ class Uploader::UploadTask {
       if (file.make_content && outcome_.links.empty() && !outcome_.errors.empty()) continue;
       if (file.make_content) {
         file.content = file.make_content(outcome_);
-        // A server that failed on a large file may still take a report.
+        // A server that failed on a large file may still accept a small report, so start afresh.
         abort_reason_.clear();
         unreachable_deadline_ = clocks_.now() + options_.unreachable_timeout;
       }
@@ -102,14 +103,14 @@ class Uploader::UploadTask {
 
  private:
   [[nodiscard]] bool is_cancelled() const { return completion_ == nullptr; }
-  /// Returns the time at which the server is given up.
+  /// Returns the time at which the upload is aborted unless it makes progress.
   [[nodiscard]] Clocks::Instant deadline() const { return std::min(stall_deadline_, unreachable_deadline_); }
   void record_progress() { stall_deadline_ = clocks_.now() + options_.stall_timeout; }
 
   asio::awaitable<AttemptResult> send_with_retries(const Upload& upload) {
     max_bytes_sent_ = 0;
     record_progress();
-    std::string reason;  // of the last attempt that the deadline did not cut short
+    std::string reason;  // The error of the last attempt that the deadline did not interrupt.
     for (auto backoff = options_.min_backoff; abort_reason_.empty() && !is_cancelled();
          backoff = std::min(backoff * 2, options_.max_backoff)) {
       ++outcome_.attempts;
@@ -119,7 +120,7 @@ class Uploader::UploadTask {
       auto end = deadline();
       if (reason.empty() || clocks_.now() < end) reason = last.text;
       if (last.kind == AttemptResult::kFatal) end = clocks_.now();
-      // Half of the pause is random, so that nodes that failed together do not return together.
+      // Half of the backoff is random, so that nodes that failed together do not retry together.
       const UploadOptions::Time jitter(
           std::uniform_int_distribution<std::int64_t>(0, backoff.count() / 2)(random_));
       backoff_timer_.expires_at(std::min(end, clocks_.now() + backoff / 2 + jitter));
@@ -157,13 +158,13 @@ class Uploader::UploadTask {
       max_bytes_sent_ = body->offset();
       record_progress();
     }
-    // A server may refuse and close before all is sent. Its answer is more useful than the error.
+    // A server may reject the file and close early. Its response says more than the write error.
     const AttemptResult response = co_await read_response(upload.name);
     if (error && response.kind == AttemptResult::kRetryable) co_return make_retryable_error("broke off the upload", error);
     co_return response;
   }
 
-  // Each of the next three steps returns its failure, or nothing.
+  // connect(), open_tunnel() and handshake() return the failure, or std::nullopt on success.
 
   asio::awaitable<std::optional<AttemptResult>> connect() {
     const auto& proxy = options_.proxy;
@@ -179,8 +180,8 @@ class Uploader::UploadTask {
     co_return std::nullopt;
   }
 
-  /// Returns the time limit for each of several addresses. A silent first address, such as IPv6
-  /// without a route, must leave time for the others.
+  /// Returns the connect timeout for each of several addresses. An unresponsive first address, such
+  /// as IPv6 without a route, must leave time for the others.
   [[nodiscard]] UploadOptions::Time connect_timeout_for(std::size_t addresses) const {
     const auto left = std::chrono::ceil<UploadOptions::Time>(deadline() - clocks_.now());
     return std::min(options_.connect_timeout, left / static_cast<std::int64_t>(addresses));
@@ -228,13 +229,14 @@ class Uploader::UploadTask {
     }
   }
 
-  /// The body of the answer may be incomplete.
+  /// Decides from the response whether the file was stored. The response body may be incomplete.
   [[nodiscard]] AttemptResult classify_response(const ResponseParser& parser, const std::string& name) const {
     const auto& response = parser.get();
     const unsigned status = response.result_int();
     const std::string_view body = trim_ascii(response.body());
-    // A gateway answers 200 with its sign-in page. WebDAV servers may send a page, but with 201.
-    // Some servers call any text HTML, also a link or "OK".
+    // An HTML page with status 200 is probably a gateway's sign-in page. WebDAV servers may also
+    // send a page, but with 201. Content-Type is not enough: some servers label a link or "OK" as
+    // HTML.
     const bool is_html = ascii_iequal(response["Content-Type"].substr(0, 9), "text/html");
     const bool is_readable = parser.is_done() && response.count("Content-Encoding") == 0;
     const bool is_page = body.starts_with('<') || body.starts_with("\xef\xbb\xbf<") ||
@@ -256,7 +258,7 @@ class Uploader::UploadTask {
     return {AttemptResult::kRetryable, fmt::format("{} {}: {}", describe_server(), what, describe_error(error))};
   }
 
-  /// The server as messages name it.
+  /// Returns the name of the server and of any proxy, for error messages.
   [[nodiscard]] std::string describe_server() const {
     const auto& proxy = options_.proxy;
     return options_.url.authority() + (proxy ? " through the proxy " + proxy->server.text() : "");
@@ -269,16 +271,16 @@ class Uploader::UploadTask {
 
   const Clocks clocks_;
   const UploadOptions options_;
-  Completion completion_;  // Null after cancel()
+  Completion completion_;  // Null after cancel().
   UploadOutcome outcome_;
-  TlsContext tls_;  // Null for http
+  TlsContext tls_;  // Null for http://.
   std::minstd_rand random_;
   Connection connection_;
-  asio::steady_timer backoff_timer_;        // Between two attempts
-  Clocks::Instant unreachable_deadline_;  // When to give up if no attempt has reached the server
-  Clocks::Instant stall_deadline_;      // When to give up without further progress
-  std::uint64_t max_bytes_sent_ = 0;      // The most bytes of the file that an attempt has sent
-  std::string abort_reason_;            // Why there will be no further attempt
+  asio::steady_timer backoff_timer_;
+  Clocks::Instant unreachable_deadline_;  // Applies until an attempt has reached the server.
+  Clocks::Instant stall_deadline_;  // Moves forward whenever an attempt makes progress.
+  std::uint64_t max_bytes_sent_ = 0;  // The most bytes of the current file sent in one attempt.
+  std::string abort_reason_;  // Empty unless the upload has been aborted.
 };
 
 std::expected<UploadOptions, std::string> make_upload_options(const std::string& url,

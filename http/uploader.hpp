@@ -22,69 +22,77 @@ class io_context;
 
 namespace hogwild::http {
 
-/// The link of each file that was stored, and the error of each other one.
+/// The result of uploading a list of files: a link for each stored file, or else an error.
 struct UploadOutcome {
+  /// The (file name, URL) of each stored file, in upload order.
   std::vector<std::pair<std::string, std::string>> links{};
-  std::map<std::string, std::string> errors{};
-  std::string first_error{};  ///< "NAME: ERROR", or empty
-  unsigned attempts = 0;        ///< for all files together
+  std::map<std::string, std::string> errors{};  ///< The error of each failed file, by file name.
+  std::string first_error{};  ///< "NAME: ERROR" for the first failed file, or empty.
+  unsigned attempts = 0;  ///< The number of attempts for all files together.
 };
 
-/// One file to send.
+/// A file for Uploader to send.
 struct Upload {
-  std::string name;  ///< The last part of its URL.
+  std::string name;  ///< The file name, which is the last segment of its URL.
   Body content{};
-  /// For a file that shows the links of earlier ones: makes its content when its turn comes. Such a
-  /// file is skipped if all earlier ones have failed.
+  /// If set, generates the content just before the upload, from the outcome so far. A report uses
+  /// it to link to the earlier files. Such a file is skipped if all earlier files have failed.
   std::function<std::string(const UploadOutcome&)> make_content{};
 };
 
+/// The destination, timeouts and retry policy of an Uploader.
 struct UploadOptions {
   using Time = std::chrono::milliseconds;
 
-  Url url;
-  std::filesystem::path ca_file{};  ///< see client_tls()
+  Url url;  ///< The base URL. Each file is sent to URL/NAME.
+  std::filesystem::path ca_file{};  ///< The CAs to trust (PEM). If empty, the system's CAs.
   std::optional<Proxy> proxy{};
-  std::uint64_t jitter_seed = 0;  ///< spreads the retries of many nodes
+  std::uint64_t jitter_seed = 0;  ///< Seeds the backoff jitter. It should differ between nodes.
 
-  Time connect_timeout{5'000};     ///< for looking up the name, and for each address
-  Time handshake_timeout{10'000};  ///< for a proxy's tunnel, and for TLS
-  Time write_timeout{20'000};      ///< for each 64 KiB
-  Time response_timeout{30'000};     ///< from the last byte sent to the end of the answer
-  Time min_backoff{200};           ///< the first pause, which doubles up to retry_max
+  Time connect_timeout{5'000};  ///< The time allowed for the DNS lookup, and for each address.
+  Time handshake_timeout{10'000};  ///< The time allowed for each of proxy tunnel and TLS handshake.
+  Time write_timeout{20'000};  ///< The time allowed for sending each 64 KiB.
+  Time response_timeout{30'000};  ///< The time allowed for the response after the last byte is sent.
+  Time min_backoff{200};  ///< The first delay before a retry. It doubles up to max_backoff.
   Time max_backoff{10'000};
-  Time stall_timeout{60'000};  ///< without progress, over all attempts
-  /// For reaching the server at all: over all attempts, until one has a connection to it. That
-  /// includes the name lookup, a proxy's tunnel and the TLS handshake.
+  /// The time after which the upload is aborted if no attempt has made progress.
+  Time stall_timeout{60'000};
+  /// The time after which the upload is aborted if no attempt has connected to the server.
+  /// Connecting includes the DNS lookup, the proxy tunnel and the TLS handshake.
   Time unreachable_timeout{2'000};
 };
 
-/// The options for this URL, with the proxy of the environment. The error is a sentence.
+/// Returns the default upload options for `url`, with the proxy that the environment specifies.
+/// Returns an error message if the URL or the proxy setting is invalid.
 [[nodiscard]] std::expected<UploadOptions, std::string> make_upload_options(
     const std::string& url, const std::filesystem::path& ca_file, std::uint64_t jitter_seed);
 
-/// Sends files one after the other with `PUT URL/NAME`, the protocol of transfer.sh: the answer's
-/// body is the link.
+/// Uploads files asynchronously, one at a time, with `PUT URL/NAME`. As in the protocol of
+/// transfer.sh, the response body is the link to the file.
 ///
-/// Retries on 408, 425, 429, 5xx and network errors, with growing, random pauses. Any other answer
-/// is final for that file. An attempt makes progress if it sends more of the file than all earlier
-/// ones. Once the server is given up, the remaining files fail with the same reason.
-/// Threads: the one that runs the context, which also reads the files.
+/// Network errors and the statuses 408, 425, 429 and 5xx are retried with exponential backoff and
+/// jitter. Any other response is final for that file. An attempt makes progress if it sends more of
+/// the file than all earlier attempts. If the server is unreachable or no attempt makes progress
+/// for too long, the upload is aborted, and the remaining files fail with the same error.
+///
+/// Thread safety: use it only on the thread that runs its io_context, which also reads the files.
 class Uploader {
  public:
+  /// A callback that is called once, when every file has been stored, has failed or was skipped.
   using Completion = std::move_only_function<void(UploadOutcome)>;
 
-  /// Starts to send. `completion` may destroy the uploader. `context` must outlive it.
+  /// Starts uploading `files`. `context` must outlive the uploader. `completion` may destroy it.
   Uploader(boost::asio::io_context& context, Clocks clocks, UploadOptions options,
            std::vector<Upload> files, Completion completion);
   Uploader(const Uploader&) = delete;
   Uploader& operator=(const Uploader&) = delete;
-  /// Gives up. No function of the caller is called afterwards.
+  /// Cancels the upload. No callback is called afterwards.
   ~Uploader();
 
  private:
   class UploadTask;
-  std::shared_ptr<UploadTask> task_;  // Shared with its coroutine, which ends one turn later.
+  // Shared with the upload coroutine, which finishes shortly after the uploader is destroyed.
+  std::shared_ptr<UploadTask> task_;
 };
 
 }  // namespace hogwild::http

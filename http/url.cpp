@@ -19,11 +19,12 @@ namespace {
 namespace ip = boost::asio::ip;
 
 constexpr std::size_t kMaxHostLength = 253;        // RFC 1035
-constexpr std::uint16_t kDefaultProxyPort = 1080;  // as in curl
+constexpr std::uint16_t kDefaultProxyPort = 1080;  // The same as in curl.
 
 std::uint16_t default_port_for(bool is_tls) { return is_tls ? 443 : 80; }
 
-/// Nothing if `host` is a name, or has a zone (fe80::1%eth0), which other machines cannot use.
+/// Parses an IP address. Returns std::nullopt for a host name, and for an address with a zone
+/// (fe80::1%eth0), which other machines cannot use.
 std::optional<ip::address> parse_ip_address(const std::string& host) {
   boost::system::error_code error;
   const auto address = ip::make_address(host, error);
@@ -31,7 +32,7 @@ std::optional<ip::address> parse_ip_address(const std::string& host) {
   return address;
 }
 
-/// Nothing if a '%' is not followed by two hex digits, or if the result has a control character.
+/// Decodes %XX escapes. Returns std::nullopt for a malformed escape or a control character.
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string out;
   for (; !text.empty(); text.remove_prefix(text.front() == '%' ? 3 : 1)) {
@@ -109,7 +110,7 @@ UrlParts::UrlParts(std::string_view text) {
     scheme = text.substr(0, end);
     text.remove_prefix(end + 3);
   }
-  // The password of a proxy may contain a '?'.
+  // Search for the end of the authority only after any '@': a proxy password may contain '?'.
   const auto user_end = text.substr(0, text.find('/')).rfind('@');
   authority = text.substr(0, text.find_first_of("/?", user_end + 1));
   rest = text.substr(authority.size());
@@ -199,7 +200,7 @@ std::string encode_base64(std::string_view text) {
   return out;
 }
 
-/// Whether `host` is an address in a block such as 10.0.0.0/8.
+/// Returns true if `host` is an IP address inside a CIDR block such as 10.0.0.0/8.
 bool is_in_cidr_block(const std::string& host, const std::string& block) {
   const auto address = parse_ip_address(host);
   if (!address) return false;
@@ -211,7 +212,7 @@ bool is_in_cidr_block(const std::string& host, const std::string& block) {
                           : has(ip::make_network_v6(block, error), address->to_v6());
 }
 
-/// Whether `list`, the value of no_proxy, has `host` in it.
+/// Returns true if `host` matches an entry of `list`, the value of no_proxy.
 bool matches_no_proxy(const std::string& host, std::string_view list) {
   while (!list.empty()) {
     auto entry = list.substr(0, list.find_first_of(", \t"));
@@ -230,7 +231,7 @@ bool matches_no_proxy(const std::string& host, std::string_view list) {
   return false;
 }
 
-/// Name and value of the first variable that is set and not empty. Both are empty if none is.
+/// Returns the name and value of the first non-empty environment variable, or two empty strings.
 std::pair<std::string_view, std::string_view> get_first_env(std::initializer_list<const char*> names) {
   for (const char* const name : names) {
     if (!get_env(name).empty()) return {name, get_env(name)};

@@ -8,86 +8,92 @@
 #include <utility>
 #include <vector>
 
-/// The parser of hosts, ports, URLs and request targets. Its errors name what was expected.
+// Parsers for HOST:PORT addresses, URLs and request targets.
 namespace hogwild::http {
 
-/// An address or a name, and a port. An IPv6 address is kept without its brackets.
+/// A host name or an IP address, and a port. An IPv6 address is stored without brackets.
 struct HostPort {
   std::string host;
   std::uint16_t port = 0;
 
-  /// `host:port`, with brackets around an IPv6 address.
+  /// Returns "host:port", with brackets around an IPv6 address.
   [[nodiscard]] std::string text() const;
-  /// False if `host` is a name.
+  /// Returns true if `host` is an IP address rather than a name.
   [[nodiscard]] bool is_address() const;
-  /// True for 127.0.0.0/8, ::1 and `localhost`. Other names are not resolved.
+  /// Returns true for 127.0.0.0/8, ::1 and `localhost`. It does not resolve other names.
   [[nodiscard]] bool is_loopback() const;
-  /// True for 0.0.0.0 and ::, which stand for every interface.
+  /// Returns true for the wildcard addresses 0.0.0.0 and ::, which mean all interfaces.
   [[nodiscard]] bool is_any_address() const;
   bool operator==(const HostPort&) const = default;
 };
 
-/// Reads `host:port`, `1.2.3.4:port` or `[::1]:port`. With a default port, the port is optional.
+/// Parses `name:port`, `1.2.3.4:port` or `[::1]:port`. The port is optional if `default_port` is
+/// set. On failure, returns a message that says what was expected.
 [[nodiscard]] std::expected<HostPort, std::string> parse_host_port(
     std::string_view text, std::optional<std::uint16_t> default_port = std::nullopt);
-/// The same for an address to connect to, which cannot have port 0.
+/// Parses a HOST:PORT address to connect to. Unlike parse_host_port(), it rejects port 0.
 [[nodiscard]] std::expected<HostPort, std::string> parse_destination(
     std::string_view text, std::optional<std::uint16_t> default_port = std::nullopt);
 
-/// `scheme://authority/rest`, split but not checked. `rest` begins with '/' or '?', or is empty.
+/// A URL split into scheme, authority and rest, without validation. The members view the input.
 struct UrlParts {
   explicit UrlParts(std::string_view text);
+  /// Returns true if the scheme is https, in any case.
   [[nodiscard]] bool is_tls() const;
-  /// True for http and https.
+  /// Returns true if the scheme is http or https, in any case.
   [[nodiscard]] bool is_http() const;
 
   std::string_view scheme;  ///< Empty if the text has no "://".
-  std::string_view authority;
-  std::string_view rest;
+  std::string_view authority;  ///< The host, with any user information and port.
+  std::string_view rest;  ///< The path and query. It is empty, or begins with '/' or '?'.
 };
 
-/// The base of an upload.
+/// A validated http:// or https:// base URL, below which files are uploaded.
 struct Url {
   bool is_tls = false;
   HostPort server;
-  std::string path;  ///< Without a slash at its end, so "" for the root.
+  std::string path;  ///< The path without a trailing slash, so "" for the root.
 
-  /// As HostPort::text(), but without the default port of the scheme.
+  /// Returns "host:port" for the Host header, without the port if it is the scheme's default.
   [[nodiscard]] std::string authority() const;
-  /// The target of the file `name` under this base, percent-encoded.
+  /// Returns the request target "PATH/NAME" for the file `name`, which is percent-encoded.
   [[nodiscard]] std::string target(std::string_view name) const;
-  /// The whole URL of that file.
+  /// Returns the absolute URL of the file `name` below this base URL.
   [[nodiscard]] std::string link(std::string_view name) const;
 };
 
-/// Reads an http:// or https:// URL without user, query or fragment.
+/// Parses an http:// or https:// URL. Returns an error message if it is malformed, or has user
+/// information, a query or a fragment.
 [[nodiscard]] std::expected<Url, std::string> parse_url(std::string_view text);
 
-/// The target of a request, decoded. It contains no control character.
+/// The percent-decoded path and query of an HTTP request. They contain no control characters.
 struct RequestTarget {
-  std::string path;  ///< Begins with '/'.
-  std::vector<std::pair<std::string, std::string>> query;
-  std::optional<std::string> authority;  ///< Of the absolute form, http://authority/path.
+  std::string path;  ///< Always begins with '/'.
+  std::vector<std::pair<std::string, std::string>> query;  ///< The (name, value) pairs, in order.
+  std::optional<std::string> authority;  ///< Set only for a target like http://authority/path.
 
-  /// The value of the query parameter `name`.
+  /// Returns the value of the first query parameter called `name`, if there is any.
   [[nodiscard]] std::optional<std::string_view> find(std::string_view name) const;
 };
 
-/// Reads the origin form or the absolute form (RFC 9112, 3.2).
+/// Parses a request target of the form "/path?query" or "http://host/path?query" (RFC 9112, 3.2).
+/// Returns std::nullopt if it is malformed or decodes to a control character.
 [[nodiscard]] std::optional<RequestTarget> parse_target(std::string_view text);
 
 /// An HTTP proxy between this process and a server.
 struct Proxy {
   HostPort server;
-  std::string authorization{};  ///< The value of Proxy-Authorization, if there is one.
+  std::string authorization{};  ///< The value of the Proxy-Authorization header, or empty.
 };
 
-/// Finds the proxy for `url` in the environment, as curl does.
+/// Returns the proxy that the environment specifies for `url`, or std::nullopt for a direct
+/// connection. It follows the rules of curl.
 ///
-/// It is in http_proxy, or in https_proxy or HTTPS_PROXY, else in all_proxy or ALL_PROXY.
-/// HTTP_PROXY does not count, because a CGI server puts a header of its client there. no_proxy and
-/// NO_PROXY list exceptions: names with their subdomains, addresses, blocks (10.0.0.0/8), or *.
-/// An error names the variable, but not its value, which may contain a password.
+/// The variable is http_proxy for http://, and https_proxy or HTTPS_PROXY for https://. The
+/// fallback is all_proxy or ALL_PROXY. HTTP_PROXY is ignored, because a CGI server sets it from a
+/// request header. no_proxy or NO_PROXY lists exceptions: domains with their subdomains, IP
+/// addresses, CIDR blocks, or "*". An error names the variable but not its value, which may contain
+/// a password.
 [[nodiscard]] std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url);
 
 }  // namespace hogwild::http

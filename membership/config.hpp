@@ -7,74 +7,90 @@
 
 namespace hogwild::membership {
 
-// The times and counts of the protocol. They suit all networks, because timeouts follow measured
-// round trips. The comments name what each value affects.
+// Timeouts and limits of the membership protocol. They are not configurable, because probe timeouts
+// adapt to the measured round-trip times. Each comment gives the trade-off.
 
-// Probing. A shorter interval finds failures sooner and costs proportionally more while idle.
+/// Time between two probes by this node. A shorter interval detects failures sooner, and costs
+/// proportionally more traffic in an idle cluster.
 inline constexpr Duration kProbeInterval = std::chrono::milliseconds(700);
-// Bounds of smoothed RTT + 4 deviations. A lower minimum is faster and more easily fooled by a
-// busy host.
+/// Lower bound of the ack timeout (smoothed RTT + 4 deviations). A smaller value detects failures
+/// sooner, but mistakes a busy host for a dead host more often.
 inline constexpr Duration kMinProbeTimeout = std::chrono::milliseconds(30);
+/// Upper bound of the ack timeout. It also applies until the first RTT sample exists.
 inline constexpr Duration kMaxProbeTimeout = std::chrono::milliseconds(300);
-// More helpers survive more loss; each costs four packets per failed direct probe.
+/// Number of members that are asked to ping a target that did not ack a direct ping. More helpers
+/// tolerate more packet loss. Each helper costs four packets.
 inline constexpr std::uint32_t kIndirectProbeHelpers = 3;
-// Longest wait for helpers and TCP. Longer: fewer false suspicions under loss, later detection.
+/// Time to wait for the helpers and for the TCP probe. A longer timeout causes fewer false
+/// suspicions under packet loss, but detects failures later.
 inline constexpr Duration kIndirectProbeTimeout = std::chrono::milliseconds(500);
-// Mean number of members that probe a newly suspected one at once, to confirm or to clear it.
+/// Expected number of members that probe a new suspect at once, to confirm or clear the suspicion.
 inline constexpr std::uint32_t kSuspicionVerifiers = 5;
 
-// Suspicion lasts base + per_log2 * log2(N), stretched by own ill health, once `confirmations`
-// independent accusers agree; a lone accuser waits max_factor times as long. Longer: fewer false
-// deaths, later detection.
+/// The minimum suspicion timeout is kSuspicionBase + kSuspicionPerLog2 × log2(live members), scaled
+/// by the local health. Longer timeouts cause fewer false deaths, but detect failures later.
 inline constexpr Duration kSuspicionBase = std::chrono::seconds(2);
+/// Increase of the minimum suspicion timeout for each doubling of the cluster size.
 inline constexpr Duration kSuspicionPerLog2 = std::chrono::milliseconds(250);
+/// Ratio of the suspicion timeout with a single accuser to the minimum suspicion timeout.
 inline constexpr std::uint32_t kSuspicionMaxFactor = 4;
+/// Number of accusers, besides the first, that reduce the suspicion timeout to its minimum.
 inline constexpr std::uint32_t kSuspicionConfirmations = 3;
-// How long a suspicion lasts if two observers know that the member's port is closed.
+/// Remaining suspicion timeout once two members have found the suspect's TCP port closed.
 inline constexpr Duration kClosedPortSuspicionTimeout = std::chrono::milliseconds(300);
 
-// Gossip. The timer runs only while there are rumors; shorter spreads faster and packs fewer into
-// a packet.
+/// Time between gossip rounds, which run only while rumors are queued. A shorter interval spreads
+/// updates faster, but batches fewer updates into a packet.
 inline constexpr Duration kGossipInterval = std::chrono::milliseconds(50);
+/// Number of random members that receive a packet in each gossip round.
 inline constexpr std::uint32_t kGossipFanout = 3;
-// A rumor is sent factor * ceil(log2(N + 1)) times. More: fewer syncs afterwards, more packets per
-// change.
+/// Each rumor is sent kRetransmitFactor × ceil(log2(live members + 1)) times. A larger factor costs
+/// more packets per change, but leaves fewer differences for a push-pull to repair.
 inline constexpr std::uint32_t kRetransmitFactor = 3;
 
-// The shortest time between two syncs that this node starts.
+/// Minimum time between two push-pulls (exchanges of the member list over TCP) that this node
+/// starts because of a digest mismatch.
 inline constexpr Duration kMinPushPullInterval = std::chrono::seconds(1);
+/// Timeout of each TCP request of a push-pull.
 inline constexpr Duration kPushPullTimeout = std::chrono::seconds(3);
-// How long views may differ, with nothing left to gossip, before they are compared.
+/// Time for which view digests may differ, with no rumors queued, before a push-pull starts.
 inline constexpr Duration kDigestMismatchTimeout = std::chrono::milliseconds(200);
 
-// Dead members are probed forever, first at the shorter interval, and later at the longer one.
+/// Initial time between attempts to reconnect to dead members. The interval grows by half after
+/// each attempt, and the attempts never stop.
 inline constexpr Duration kMinReconnectInterval = std::chrono::seconds(2);
+/// Upper bound of the time between attempts to reconnect to dead members, before jitter.
 inline constexpr Duration kMaxReconnectInterval = std::chrono::seconds(10);
-// How many of the dead are asked at a time, in turns.
+/// Number of addresses that each reconnect attempt tries, in round-robin order.
 inline constexpr std::uint32_t kReconnectFanout = 4;
 
-// How long the ids of members that are no longer listed are kept, so that late rumors do not
-// revive them.
+/// Time for which the id of a reaped member is remembered, so that late rumors cannot revive it.
 inline constexpr Duration kTombstoneLifetime = std::chrono::hours(24);
 
+/// Maximum time that a leaving node waits for acks.
 inline constexpr Duration kLeaveTimeout = std::chrono::seconds(1);
+/// Time between leave packets to a member that has not acked yet.
 inline constexpr Duration kLeaveResendInterval = std::chrono::milliseconds(200);
+/// Number of acks that complete a leave before kLeaveTimeout.
 inline constexpr std::uint32_t kRequiredLeaveAcks = 3;
+/// A leaving node notifies all other members directly if there are at most this many.
 inline constexpr std::uint32_t kMaxLeaveRecipients = 128;
 
-// How long an older member of this node's name has to answer before the name is taken over.
+/// Time that an older member with this node's name has to respond before it is declared dead.
 inline constexpr Duration kNameChallengeTimeout = std::chrono::milliseconds(600);
 
-// Bounds. UDP payload without the daemon's envelope, so that no packet is longer than 1,280
-// bytes;  bytes of one stream message.
+/// Maximum size of a UDP payload without the daemon's envelope. It keeps IP packets within 1,280
+/// bytes, the minimum MTU of IPv6.
 inline constexpr std::size_t kMaxPayloadBytes = 1184;
+/// Maximum size of a membership message over TCP.
 inline constexpr std::size_t kMaxTcpMessageBytes = std::size_t{1} << 20U;
 
-/// The limits that tests lower.
+/// Holds the membership limits that tests can lower. The daemon uses the defaults.
 struct SwimConfig {
-  /// How long dead and left members stay listed.
+  /// Time for which dead and left members stay in the member table.
   Duration reap_after = std::chrono::minutes(10);
-  /// Dead ones included. Their claims, 512 bytes each at most, must fit into kMaxStreamBytes.
+  /// Maximum size of the member table, including dead and left members. The updates of all members
+  /// (at most 512 bytes per member) must fit into kMaxTcpMessageBytes.
   std::uint32_t max_members = 1024;
 };
 

@@ -10,15 +10,18 @@
 
 namespace hogwild::membership {
 
-/// Round trips of direct probes, in the buckets that /metrics shows.
+/// A histogram of the round-trip times of direct probes, with the buckets that /metrics shows.
 struct RttHistogram {
+  /// Inclusive upper bound of each bucket.
   static constexpr std::array<double, 12> kBoundsSeconds = {
       0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0};
+  /// Number of samples in each bucket, not cumulative. The last bucket has no upper bound.
   std::array<std::uint64_t, kBoundsSeconds.size() + 1>
-      buckets{};  // not cumulative; the last is above all bounds
+      buckets{};
   std::uint64_t count = 0;
   double sum_seconds = 0;
 
+  /// Records one round-trip time.
   void add(Duration sample) {
     const double seconds = std::chrono::duration<double>(sample).count();
     const auto bound = std::ranges::lower_bound(kBoundsSeconds, seconds);
@@ -28,38 +31,44 @@ struct RttHistogram {
   }
 };
 
-/// What happened since the start. All but health_score only rise.
+/// Counts the events of the membership protocol since this node started. All fields except
+/// health_score only increase.
 struct SwimCounters {
-  // Probe rounds by how they ended.
-  std::uint64_t probes_acked_total = 0;    // by a direct ack
-  std::uint64_t probes_relayed_total = 0;  // by an ack through a helper
-  std::uint64_t probes_tcp_total = 0;   // by a TCP reply
-  std::uint64_t probes_refused_total = 0;  // by a TCP reset
-  std::uint64_t probes_failed_total = 0;   // by nothing in time
-  std::uint64_t probes_late_total = 0;     // begun again because this node itself was late
+  // Probes, by result.
+  std::uint64_t probes_acked_total = 0;  ///< Probes that the target acked directly.
+  std::uint64_t probes_relayed_total = 0;  ///< Probes that were acked through a helper.
+  std::uint64_t probes_tcp_total = 0;  ///< Probes that got a response over TCP.
+  std::uint64_t probes_refused_total = 0;  ///< Probes that found the TCP port closed.
+  std::uint64_t probes_failed_total = 0;  ///< Probes that timed out.
+  std::uint64_t probes_late_total = 0;  ///< Probes that restarted because this node was late.
 
-  std::uint64_t accusations_total = 0;       // suspicions that this node began or confirmed
-  std::uint64_t accusations_suppressed_total = 0;  // not made: this node looked like the faulty one
+  /// Suspicions that this node started or confirmed.
+  std::uint64_t accusations_total = 0;
+  /// Failed probes that led to no accusation, because this node itself seemed to be isolated.
+  std::uint64_t accusations_suppressed_total = 0;
+  /// Received accusations that were not applied, because their sender was not trusted.
   std::uint64_t accusations_ignored_total =
-      0;  // of others, not believed: suspect or dead themselves
+      0;
   std::uint64_t joined_total = 0;
   std::uint64_t suspected_total = 0;
-  std::uint64_t refuted_total = 0;  // others that cleared themselves
+  std::uint64_t refuted_total = 0;  ///< Suspicions that other members refuted.
   std::uint64_t failed_total = 0;
   std::uint64_t returned_total = 0;
   std::uint64_t left_total = 0;
 
   std::uint64_t packets_sent_total = 0;
   std::uint64_t packets_received_total = 0;
-  std::uint64_t bytes_sent_total = 0;  // payloads of datagrams and streams, without envelopes
+  std::uint64_t bytes_sent_total = 0;  ///< UDP and TCP payloads, without envelopes.
   std::uint64_t bytes_received_total = 0;
   std::uint64_t rumors_sent_total = 0;
-  std::uint64_t push_pulls_total = 0;  // push-pulls begun here, joining included
+  std::uint64_t push_pulls_total = 0;  ///< Push-pulls that this node started, including joins.
 
-  std::array<std::uint64_t, kDecodeErrorCount> decode_errors_total{};  // by DecodeError
-  std::uint64_t members_over_limit_total = 0;                          // newcomers that did not fit
+  /// Undecodable messages, indexed by DecodeError.
+  std::array<std::uint64_t, kDecodeErrorCount> decode_errors_total{};
+  /// New members that were rejected because the member table was full.
+  std::uint64_t members_over_limit_total = 0;
 
-  std::uint32_t health_score = 0;  // 0 is healthy
+  std::uint32_t health_score = 0;  ///< The current LocalHealth score; 0 is healthy.
   RttHistogram rtt;
 };
 

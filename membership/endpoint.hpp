@@ -7,22 +7,24 @@
 
 namespace hogwild::membership {
 
-/// Where a member receives gossip, UDP and TCP alike: an IPv6 address (IPv4 as v4-mapped,
-/// ::ffff:a.b.c.d) and a port. A value; the daemon translates it to and from its sockets.
+/// An IP address and a port, for both UDP and TCP. IPv4 addresses are stored as v4-mapped IPv6
+/// addresses (::ffff:a.b.c.d). The daemon converts endpoints to and from socket addresses.
 struct Endpoint {
-  std::array<std::uint8_t, 16> address{};
+  std::array<std::uint8_t, 16> address{};  ///< In network byte order.
   std::uint16_t port = 0;
 
+  /// Returns the endpoint for an IPv4 address and a port.
   [[nodiscard]] static Endpoint v4(std::array<std::uint8_t, 4> address, std::uint16_t port);
+  /// Returns true if the address is a v4-mapped IPv4 address.
   [[nodiscard]] bool is_v4() const;
-  /// Whether no node can connect to the address: 0.0.0.0, :: or port 0.
+  /// Returns true if the address is 0.0.0.0 or ::, or the port is 0. No node can connect to it.
   [[nodiscard]] bool is_unspecified() const;
 
   friend auto operator<=>(const Endpoint&, const Endpoint&) = default;
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };
 
-/// "10.0.0.7:7420" or "[2001:db8::1]:7420".
+/// Formats an endpoint as "10.0.0.7:7420" or "[2001:db8::1]:7420".
 [[nodiscard]] std::string to_string(const Endpoint& endpoint);
 
 }  // namespace hogwild::membership

@@ -4,11 +4,11 @@
 
 namespace hogwild::membership {
 
-/// A time of the caller's monotonic clock. The protocol never reads a clock; each call gets `now`.
+/// A time on the caller's monotonic clock. The protocol reads no clock; each call passes `now`.
 using Instant = std::chrono::steady_clock::time_point;
 using Duration = std::chrono::steady_clock::duration;
 
-/// Later than every deadline: "nothing is due".
+/// A time after every real deadline. As a deadline, it means that nothing is scheduled.
 inline constexpr Instant kNever = Instant::max();
 
 }  // namespace hogwild::membership

@@ -10,7 +10,7 @@
 namespace hogwild::membership {
 namespace {
 
-/// The finalizer of splitmix64 (Steele, Lea, Flood 2014): every input bit reaches every output bit.
+/// Hashes a word with the finalizer of SplitMix64 (Steele, Lea and Flood 2014).
 std::uint64_t mix(std::uint64_t word) {
   word = (word ^ (word >> 30U)) * 0xbf58476d1ce4e5b9U;
   word = (word ^ (word >> 27U)) * 0x94d049bb133111ebU;

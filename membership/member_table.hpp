@@ -15,86 +15,100 @@
 
 namespace hogwild::membership {
 
+/// The number of members in each state, including this node.
 struct MemberCounts {
-  std::size_t alive = 0;  // this node included
+  std::size_t alive = 0;
   std::size_t suspect = 0;
   std::size_t dead = 0;
   std::size_t left = 0;
 
+  /// Returns the number of members that are alive or suspect.
   [[nodiscard]] std::size_t live() const { return alive + suspect; }
 };
 
-/// All members that this node knows, itself first, and the digest of that view.
+/// Stores all members that this node knows, including itself, with their counts and a digest.
 ///
-/// Owns its rows. Pointers and spans into it are valid until the next add() or remove().
-/// Invariant: counts and digest match the rows; row 0 is this node; short ids are unique.
+/// Pointers and spans into the table are valid until the next add() or remove().
+/// Invariants: the counts and the digest match the rows; row 0 is this node; short ids are unique.
 class MemberTable {
  public:
+  /// Creates a table that contains only this node, in the alive state.
   MemberTable(Profile self, Instant now);
 
-  /// This node first, then in no order.
+  /// Returns all members. This node comes first, and the others are in no particular order.
   [[nodiscard]] std::span<const Member> all() const { return members_; }
+  /// Returns the row of this node.
   [[nodiscard]] const Member& self() const { return members_.front(); }
-  /// Null for an unknown id.
+  /// Returns the member with this short id, or null if it is unknown.
   [[nodiscard]] const Member* find(std::uint64_t short_id) const;
-  /// A live member at an address, other than this node. Null if there is none.
+  /// Returns an alive or suspect member, other than this node, that has this gossip address.
+  /// Returns null if there is none.
   [[nodiscard]] const Member* find_live_at(const Endpoint& gossip) const;
   [[nodiscard]] const MemberCounts& counts() const { return counts_; }
   [[nodiscard]] std::size_t size() const { return members_.size(); }
-  /// Sum over live members of a hash of (id, incarnation, state): equal views have equal digests,
-  /// in any order of arrival. Dead and left members are outside, so that reaping, which each node
-  /// does in its own time, changes nothing.
+  /// Returns an order-independent hash of the id, incarnation and state of all live members. Nodes
+  /// compare it to detect that their views differ. Dead and left members are excluded, because each
+  /// node reaps them at a different time.
   [[nodiscard]] std::uint64_t view_digest() const { return digest_; }
 
   /// Adds a member. REQUIRES: its short id is not in the table.
   Member& add(Member member);
-  /// Forgets a member. REQUIRES: it is in the table, not this node, and dead or left.
+  /// Removes a member. REQUIRES: it is in the table, is dead or left, and is not this node.
   void remove(std::uint64_t short_id);
-  /// The row, for fields that neither counts nor digest depend on. Null for an unknown id.
+  /// Returns the member with this short id, or null if it is unknown. Change its state and
+  /// incarnation only through set_state(), which keeps the counts and the digest up to date.
   [[nodiscard]] Member* find(std::uint64_t short_id);
   [[nodiscard]] Member& self() { return members_.front(); }
-  /// Changes what is believed of a row of this table. `since` moves only if the state changes.
+  /// Sets the state and the incarnation of a member of this table. Sets `member.since` to `now`
+  /// only if the state changes.
   void set_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
 
  private:
+  /// Adds the member to the counts and the digest, or subtracts it if `add` is false.
   void adjust_totals(const Member& member, bool add);
 
   std::vector<Member> members_;
-  std::unordered_map<std::uint64_t, std::size_t> index_;
+  std::unordered_map<std::uint64_t, std::size_t> index_;  ///< Short id -> index in members_.
   MemberCounts counts_;
   std::uint64_t digest_ = 0;
 };
 
-/// What is kept of a member that is listed no longer.
+/// The record of a dead or left member that is no longer in the member table. It prevents late
+/// rumors from reviving the member.
 struct Tombstone {
   std::uint64_t short_id = 0;
-  MemberState state = MemberState::kDead;  // dead or left
+  MemberState state = MemberState::kDead;  ///< kDead or kLeft.
   std::uint32_t incarnation = 0;
   Endpoint gossip{};
-  Instant since{};
-  bool had_address_conflict = false;  // reported dead because this node has its address; only once
+  Instant since{};  ///< Time at which the tombstone was created.
+  /// True if this node declared the member dead because it announced this node's own address. If
+  /// the member refutes that, it is admitted without another address check.
+  bool had_address_conflict = false;
 };
 
-/// Ids of dead and left members that were reaped, so that late rumors do not revive them, and the
-/// addresses of the dead, so that the other side of a long partition is found again. Invariant: at
-/// most kMaxBurials; the oldest makes room.
+/// Stores the tombstones of reaped members, by short id. Their ids block late rumors, and their
+/// addresses let this node find the other side of a long partition again. Holds at most
+/// kMaxTombstones entries, and evicts the oldest first.
 class TombstoneSet {
  public:
   static constexpr std::size_t kMaxTombstones = 4096;
 
+  /// Inserts a tombstone, or replaces the tombstone with the same short id.
   void add(Tombstone tombstone);
+  /// Removes the tombstone with this short id, if there is one.
   void remove(std::uint64_t short_id);
+  /// Returns the tombstone with this short id, or null if there is none.
   [[nodiscard]] const Tombstone* find(std::uint64_t short_id) const;
-  /// Forgets those buried before `oldest`.
+  /// Removes all tombstones that were created before `oldest`.
   void prune(Instant oldest);
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   [[nodiscard]] bool empty() const { return by_id_.empty(); }
-  /// In no order.
+  /// Returns all tombstones, keyed by short id.
   [[nodiscard]] const std::unordered_map<std::uint64_t, Tombstone>& all() const { return by_id_; }
 
  private:
   std::unordered_map<std::uint64_t, Tombstone> by_id_;
-  std::deque<std::uint64_t> order_;  // the same ids, oldest first
+  std::deque<std::uint64_t> order_;  ///< The keys of by_id_, oldest first.
 };
 
 }  // namespace hogwild::membership

@@ -13,48 +13,48 @@
 
 namespace hogwild::membership {
 
-/// Names one stream request until its answer or failure is handed back. Never 0, never used twice.
+/// Matches a TCP request to its response or failure. Tokens are never 0 and are never reused.
 using TcpToken = std::uint64_t;
 
-/// Why a stream brought no reply.
+/// The reason why a TCP request got no response.
 enum class TcpFailure {
-  kRefused,  // the connection was refused: the host is alive, and the port is closed
-  kTimeout,  // no connection or no whole reply in time
-  kClosed,   // connected, then closed or reset before the whole reply; unreachable host and network
-             // too
+  kRefused,  ///< The connection was refused: the host is up, but the port is closed.
+  kTimeout,  ///< The connection or the complete response did not arrive in time.
+  kClosed,  ///< Any other error, such as a reset, an early close or an unreachable host.
 };
 
-/// One UDP datagram without the daemon's envelope.
+/// A UDP datagram that the caller must send. The caller adds the daemon's envelope.
 struct Datagram {
   Endpoint to;
-  std::uint64_t to_id = 0;  // short id of the process that it is for; no other one takes it
+  std::uint64_t to_id = 0;  ///< Short id of the recipient. Other processes refuse the datagram.
   std::vector<std::byte> bytes;
 };
 
-/// Connect by TCP, send `bytes`, await one reply, within `timeout` in all.
+/// A request that the caller must send over a new TCP connection. The caller passes the response,
+/// or the failure, to Swim::on_tcp_response() with the same token.
 struct TcpRequest {
   TcpToken token = 0;
   Endpoint to;
-  std::uint64_t to_id = 0;  // as above; 0 asks any process
+  std::uint64_t to_id = 0;  ///< Short id of the recipient, or 0 if any process may respond.
   std::vector<std::byte> bytes;
-  Duration timeout{0};
+  Duration timeout{0};  ///< Total time to connect, send, and receive the response.
 };
 
+/// The kinds of membership changes that the protocol reports to its caller.
 enum class MemberEventType {
-  kJoined,        // seen for the first time, alive
-  kSuspected,     // alive -> suspect
-  kRefuted,       // suspect -> alive by its own higher incarnation
-  kFailed,        // -> dead
-  kReturned,      // dead -> alive by its own higher incarnation
-  kLeft,          // -> left, by its own word
-  kMetaChanged,   // alive, other meta or address
-  kReaped,        // a dead or left member is no longer listed
-  kNameConflict,  // the member named holds this node's name, is older and answers: this node must
-                  // go
-  kExpelled,      // the other members consider this node gone: restart it
+  kJoined,  ///< A new member was added to the table.
+  kSuspected,  ///< An alive member became suspect.
+  kRefuted,  ///< A suspect became alive again by announcing a higher incarnation.
+  kFailed,  ///< A member was declared dead.
+  kReturned,  ///< A dead member became alive again by announcing a higher incarnation.
+  kLeft,  ///< A member left the cluster, or an operator removed it.
+  kMetaChanged,  ///< A member announced new metadata or a new address.
+  kReaped,  ///< A dead or left member was removed from the table.
+  kNameConflict,  ///< An older, responsive member has this node's name. This node must exit.
+  kExpelled,  ///< The other members have marked this node as left. It must be restarted.
 };
 
-/// The name in the log.
+/// Returns the name of the event in the log, such as "member_joined".
 [[nodiscard]] constexpr std::string_view to_string(MemberEventType type) {
   constexpr std::array kNames = {
       "member_joined", "member_suspect", "member_refuted", "member_failed", "member_returned",
@@ -62,13 +62,15 @@ enum class MemberEventType {
   return kNames[static_cast<std::size_t>(type)];
 }
 
+/// A notification that the state of a member has changed.
 struct MemberEvent {
   MemberEventType type = MemberEventType::kJoined;
-  Member member;         // as it is after the event
-  std::string evidence;  // for a log line; never parsed
+  Member member;  ///< A copy of the member's row after the change.
+  std::string evidence;  ///< The human-readable cause, for the log. Code must not parse it.
 };
 
-/// What one or several steps want done, in order. Filled by Swim, emptied by its caller.
+/// Collects the output of the membership protocol: messages to send and events to handle. Swim
+/// appends to the lists. The caller processes them in order, and then calls clear().
 struct Outbox {
   std::vector<Datagram> datagrams;
   std::vector<TcpRequest> tcp_requests;

@@ -6,8 +6,8 @@
 namespace hogwild::membership {
 namespace {
 
-/// An answer may be waiting in a socket behind a timer that is served this late; no verdict can
-/// rest on it.
+/// Returns true if the probe's timer fired so late that an ack may still be waiting in the socket.
+/// Such a probe says nothing about its target.
 bool is_late(const Probe& probe, Instant now) {
   const Duration planned = std::max<Duration>(probe.timeout, std::chrono::milliseconds(50));
   return now - probe.deadline > planned;
@@ -129,8 +129,9 @@ Probe* Prober::find_by_sequence(std::uint32_t sequence) {
   return probe == probes_.end() ? nullptr : &*probe;
 }
 
-/// All helpers have answered that they got no ack. The third ping and TCP get one more round trip.
-/// The same if TCP has failed, too, or there are no helpers.
+/// Shortens the indirect stage once all helpers have sent nacks. The last ping gets one more ack
+/// timeout, or three if the TCP probe is still pending. Without helpers, a pending TCP probe gets
+/// the full time.
 void Prober::shorten_if_all_failed(Probe& probe, Instant now) {
   if (probe.stage != Probe::Stage::kIndirect || probe.nacks.size() < probe.helpers.size()) return;
   const bool only_tcp_pending = probe.helpers.empty() && probe.tcp_token != 0 && !probe.tcp_failed;

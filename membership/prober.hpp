@@ -17,97 +17,110 @@ namespace hogwild::membership {
 
 using RandomEngine = std::mt19937_64;
 
-/// The member to probe next: the live one that was neither heard nor probed for the longest time.
-/// Random among equal ones. 0 if no other member is alive.
+/// Returns the short id of the member to probe next: the live member that has gone longest without
+/// being heard from or probed. Breaks ties at random. Returns 0 if this node has no live peer.
+/// Takes O(members) time.
 ///
-/// SWIM, 4.3, bounds the time until a member is probed by a shuffled order. This order has the same
-/// bound, and all nodes probe a member soon after it falls silent. Failed probes count, too, so
-/// that a suspect does not delay others. Cost: O(members).
+/// SWIM (section 4.3) bounds the time until a member is probed by shuffling the member list. This
+/// order has the same bound, and all nodes also probe a member soon after it falls silent. Failed
+/// probes count too, so that a suspect does not delay the probes of other members.
 [[nodiscard]] std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random);
 
-/// One question "do you live?" on its way through its stages.
+/// The state of one liveness check of a member: first direct pings, then pings through other
+/// members ("helpers") and a TCP probe.
 struct Probe {
   enum class Stage {
-    kDirect,    // one ping sent
-    kResent,    // a second one
-    kIndirect,  // helpers and TCP asked, and pings sent on
+    kDirect,  ///< One ping was sent.
+    kResent,  ///< A second ping was sent.
+    kIndirect,  ///< The helpers and the TCP probe were started. Direct pings continue.
   };
 
-  std::uint64_t target = 0;
-  std::uint32_t sequence = 0;
+  std::uint64_t target = 0;  ///< Short id of the probed member.
+  std::uint32_t sequence = 0;  ///< Sequence number of all pings of this probe.
   Stage stage = Stage::kDirect;
   Instant started;
-  Instant deadline;            // of the stage
-  Instant next_ping = kNever;  // while helpers try
-  Duration timeout{0};         // of a direct ping
+  Instant deadline;  ///< End of the current stage.
+  Instant next_ping = kNever;  ///< Time of the next direct ping in the indirect stage.
+  Duration timeout{0};  ///< Ack timeout of one direct ping.
+  /// Short ids of the members that were asked to ping the target.
   std::vector<std::uint64_t> helpers;
+  /// Short ids of the helpers that reported no ack from the target.
   std::vector<std::uint64_t> nacks;
-  TcpToken tcp_token = 0;  // 0: none running
+  TcpToken tcp_token = 0;  ///< Token of the TCP probe, or 0 if none was started.
   bool tcp_failed = false;
 };
 
-/// The probes that this node has under way: bookkeeping of stages, answers and lateness. Sends
-/// nothing itself.
+/// Tracks the stages and deadlines of this node's probes (liveness checks) that are in progress. It
+/// sends nothing itself: advance() tells the caller what to send.
 ///
-/// Source: SWIM, 3.1 (direct, then indirect), Lifeguard (nack), memberlist (TCP probe). Ours:
-/// timeouts from measured round trips, pings sent on while there is time for an answer, the verdict
-/// as soon as nothing is left to wait for, none from a round in which this node was late.
-/// Invariant: at most kMaxProbes, at most one per target; sequences are never used twice within
-/// 2^32.
+/// Source: SWIM, section 3.1 (direct and indirect probes); Lifeguard (nacks); memberlist (TCP
+/// probe). In addition, timeouts follow the measured RTT, pings continue during the indirect stage,
+/// a probe fails early if all helpers send nacks, and a late local timer voids the probe.
+/// Invariants: there are at most kMaxProbes probes, and at most one per target. A sequence number
+/// repeats only after 2^32 others.
 class Prober {
  public:
   static constexpr std::size_t kMaxProbes = 8;
-  /// Where a quarter of all packets is lost, 44 of 100 single pings are in vain, and three in a
-  /// thousand of seven.
+  /// Minimum time between direct pings in the indirect stage. At 25% packet loss, a single ping or
+  /// its ack is lost with probability 0.44, but all of seven pings only with 0.003.
   static constexpr Duration kMinPingInterval = std::chrono::milliseconds(90);
 
+  /// The action that the caller must take for a probe whose timer has expired.
   enum class StepType {
-    kResend,      // send another ping
-    kStartIndirect,  // ask helpers, begin the TCP probe; then helpers_asked()
-    kFailed,      // over: nothing came in time
-    kLate,        // over without verdict: this node served its own timer too late
+    kResend,  ///< Send another direct ping.
+    kStartIndirect,  ///< Send ping requests and a TCP probe, then call on_indirect_started().
+    kFailed,  ///< The probe has ended without a response.
+    kLate,  ///< The probe has ended without a result, because the local timer fired late.
   };
+  /// An action that is due, and the probe that it applies to.
   struct Step {
     StepType type = StepType::kFailed;
-    Probe probe;  // as it was
+    Probe probe;  ///< A copy, which stays valid after the probe has ended.
   };
+  /// The result of a probe that the target has acked.
   struct ProbeAck {
-    std::uint64_t target = 0;
-    std::optional<Duration> rtt;  // empty if it is unknown which ping was answered
-    bool direct = false;
+    std::uint64_t target = 0;  ///< Short id of the probed member.
+    std::optional<Duration> rtt;  ///< Set only if a single ping was sent and acked directly.
+    bool direct = false;  ///< False if the ack came through a helper.
   };
 
-  /// Sequences begin after `first`, which should be drawn: where messages are not sealed, a
-  /// recorded ack of an earlier process must not answer a ping of this one.
+  /// Creates a prober whose sequence numbers start after `first_sequence`. That value should be
+  /// random: without encryption, a replayed ack for an earlier process must not match a new ping.
   explicit Prober(Duration indirect_timeout, std::uint32_t first_sequence = 0)
       : indirect_timeout_(indirect_timeout), sequence_(first_sequence) {}
 
-  /// Begins a probe and returns its sequence; empty if one of this target runs or there are too
-  /// many.
+  /// Starts a probe with the given ack timeout, and returns the sequence number for its pings.
+  /// Returns nullopt if the target is already being probed or kMaxProbes probes are in progress.
   std::optional<std::uint32_t> start(std::uint64_t target, Duration timeout, Instant now);
   [[nodiscard]] bool is_probing(std::uint64_t target) const;
+  /// Returns the probes that are in progress.
   [[nodiscard]] std::span<const Probe> all() const { return probes_; }
-  /// A sequence for a packet that begins no probe.
+  /// Allocates a new sequence number, also for packets that do not belong to a probe.
   [[nodiscard]] std::uint32_t next_sequence() { return ++sequence_; }
 
-  /// An ack from `sender`. Empty for one that answers nothing that is still open.
+  /// Ends the probe that matches a direct ack. Returns nullopt if no probe of `sender` has this
+  /// sequence number.
   std::optional<ProbeAck> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
-  /// A helper reports that the target answered.
+  /// Ends the probe for which a helper has relayed the target's ack. Returns nullopt if no probe
+  /// has this sequence number and this helper.
   std::optional<ProbeAck> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
-  /// A helper reports that it got no answer. The wait ends early once all helpers did. Returns
-  /// false for a member that was not asked.
+  /// Records that a helper got no ack from the target. The probe fails early once all helpers have
+  /// reported that. Returns false if no probe has this sequence number and this helper.
   bool on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now);
 
-  /// What kAskHelpers led to. `stream` is 0 where no TCP probe was begun.
+  /// Records the helpers and the TCP probe that the caller started after a kStartIndirect step.
+  /// `tcp_token` is 0 if there is no TCP probe.
   void on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers, TcpToken tcp_token,
                      Instant now);
-  /// The TCP probe of an open probe ended without reply.
+  /// Records that the TCP probe with this token ended without a response.
   void on_tcp_failed(TcpToken tcp_token, Instant now);
-  /// Ends the probe of a target, whatever its stage. Empty if there is none.
+  /// Ends the probe of `target` in any stage, and returns it. Returns nullopt if there is none.
   std::optional<Probe> finish(std::uint64_t target);
 
-  /// The earliest stage to be over; empty when none is. Call until empty.
+  /// Advances one probe whose timer has expired, and returns the action to take. Call it repeatedly
+  /// until it returns nullopt.
   [[nodiscard]] std::optional<Step> advance(Instant now);
+  /// Returns the time at which advance() next has work, or kNever if there are no probes.
   [[nodiscard]] Instant next_deadline() const;
 
  private:
@@ -120,36 +133,41 @@ class Prober {
   std::uint32_t sequence_;
 };
 
-/// A ping sent on behalf of another member.
+/// A ping that this node sends on behalf of another member, as a helper in an indirect probe.
 struct Relay {
-  std::uint32_t sequence = 0;        // of our ping
-  std::uint64_t target = 0;          // short id
-  Endpoint requester{};                  // where the answer goes
-  std::uint64_t requester_id = 0;        // short id
-  std::uint32_t requester_sequence = 0;  // what it is called there
-  Duration timeout{0};
+  std::uint32_t sequence = 0;  ///< Sequence number of this node's ping to the target.
+  std::uint64_t target = 0;  ///< Short id of the probed member.
+  Endpoint requester{};  ///< Address that receives the relayed ack or the nack.
+  std::uint64_t requester_id = 0;  ///< Short id of the member that sent the ping request.
+  std::uint32_t requester_sequence = 0;  ///< Sequence number of the ping request.
+  Duration timeout{0};  ///< Ack timeout of one ping.
   Instant deadline{};
   bool resent = false;
 };
 
-/// The pings that this node has under way as a helper (SWIM, 3.1; nack of Lifeguard).
-/// Invariant: at most kMaxRelays; more are refused, as if the request had been lost.
+/// Tracks the pings that this node has sent on behalf of other members, at most kMaxRelays.
+///
+/// Source: SWIM, section 3.1 (indirect probes); Lifeguard (nacks).
 class RelayTable {
  public:
   static constexpr std::size_t kMaxRelays = 64;
 
+  /// The action after a timeout: ping the target again, or send a nack to the requester.
   enum class StepType { kResend, kNack };
+  /// An action that is due, and a copy of the relay that it applies to.
   struct Step {
     StepType type = StepType::kNack;
     Relay relay;
   };
 
-  /// False if there are too many.
+  /// Starts tracking a relayed ping. Returns false if the table is full.
   bool add(Relay relay);
-  /// The relay that an ack answers; it is over.
+  /// Removes and returns the relay that matches an ack from `sender`, or nullopt if none does.
   std::optional<Relay> on_ack(std::uint32_t sequence, std::uint64_t sender);
-  /// What is due: a second ping, then a nack and the end. Call until empty.
+  /// Advances one relay whose timer has expired. The first timeout gives kResend. The second gives
+  /// kNack and removes the relay. Call it repeatedly until it returns nullopt.
   [[nodiscard]] std::optional<Step> advance(Instant now);
+  /// Returns the time at which advance() next has work, or kNever if there are no relays.
   [[nodiscard]] Instant next_deadline() const;
 
  private:

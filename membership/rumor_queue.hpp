@@ -8,23 +8,26 @@
 
 namespace hogwild::membership {
 
-/// Claims that this node still has to pass on: the latest one per member, encoded once.
+/// Queues the member updates that this node still has to gossip ("rumors"). It keeps only the
+/// latest update about each member, in encoded form.
 ///
-/// Source: SWIM, 4.1 (infection-style dissemination, least-sent first).
-/// Invariant: at most one claim per member.
+/// Source: SWIM, section 4.1 (infection-style dissemination, least-sent first).
 class BroadcastQueue {
  public:
-  /// Queues a claim; replaces an older rumor about the same subject and starts its count anew.
+  /// Queues an update with a transmit count of 0. Replaces any queued update about the same member.
   void enqueue(const MemberUpdate& update);
+  /// Removes the queued update about the member with this short id, if there is one.
   void remove(std::uint64_t subject);
   void clear() { rumors_.clear(); }
   [[nodiscard]] bool empty() const { return rumors_.empty(); }
+  /// Returns true if an update about the member with this short id is queued.
   [[nodiscard]] bool contains(std::uint64_t subject) const;
   [[nodiscard]] std::size_t size() const { return rumors_.size(); }
 
-  /// Appends rumors to `packet` while it stays within `max_bytes`, least-sent first and newest
-  /// first among these; leaves out the one about `except`. A rumor leaves the queue with its
-  /// `max_sends`-th time. Returns how many were appended. Cost: O(r log r) for r rumors.
+  /// Appends queued updates to `packet` as long as it stays within `max_bytes`, and returns their
+  /// number. The least-sent updates come first, and among these the newest. Skips the update about
+  /// the member `excluded`. Removes updates that have been sent `max_transmits` times. Takes O(r
+  /// log r) time for r queued updates.
   std::size_t fill_packet(std::vector<std::byte>& packet, std::size_t max_bytes, std::uint32_t max_transmits,
                    std::uint64_t excluded = 0);
 
@@ -33,7 +36,7 @@ class BroadcastQueue {
     std::uint64_t subject = 0;
     std::vector<std::byte> bytes;
     std::uint32_t transmits = 0;
-    std::uint64_t enqueue_index = 0;  // of the put, for newest first
+    std::uint64_t enqueue_index = 0;  ///< Higher for newer rumors.
   };
 
   std::vector<Rumor> rumors_;

@@ -6,7 +6,7 @@
 namespace hogwild::membership {
 
 Instant Suspicion::deadline() const {
-  double fraction = 1;  // of the way from the maximum to the minimum
+  double fraction = 1;  // 0 gives the maximum timeout, and 1 the minimum.
   if (limits_.confirmations > 0) {
     fraction =
         std::min(1.0, std::log(double(accusers_)) / std::log(double(limits_.confirmations) + 1));

@@ -96,10 +96,9 @@ void Swim::set_profile(Profile profile, Instant now, Outbox& out) {
 
 bool Swim::has_live_peers() const { return members().counts().live() > 1; }
 
-/// What follows from whatever the step changed.
+/// Updates the reconnect schedule and the health gauge after an input has been handled.
 void Swim::end_step(Instant now) {
-  // A dead member may be behind a partition, so dead members are asked forever, at growing
-  // intervals.
+  // A dead member may be behind a partition, so each new death restarts the reconnect backoff.
   if (std::exchange(reconnect_.failed_total, counters().failed_total) != counters().failed_total) {
     reconnect_.interval = kMinReconnectInterval;
     reconnect_.next = std::min(reconnect_.next, now + reconnect_.interval);

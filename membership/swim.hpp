@@ -1,5 +1,31 @@
 #pragma once
 
+// membership/ tracks which nodes belong to the cluster, and detects failures. It implements SWIM
+// with the Lifeguard extensions, as a state machine without sockets, clocks or threads.
+//
+// * Swim (this file) is the entry point. It handles messages and timers, and decides what to send.
+// * Prober and RelayTable (prober.hpp) track the pings that are in progress.
+// * View (view/) holds the member table, and the rules by which gossiped updates change it.
+// * types/ defines the messages, their encoding, and the timeouts.
+//
+// The caller owns the I/O. It passes each input to Swim, and then processes the Outbox:
+//
+//     Swim swim(config, profile, random_seed, now());
+//     Outbox out;
+//     swim.join(seed_address, now(), out);
+//     while (!swim.is_leave_complete(now())) {
+//       // Send out.datagrams, start out.tcp_requests, and handle out.events.
+//       out.clear();
+//       // Wait for an input, but no longer than until swim.next_deadline(). Then call one of:
+//       swim.on_packet(from, sender, payload, now(), out);                  // a UDP datagram
+//       response = swim.on_tcp_request(from, sender, request, now(), out);  // a peer's request
+//       swim.on_tcp_response(token, response_or_failure, now(), out);       // a request ended
+//       swim.on_tick(now(), out);                                           // the deadline passed
+//       swim.leave(now(), out);                                             // shutdown
+//     }
+//
+// daemon/core/node_core.cpp is the production caller. docs/membership.md describes the protocol.
+
 #include <cstdint>
 #include <expected>
 #include <optional>
@@ -21,134 +47,157 @@
 
 namespace hogwild::membership {
 
-/// The membership protocol of one node, without I/O: packets, streams and time go in, and an Outbox
-/// comes out.
+/// Runs the membership protocol of one node, without I/O. Messages and the current time go in, and
+/// the messages to send and the membership events come out in an Outbox.
 ///
-/// Source: SWIM (Das, Gupta, Motivala 2002) and Lifeguard (Dadgar, Phillips, Currey 2017). Our
-/// additions are in docs/membership.md. Threads: one owner.
-/// The caller passes a `now` that never goes back, calls on_tick() at next_deadline(), which each
-/// call may change, sends the content of the Outbox, and answers each StreamRequest exactly once
-/// with on_stream_reply(). It checks the envelope of packets first (magic, version, cluster, key).
-/// Invariants: those of View; no packet is longer than kMaxPayloadBytes; no call blocks, or
-/// throws anything but bad_alloc.
+/// The caller must pass a `now` that never decreases, call on_tick() at next_deadline() (which any
+/// call may change), and call on_tcp_response() exactly once for each TcpRequest. It must also
+/// authenticate each message and remove its envelope first.
+///
+/// No packet is longer than kMaxPayloadBytes. No call blocks, or throws anything but bad_alloc.
+/// Thread safety: not thread-safe.
+/// Source: SWIM (Das, Gupta and Motivala 2002) and Lifeguard (Dadgar, Phillips and Currey 2017).
+/// docs/membership.md lists the differences.
 class Swim {
  public:
-  /// REQUIRES:  is_valid(self). `seed` drives shuffles and jitter alone.
+  /// Creates a cluster that consists of only this node. `seed` seeds the random choices and jitter.
+  /// REQUIRES: is_valid(self).
   Swim(SwimConfig config, Profile self, std::uint64_t seed, Instant now);
 
-  /// Handles one datagram. What cannot be decoded is dropped and counted.
+  /// Handles a UDP datagram from the member with the short id `sender`. Drops and counts a payload
+  /// that cannot be decoded.
   void on_packet(Endpoint from, std::uint64_t sender, std::span<const std::byte> payload,
                  Instant now, Outbox& out);
-  /// Server side of a stream: the reply to one request. Empty: undecodable, or this node has
-  /// left; close without reply.
+  /// Handles a TCP request from the member with the short id `sender`, and returns the response.
+  /// Returns an empty vector if the request is invalid or this node has left. The caller then
+  /// closes the connection without a response.
   [[nodiscard]] std::vector<std::byte> on_tcp_request(Endpoint from, std::uint64_t sender,
                                                          std::span<const std::byte> request,
                                                          Instant now, Outbox& out);
-  /// Client side of a stream: the end of a StreamRequest. An unknown token is ignored.
+  /// Handles the response to, or the failure of, the TcpRequest with this token. Ignores an unknown
+  /// token.
   void on_tcp_response(TcpToken token,
                        std::expected<std::span<const std::byte>, TcpFailure> response, Instant now,
                        Outbox& out);
-  /// Any authenticated traffic of a member is evidence of its life. It may replace its next probe;
-  /// it clears no suspicion, which only the member's own incarnation does. Cost: one look-up.
+  /// Records that an authenticated message from a member arrived outside this protocol, which
+  /// defers the member's next probe. It does not clear a suspicion; only the member's refutation
+  /// does. Takes O(1) time.
   void record_contact(std::uint64_t short_id, Instant now);
-  /// Sets the time that round trips to a typical member lose in queues, as measured on other
+  /// Sets the time that round trips to a typical member spend in queues, as measured on other
   /// traffic. Probes and suspicions wait longer by a multiple of it. The probes alone cannot
-  /// measure it, because they are rare and their slow answers are ambiguous.
+  /// measure it, because they are rare and their late acks are ambiguous.
   void set_queueing_delay(Duration delay) { view_.health().set_queueing_delay(delay); }
-  /// ICMP reports that the port of `endpoint` is closed. This alone proves nothing, so a TCP probe
-  /// follows at once.
+  /// Handles an ICMP "port unreachable" error for a member's gossip address. ICMP errors can be
+  /// forged, so this only starts a TCP probe of the member.
   void on_port_unreachable(Endpoint endpoint, Instant now, Outbox& out);
 
-  /// The host was suspended, and its clocks stood still. Probes that were under way prove nothing
-  /// and start again.
+  /// Handles the resumption of the host after a suspend, during which the monotonic clock stood
+  /// still. Restarts the probes in progress, and postpones all suspicions.
   void on_host_resumed(Instant now, Outbox& out);
 
-  /// Brings the protocol up to `now`.
+  /// Runs all timers that are due at `now`: probes, suspicions, gossip, reconnects and the leave.
   void on_tick(Instant now, Outbox& out);
-  /// When on_tick() is due. Cost: O(probes + suspects).
+  /// Returns the time at which the caller must next call on_tick(), or kNever. Takes O(probes +
+  /// suspects) time.
   [[nodiscard]] Instant next_deadline() const;
 
-  /// Push-pull with a peer, live or not. May be called again and again, also with this node's own
-  /// address.
+  /// Starts to join the cluster by exchanging member lists over TCP with the node at `seed`. It is
+  /// safe to call this repeatedly, and with this node's own address.
   void join(Endpoint seed, Instant now, Outbox& out);
-  /// Whether another live member has this address, or answered there when this node last joined
-  /// through it: a load balancer has an address that no member has.
+  /// Returns true if a live peer has the address `seed`, or responded at that address in the last
+  /// join. The second case covers a load balancer, whose address belongs to no member.
   [[nodiscard]] bool is_joined_via(Endpoint seed) const;
-  /// Declares a suspect or dead member to have left, which is final: a process that lives after all
-  /// must start again. False: it is unknown, alive, or has left; nothing changes.
+  /// Marks a suspect or dead member as left, and gossips that. This is final: if the process is
+  /// still running, it must restart. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, Outbox& out);
-  /// Changes the meta of this node, raises its incarnation, and announces it. REQUIRES: at most
-  /// kMaxMetaBytes.
+  /// Replaces the metadata of this node, increments its incarnation, and gossips the change.
+  /// REQUIRES: meta.size() <= kMaxMetaBytes.
   void set_meta(std::vector<std::byte> meta, Instant now, Outbox& out);
-  /// The same for what the others should dial.
+  /// Replaces the address that this node advertises, increments its incarnation, and gossips the
+  /// change.
   void set_gossip_address(Endpoint gossip, Instant now, Outbox& out);
-  /// Leaves the cluster, and informs up to 128 members directly. There are no probes afterwards. A
-  /// second call does nothing.
+  /// Starts to leave the cluster: notifies up to 128 members directly, and stops probing. A second
+  /// call does nothing. Poll is_leave_complete() to find out when the process may exit.
   void leave(Instant now, Outbox& out);
-  /// Whether three other members, or all if there are fewer, have acknowledged the leave, or a
-  /// second has passed.
+  /// Returns true once three members (or all, if there are fewer) have acked this node's leave, or
+  /// a second has passed since leave().
   [[nodiscard]] bool is_leave_complete(Instant now) const;
 
+  /// Returns all members that this node knows, including itself.
   [[nodiscard]] const MemberTable& members() const { return view_.table(); }
   [[nodiscard]] const SwimCounters& counters() const { return view_.counters(); }
   [[nodiscard]] const SwimConfig& config() const { return view_.config(); }
-  /// How much is kept besides the members: each is bounded by their number.
+  /// The sizes of the containers that Swim keeps besides the member table.
   struct QueueSizes {
     std::size_t rumors = 0;
     std::size_t tcp_requests = 0;
     std::size_t tombstones = 0;
   };
+  /// Returns the numbers of queued rumors, pending TCP requests and tombstones. Tests use them to
+  /// check that memory is bounded.
   [[nodiscard]] QueueSizes queue_sizes() const {
     return {view_.rumors().size(), pending_tcp_.size(), view_.tombstones().size()};
   }
 
  private:
+  /// The reason why this node sent a TCP request, which decides how the response is handled.
   enum class TcpPurpose {
-    kPushPull,       // compares views; without a target, with any process
-    kProbe,      // part of a probe
-    kClosedPortCheck,    // does a reset confirm what was heard of the target's port?
-    kNameChallenge,  // does the older member of this node's name live?
-    kAddressCheck,     // does the member live whose address a newcomer claims?
+    /// Exchanges member lists. Without a target, it first asks for the id of the process.
+    kPushPull,
+    /// Probes a member that did not ack its pings.
+    kProbe,
+    /// Verifies a report that the target's port is closed.
+    kClosedPortCheck,
+    /// Checks whether the older member with this node's name is alive.
+    kNameChallenge,
+    /// Checks whether the member whose address a newcomer announces is still there.
+    kAddressCheck,
   };
-  /// A newcomer whose address a live member has, until that one has been asked.
+  /// A newcomer that announced a live member's address, and waits until that member is probed.
   struct AddressConflict {
     MemberUpdate newcomer;
     bool is_first_hand = false;
   };
+  /// A TCP request of this node whose response has not arrived yet.
   struct PendingTcpRequest {
     TcpPurpose purpose = TcpPurpose::kPushPull;
-    std::uint64_t target = 0;  // short id; 0: any process
+    std::uint64_t target = 0;  ///< Short id of the recipient, or 0 for any process.
     Endpoint to{};
-    bool was_alone = false;           // sync: no other member was known when it began
-    std::vector<AddressConflict> conflicts{};  // holder: the answer settles these
+    /// For kPushPull: true if this node had no live peer when it sent the request.
+    bool was_alone = false;
+    /// For kAddressCheck: the newcomers that wait for the result.
+    std::vector<AddressConflict> conflicts{};
   };
-  /// An address that the user named.
+  /// An address that was passed to join().
   struct Seed {
     Endpoint endpoint;
-    std::uint64_t responder_id = 0;  // short id of the process that answered there last
+    std::uint64_t responder_id = 0;  ///< Short id of the process that last responded there.
   };
-  /// This node asks the older member of its name whether it lives. Answered: both times are kNever.
+  /// A check of whether the older member with this node's name is alive. Both times become kNever
+  /// once that member has responded.
   struct NameChallenge {
     std::uint64_t target = 0;
     std::uint32_t sequence = 0;
     Instant next_ping;
     Instant deadline;
   };
+  /// The progress of this node's leave.
   struct LeaveProgress {
     Instant deadline;
     Instant next_send;
     std::uint32_t sequence = 0;
-    std::vector<std::uint64_t> unacked;  // informed members without an ack
+    std::vector<std::uint64_t> unacked;  ///< Short ids of notified members that have not acked.
     std::size_t acks_needed = 0;
     std::size_t acks = 0;
   };
-  /// When dead members are asked again.
+  /// Tracks when this node next tries to reach dead members.
   struct ReconnectSchedule {
     Instant next = kNever;
     Duration interval{0};
-    std::size_t cursor = 0;
-    std::uint64_t failed_total = 0;  // as it was after the last step
+    std::size_t cursor = 0;  ///< Round-robin position in reconnect_targets().
+    std::uint64_t failed_total = 0;  ///< SwimCounters::failed_total at the last end_step().
   };
+  /// The address and the short id of the member that sent a list of updates.
   struct UpdateSource {
     Endpoint from;
     std::uint64_t sender = 0;
@@ -159,7 +208,7 @@ class Swim {
   void end_step(Instant now);
   [[nodiscard]] bool has_live_peers() const;
 
-  // swim_packets.cpp
+  // swim_udp.cpp
   void on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now, Outbox& out);
   void on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now, Outbox& out);
   void on_ping_request(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now,
@@ -195,7 +244,7 @@ class Swim {
   [[nodiscard]] std::vector<std::uint64_t> pick_random_members(MemberState worst_state, std::size_t count,
                                                 std::uint64_t excluded = 0);
 
-  // swim_streams.cpp
+  // swim_tcp.cpp
   TcpToken send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request, Duration timeout,
                           Outbox& out);
   [[nodiscard]] std::optional<TcpMessage> parse_tcp_message(std::span<const std::byte> bytes);
@@ -223,10 +272,13 @@ class Swim {
 
   Instant next_probe_round_;
   Instant next_gossip_;
-  Instant next_push_pull_;                // no sync over a digest before this
-  Instant mismatch_since_ = kNever;  // first mismatch with nothing to gossip since a change or sync
+  /// A digest mismatch starts no push-pull before this time.
+  Instant next_push_pull_;
+  /// Time of the first digest mismatch with no rumors queued, since the last change or push-pull.
+  Instant mismatch_since_ = kNever;
   ReconnectSchedule reconnect_;
-  Instant last_response_;  // latest answer of any member to a probe or a request for help
+  /// Time at which any member last responded to a probe or to a ping request.
+  Instant last_response_;
 };
 
 }  // namespace hogwild::membership

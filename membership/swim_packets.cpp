@@ -1,4 +1,4 @@
-// Swim: what comes and goes by UDP.
+// The part of Swim that receives and sends UDP packets, and applies the updates in them.
 
 #include <algorithm>
 #include <utility>
@@ -9,8 +9,8 @@ namespace hogwild::membership {
 
 namespace {
 
-/// Ends first, because they make room for names and addresses; a suspicion after the introduction
-/// of its subject.
+/// Returns the pass (0 to 2) in which an update is applied. Deaths and leaves come first, because
+/// they free names and addresses. Suspicions come last, because their subject must be known.
 int apply_order(const MemberUpdate& update) {
   return update.state == MemberState::kAlive ? 1 : update.state == MemberState::kSuspect ? 2 : 0;
 }
@@ -74,7 +74,8 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
   end_step(now);
 }
 
-/// Refutes an accusation of this node to the sender, even if others already know the refutation.
+/// Appends this node's alive update to a response, to refute an accusation by the recipient. If the
+/// update is still queued as a rumor, send() appends it instead.
 void Swim::append_refutation(Packet& response) const {
   if (!view_.rumors().contains(members().self().short_id())) {
     response.updates.push_back(View::make_alive_update(members().self()));
@@ -116,7 +117,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   if (view_.has_left()) return;
   const Member* target = members().find(packet.target);
   const bool can_help = target != nullptr && !target->is_self;
-  // A helper gives up early enough for its nack to count.
+  // Time out early enough for the nack to reach the requester before its probe ends.
   const Duration limit = std::min(kMaxProbeTimeout, kIndirectProbeTimeout * 2 / 5);
   Relay relay{.sequence = prober_.next_sequence(),
               .target = packet.target,
@@ -134,7 +135,8 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
   }
 }
 
-/// Whether the sender took over the name of a dead member, according to its introduction.
+/// Returns true if `updates` show that the sender has the same name as the member `subject`. Such a
+/// sender may declare that member dead, although the sender is not trusted yet.
 bool Swim::is_name_successor(const std::vector<MemberUpdate>& updates, std::uint64_t sender,
                    std::uint64_t subject) const {
   const Member* holder = members().find(subject);
@@ -162,8 +164,8 @@ void Swim::apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource 
   }
 }
 
-/// Forwards an accusation that this node does not believe to the accused member only, which refutes
-/// it.
+/// Forwards an accusation from an untrusted sender only to the accused member, so that the member
+/// can refute it.
 void Swim::forward_to_accused(const MemberUpdate& update, Outbox& out) {
   const Member* subject = members().find(update.subject);
   if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject)) return;
@@ -186,8 +188,8 @@ void Swim::apply_update(const MemberUpdate& update, const View::ApplyContext& co
   }
 }
 
-/// Sends one packet with as many claims as fit. Accusations of the receiver come first, so that it
-/// can refute them.
+/// Sends a packet, filled with as many queued rumors as fit. If the recipient is not alive in this
+/// node's view, the update that says so precedes the rumors, so that the recipient can refute it.
 void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& out) {
   std::vector<std::byte> bytes = encode(packet);
   if (carries_updates(packet.type)) {

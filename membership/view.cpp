@@ -8,8 +8,8 @@ namespace hogwild::membership {
 
 namespace {
 
-/// Adds the new accusations of `more`, and returns whether there were any. If there is no room, a
-/// refused connection replaces a silence.
+/// Adds the new accusations in `incoming`, and returns true if anything changed. If the list is
+/// full, a report of a closed port replaces a report of a timeout.
 bool merge_accusations(std::vector<Accusation>& accusations, const std::vector<Accusation>& incoming) {
   bool changed = false;
   for (const Accusation& accusation : incoming) {
@@ -38,7 +38,7 @@ View::View(const SwimConfig& config, Profile self, Instant now)
 View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
   Member* member = table_.find(update.subject);
   if (member == nullptr) {
-    // An unknown member cannot be listed as suspect or dead, because such a claim has no profile.
+    // Only an alive update can add an unknown member, because only it carries a profile.
     return update.state == MemberState::kAlive ? admit(update, context, out) : ApplyResult::kIgnored;
   }
   if (member->is_self) return apply_to_self(update, context, out);
@@ -145,7 +145,7 @@ View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& u
   limit_confirmations();
   schedule_reap(context.now + config_.reap_after);
   if (context.should_gossip) rumors_.enqueue(update);
-  if (was_gone && !is_left) return ApplyResult::kApplied;  // dead already, in an earlier incarnation
+  if (was_gone && !is_left) return ApplyResult::kApplied;  // It was dead in an earlier incarnation.
   ++(is_left ? counters_.left_total : counters_.failed_total);
   out.events.push_back(
       {is_left ? MemberEventType::kLeft : MemberEventType::kFailed, member, std::move(evidence)});

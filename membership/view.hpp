@@ -1,5 +1,23 @@
 #pragma once
 
+// membership/view/ holds one node's knowledge of the cluster, and the rules by which gossiped
+// updates change it. It sends nothing; Swim (membership/swim.hpp) does that.
+//
+// * View (this file) owns all of the following, and is the only class that changes a member's
+//   state.
+// * MemberTable stores the members and a digest of their states. TombstoneSet remembers reaped
+//   members.
+// * BroadcastQueue holds the updates that still have to be gossiped ("rumors").
+// * Suspicion is the timer of one suspect. LocalHealth lengthens timeouts if this node is slow.
+//
+// Swim passes each received MemberUpdate to View::apply(). If the update overrides the member's
+// current state, View changes the table, queues the update as a rumor, and emits a MemberEvent.
+// Swim then piggybacks the queued rumors on its packets. The usual transitions of a member are:
+//
+//     alive --(failed probe)--> suspect --(timeout)--> dead --(10 minutes)--> tombstone
+//     suspect or dead --(the member announces a higher incarnation)--> alive
+//     any state --(leave, or removal by an operator)--> left --(10 minutes)--> tombstone
+
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -17,101 +35,130 @@
 
 namespace hogwild::membership {
 
-/// What this node knows about all members, and the rules by which claims change it.
+/// Holds this node's knowledge of all members, and applies member updates to it. Owns the member
+/// table, the rumor queue, the suspicion timers and the tombstones.
 ///
-/// Source: SWIM, 4.2 (incarnations, suspicion); Lifeguard (timeouts). Owns the table, the claims to
-/// pass on, the suspicion timers and the burials. Invariants: the strength of what is known about
-/// an id never falls; only this node raises its own incarnation; left is final; each change is
-/// queued as a rumor; a member is suspect if and only if it has a timer.
+/// Invariants: the precedence() of a member's state never decreases; only this node increments its
+/// own incarnation; "left" is final; a member is suspect if and only if it has a timer.
+/// Source: SWIM, section 4.2 (incarnations, suspicion); Lifeguard (timeouts).
 class View {
  public:
+  /// Time for which a member must have been alive in this view before its accusations count.
   static constexpr Duration kMinAccuserAge = std::chrono::seconds(2);
 
+  /// The effect that a member update had on the view.
   enum class ApplyResult {
-    kIgnored,      // nothing new, or not believed
-    kApplied,     // the view changed
-    kNewSuspect,   // the view changed: the subject has just become suspect
-    kNewAccuser,  // the subject was suspect and has one more accuser
-    kNameInUse,  // not admitted: an older live member has the name
-    kAddressInUse,  // not admitted: a live member has the address, and was not asked yet
-    kAboutSelf,    // refuted, or nothing to refute
+    kIgnored,  ///< The update was stale or could not be applied.
+    kApplied,  ///< The view changed.
+    kNewSuspect,  ///< The subject became suspect in this incarnation.
+    kNewAccuser,  ///< The subject was already suspect, and has a new or stronger accusation.
+    kNameInUse,  ///< The newcomer was rejected, because an older alive member has its name.
+    kAddressInUse,  ///< A live member has the newcomer's address, and must be probed first.
+    kAboutSelf,  ///< The update was about this node, and was refuted if necessary.
   };
+  /// The time and the origin of a member update, and whether to pass the update on.
   struct ApplyContext {
     Instant now;
-    bool should_gossip = true;       // queue what was learned
-    bool is_first_hand = false;  // an `alive` that came from the very address that it names
+    /// True if an update that changes the view is queued as a rumor.
+    bool should_gossip = true;
+    /// True for an alive update that its subject sent itself, from the address that it announces.
+    bool is_first_hand = false;
   };
 
+  /// Creates a view that contains only this node.
   View(const SwimConfig& config, Profile self, Instant now);
 
-  /// Believes the claim if it is stronger than what is believed. REQUIRES: the invariant of Claim.
+  /// Applies an update if it overrides the subject's current state or adds an accuser, and appends
+  /// the resulting events to `out`. Refutes an accusation against this node.
+  /// REQUIRES: `update` satisfies the invariants of MemberUpdate.
   ApplyResult apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out);
-  /// This node's own accusation. `evidence` goes into the event.
+  /// Marks a live peer as suspect after a failed probe by this node, or adds this node to its
+  /// accusers. `refused` is true if its port was closed. `evidence` is the text for the event.
   void accuse(std::uint64_t short_id, bool refused, std::string evidence, Instant now, Outbox& out);
-  /// This node knows that the process is gone: dead at once.
+  /// Marks a live peer as dead at once, without a suspicion. `evidence` is the text for the event.
   void declare_dead(std::uint64_t short_id, std::string evidence, Instant now, Outbox& out);
-  /// A user declares that a suspect or dead member has left. Returns whether this changed anything.
+  /// Marks a suspect or dead member as left, at an operator's request. Returns false, and changes
+  /// nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, Outbox& out);
-  /// Whether an accusation of `subject` by `accuser` counts. The accuser must have been alive for
-  /// two seconds in this node's view: a node that hears no member accuses all others, and is soon
-  /// suspect itself. Accusations of this node always count, because it can refute them, and so do
-  /// all while this node has just started.
+  /// Returns true if an accusation of `subject` that `accuser` sent should be applied. The accuser
+  /// must have been alive for kMinAccuserAge, because a node that receives nothing accuses all
+  /// others before it becomes suspect itself. Accusations against this node always count, so that
+  /// it refutes them. All accusations count during this node's first kMinAccuserAge.
   [[nodiscard]] bool can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
-  /// Every suspicion lasts for some time from now on.
+  /// Ensures that no current suspicion expires within the next two probe intervals.
   void postpone_suspicions(Instant now);
+  /// Records that a message from the member arrived at `now`. Ignores an unknown id.
   void record_contact(std::uint64_t short_id, Instant now);
+  /// Records that this node started to probe the member at `now`. Ignores an unknown id.
   void record_probe(std::uint64_t short_id, Instant now);
-  /// Whether to check an ICMP report that a member's port is closed. At most once per probe
-  /// interval, because such reports can be forged.
+  /// Returns true if the caller should verify an ICMP error that says that the member's port is
+  /// closed. Returns true at most once per probe interval, because ICMP errors can be forged.
   [[nodiscard]] bool try_start_closed_port_check(std::uint64_t short_id, Instant now);
+  /// Adds a measured round-trip time to the member's estimate and to the cluster-wide estimate.
   void add_rtt_sample(std::uint64_t short_id, Duration sample);
-  /// How long to wait for an ack. A member that was never measured counts as one like all others.
+  /// Returns the time to wait for an ack from `member`, at most `max_timeout`. Uses the
+  /// cluster-wide RTT estimate if the member's RTT was never measured.
   [[nodiscard]] Duration ack_timeout(const Member& member, Duration max_timeout) const;
-  /// Changes the profile of this node. REQUIRES: id and name are as before.
+  /// Replaces this node's profile, increments its incarnation, and queues the change as a rumor.
+  /// Does nothing if the profile is unchanged or this node has left.
+  /// REQUIRES: the id and the name are unchanged.
   void set_profile(Profile profile, Instant now);
-  /// This node has left: final.
+  /// Marks this node as left, which is final. Drops all suspicions, and all rumors but the leave.
   void leave(Instant now);
+  /// Returns true if leave() has been called.
   [[nodiscard]] bool has_left() const { return table_.self().state == MemberState::kLeft; }
 
-  /// Ends suspicions whose time is over, and reaps.
+  /// Declares suspects dead whose timeout has expired, and replaces members that have been dead or
+  /// left for SwimConfig::reap_after by tombstones.
   void on_tick(Instant now, Outbox& out);
+  /// Returns the time at which on_tick() next has work, or kNever.
   [[nodiscard]] Instant next_deadline() const;
 
-  /// The claim of this view about a member. For dead and left members it has no profile.
+  /// Returns an update that states the member's current state and incarnation in this view.
   [[nodiscard]] MemberUpdate make_update(const Member& member) const;
+  /// Returns the dead or left update that a tombstone stands for.
   [[nodiscard]] MemberUpdate make_update(const Tombstone& tombstone) const;
-  /// The alive claim that introduces a live member, also a suspect.
+  /// Returns an alive update with the member's profile, even if the member is suspect. A node needs
+  /// it to add the member to its table.
   [[nodiscard]] static MemberUpdate make_alive_update(const Member& member);
-  /// What two views have to exchange: the claims that are stronger here, and the ids whose claims
-  /// are stronger there. Claims that need no profile are accepted at once, if `from` may make them.
+  /// The difference between this view and a peer's view, as found by reconcile().
   struct ViewDiff {
-    std::vector<MemberUpdate> updates;
+    std::vector<MemberUpdate> updates;  ///< Updates that the peer does not have yet.
+    /// Short ids of members for which the peer has newer state.
     std::vector<std::uint64_t> wanted;
   };
+  /// Compares this view with the member list `remote` of the peer `from`, and returns what the two
+  /// nodes have to exchange. Leaves, deaths and accusations against this node need no profile, so
+  /// they are applied at once, subject to can_accuse().
   ViewDiff reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from, Instant now,
                        Outbox& out);
+  /// Returns the id, incarnation and state of each member, for a push-pull request.
   [[nodiscard]] std::vector<MemberSummary> summaries() const;
-  /// The introduction of a member, and its suspicion if there is one. Empty for an unknown id.
+  /// Returns all updates that a peer needs to learn a member's state: an alive update if the member
+  /// is live, and a suspect, dead or left update if it is not alive. Returns no updates for an
+  /// unknown id.
   [[nodiscard]] std::vector<MemberUpdate> make_full_updates(std::uint64_t short_id) const;
 
-  /// How often a rumor is sent: factor * ceil(log2(N + 1)).
+  /// Returns how often each rumor is sent: kRetransmitFactor × ceil(log2(live members + 1)).
   [[nodiscard]] std::uint32_t retransmit_limit() const;
-  /// A live member other than this node that has its name and started earlier; null if none.
+  /// Returns a live peer that has this node's name and started earlier, or null if there is none.
   [[nodiscard]] const Member* find_older_name_holder() const;
-  /// True if over a quarter of the members, and more than two, became suspect within the last two
-  /// seconds.
+  /// Returns true if more than two members, and more than a quarter of the live members, became
+  /// suspect within the last two seconds. This suggests a fault of this node's own network.
   [[nodiscard]] bool is_suspicion_storm(Instant now) const;
 
   [[nodiscard]] const SwimConfig& config() const { return config_; }
   [[nodiscard]] const MemberTable& table() const { return table_; }
   [[nodiscard]] const TombstoneSet& tombstones() const { return tombstones_; }
+  /// Returns the queue of updates that still have to be gossiped.
   [[nodiscard]] BroadcastQueue& rumors() { return rumors_; }
   [[nodiscard]] const BroadcastQueue& rumors() const { return rumors_; }
+  /// Returns the estimate of this node's own slowness, which scales its timeouts.
   [[nodiscard]] LocalHealth& health() { return health_; }
   [[nodiscard]] const LocalHealth& health() const { return health_; }
   [[nodiscard]] SwimCounters& counters() { return counters_; }
   [[nodiscard]] const SwimCounters& counters() const { return counters_; }
-  /// When the view last changed.
+  /// Returns the time at which a member was last added, or changed its state or incarnation.
   [[nodiscard]] Instant last_change() const { return last_change_; }
 
  private:
@@ -145,7 +192,7 @@ class View {
   MemberTable table_;
   TombstoneSet tombstones_;
   BroadcastQueue rumors_;
-  std::map<std::uint64_t, Suspicion> suspicions_;  // by short id, of suspect members
+  std::map<std::uint64_t, Suspicion> suspicions_;  ///< One timer per suspect, by short id.
   LocalHealth health_;
   RttEstimator cluster_rtt_;
   SwimCounters counters_;

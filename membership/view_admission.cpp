@@ -1,4 +1,4 @@
-// View: newcomers, and whose name and address they want.
+// The part of View that admits new members, and checks their names and addresses for conflicts.
 
 #include <utility>
 
@@ -39,8 +39,8 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
   return ApplyResult::kApplied;
 }
 
-/// Whether one more member fits into the table. If it is full, removes the member that has been
-/// dead or left for longest. Otherwise a rolling restart would keep new members out.
+/// Returns true if the table can take another member. If the table is full, evicts the member that
+/// has been dead or left for longest. Otherwise a rolling restart would keep new members out.
 bool View::evict_if_full(Instant now, Outbox& out) {
   if (table_.size() < config_.max_members) return true;
   const Member* oldest = nullptr;
@@ -53,18 +53,19 @@ bool View::evict_if_full(Instant now, Outbox& out) {
   return true;
 }
 
-/// A random place in the order of probes, so that nodes that learn of many members at once do not
-/// all probe them in the same order. The span is constant: if it grew with the number of members,
-/// all nodes would probe the first known members last.
+/// Returns a pseudo-random age for a new member's last probe, so that nodes that learn of many
+/// members at once probe them in different orders. The range is constant: if it grew with the
+/// number of members, all nodes would probe the earliest members last.
 Duration View::probe_order_offset(std::uint64_t short_id) const {
   const std::uint64_t hash = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;
-  const auto fraction = static_cast<Duration::rep>(hash >> 54U);  // of 1024
+  const auto fraction = static_cast<Duration::rep>(hash >> 54U);  // 0 to 1023
   return kProbeInterval * fraction / 16;
 }
 
-/// Whether a newcomer may have its address. Of two processes at one address only one can be there,
-/// and a claim may be old or a lie: a live member is asked before it loses its address. Hearsay of
-/// an earlier start than the member's is old for sure.
+/// Checks a newcomer's address, and returns kApplied if the address is free. An update may be stale
+/// or forged, so a live holder must be probed before it loses its address. A second-hand update
+/// about a process that started before the holder is certainly stale, and is ignored. A process at
+/// this node's own address is declared dead.
 View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyContext& context) {
   const Profile& newcomer = *update.profile;
   if (newcomer.gossip == table_.self().profile.gossip) {
@@ -87,8 +88,8 @@ View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyCon
   return is_stale ? ApplyResult::kIgnored : ApplyResult::kAddressInUse;
 }
 
-/// One live member a name: an older one keeps it unless it is suspect. False if the newcomer must
-/// wait for its end; it finds out about the older one by itself and challenges it.
+/// Returns false if an older alive member has the newcomer's name. The newcomer then discovers that
+/// member by itself and challenges it. An older suspect with the name is declared dead.
 bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& context, Outbox& out) {
   for (const Member& member : table_.all()) {
     if (!member.is_live() || member.profile.name != newcomer.name ||

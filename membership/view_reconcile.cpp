@@ -1,4 +1,4 @@
-// View: comparing it with another's.
+// The part of View that compares it with the view of a peer, in a push-pull.
 
 #include <algorithm>
 #include <iterator>
@@ -79,8 +79,8 @@ View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::ui
   return difference;
 }
 
-/// A summary that needs no profile to be believed: an end, or doubt about this node itself, whose
-/// accusers do not matter here.
+/// Applies a summary that needs no profile: a death, a leave, or a suspicion of this node. The
+/// accusers of this node do not matter for the refutation, so a placeholder stands in for them.
 void View::apply_summary(const MemberSummary& summary, Instant now, Outbox& out) {
   if (summary.state == MemberState::kAlive) return;
   MemberUpdate update{

@@ -20,13 +20,13 @@ void put_all(std::vector<std::byte>& bytes, const auto& values) {
   bytes.insert(bytes.end(), raw.begin(), raw.end());
 }
 
-/// Appends each field in its own width.
+/// Appends the bytes of each field, in the size of its type.
 void put(std::vector<std::byte>& bytes, auto... fields) {
   (put_all(bytes, std::span(&fields, 1)), ...);
 }
 
-/// Takes fields off a message. It remembers the first error, and reads zeros from then on. So a
-/// decoder reads all fields and checks once.
+/// Reads fields from a message. It remembers the first error and reads nothing after it, so a
+/// decoder can read all fields and check for an error once, with result().
 class WireReader {
  public:
   explicit WireReader(std::span<const std::byte> bytes) : bytes_(bytes) {}
@@ -49,7 +49,7 @@ class WireReader {
     get(field);
     return field;
   }
-  /// Reads a count of items that must all be there.
+  /// Reads a 32-bit item count, and checks that the rest of the message can hold that many items.
   std::size_t read_count(std::size_t item_bytes) {
     const auto items = next<std::uint32_t>();
     require(items <= bytes_.size() / item_bytes, DecodeError::kTruncated);
@@ -74,12 +74,12 @@ Endpoint read_endpoint(WireReader& reader) {
   Endpoint endpoint = Endpoint::v4({}, 0);
   reader.read_bytes(std::as_writable_bytes(std::span(endpoint.address).last(is_v4 ? 4 : 16)));
   reader.get(endpoint.port);
-  // A v4-mapped address has one spelling on the wire, so that equal endpoints have equal bytes.
+  // An IPv4 address has only one valid encoding, so that equal endpoints have equal bytes.
   reader.require(endpoint.is_v4() == is_v4 && !endpoint.is_unspecified(), DecodeError::kBadValue);
   return endpoint;
 }
 
-/// Reads what follows the incarnation of an alive claim.
+/// Reads the fields of an alive update that follow the incarnation.
 void read_profile(WireReader& reader, Profile& profile) {
   reader.get(profile.start_time_unix_ms);
   profile.gossip = read_endpoint(reader);
@@ -103,7 +103,8 @@ void read_accusations(WireReader& reader, std::vector<Accusation>& accusations) 
   }
 }
 
-/// Reads claims to the end of the message. There must be none unless `are_allowed`.
+/// Reads updates until the end of the message. If `are_allowed` is false, any remaining bytes are
+/// an error.
 std::vector<MemberUpdate> read_updates(WireReader& reader, bool are_allowed) {
   reader.require(are_allowed || reader.empty(), DecodeError::kTrailing);
   std::vector<MemberUpdate> updates;

@@ -12,40 +12,45 @@
 namespace hogwild::membership {
 
 // clang-format off
-/// The bytes of membership. Little endian; the daemon's envelope before them has magic, version,
-/// cluster and the sender's short id, and a change that old decoders cannot read raises the version
-/// there.
-///
-///     Datagram                                    bytes  what
-///       ping          1 seq:4 digest:8 claim*            13   answered by an ack
-///       ack           2 seq:4 digest:8 claim*            13   to a ping
-///       ping request  3 seq:4 target:8                   13   "ping that one for me": answered by relayed ack or nack
-///       nack          4 seq:4                             5   the helper lives, the target did not answer it
-///       relayed ack   5 seq:4                             5   the target answered the helper
-///       gossip        6 claim*                            1   news alone
-///       leave         7 seq:4 claim*                      5   the first claim is the sender's own `left`
-///       leave ack     8 seq:4                             5
-///     Stream, one message each way
-///       sync request  1 digest:8 count:4 summary*count claim*   the first claim is the sender's own `alive`
-///       sync reply    2 sender:8 count:4 short_id*count claim*  ids of members whose full claim is wanted
-///       probe         3 target:8                         0: any process may answer
-///       probe reply   4 sender:8
-///     Summary         short_id:8 incarnation:4 state:1
-///     Claim (to the end of the message, no count)
-///       alive         0 id:16 incarnation:4 start_ms:8 family:1 address:4|16 port:2 name_len:1 name meta_len:1 meta
-///       suspect       1 short_id:8 incarnation:4 count:1 (accuser:8 refused:1)*count
-///       dead          2 short_id:8 incarnation:4 declared_by:8
-///       left          3 short_id:8 incarnation:4
-///
-/// seq is chosen by the asker and echoed. digest is MemberTable::view_digest(). family is 4 or 6.
-/// The envelope names the receiving process. Example, an idle ping of sequence 7:
-///
-///     01 | 07 00 00 00 | digest
-///
-/// Decoders take any bytes: a message is decoded whole or refused with a reason, and nothing is
-/// allocated for a count before the bytes that it counts are known to be there.
+// The wire format of the membership protocol. Integers are little-endian, and `name:4` is a field
+// of 4 bytes. The daemon puts an envelope (daemon/core/envelope.hpp) before each message, with the
+// protocol version and the short ids of the sender and the recipient. A change that old decoders
+// cannot read must raise that version.
+//
+//     UDP packets (type byte, then fields)
+//       ping          1 seq:4 digest:8 update*   The recipient responds with an ack.
+//       ack           2 seq:4 digest:8 update*
+//       ping request  3 seq:4 target:8           Asks a helper to ping the target.
+//       nack          4 seq:4                    The target did not ack the helper's ping.
+//       relayed ack   5 seq:4                    The target acked the helper's ping.
+//       gossip        6 update*
+//       leave         7 seq:4 update*            The first update says that the sender has left.
+//       leave ack     8 seq:4
+//     TCP messages (one request and one response per connection)
+//       push-pull request   1 digest:8 count:4 summary*count update*
+//                           The first update says that the sender is alive.
+//       push-pull response  2 sender:8 count:4 short_id*count update*
+//                           The sender wants the full updates of the listed members.
+//       probe               3 target:8           With target 0, any process may respond.
+//       probe response      4 sender:8
+//     Summary               short_id:8 incarnation:4 state:1
+//     Updates (they have no count, and extend to the end of the message)
+//       alive         0 id:16 incarnation:4 start_ms:8 family:1 address:4|16 port:2
+//                       name_len:1 name meta_len:1 meta
+//       suspect       1 short_id:8 incarnation:4 count:1 (accuser:8 refused:1)*count
+//       dead          2 short_id:8 incarnation:4 declared_by:8
+//       left          3 short_id:8 incarnation:4
+//
+// The requester chooses seq, and the response echoes it. digest is MemberTable::view_digest().
+// family is 4 or 6. For example, a ping with sequence number 7 and no updates has 13 bytes:
+//
+//     01 | 07 00 00 00 | digest
+//
+// The decoders accept untrusted input. They either decode the whole message or return an error, and
+// they check a count against the remaining bytes before they allocate memory for it.
 // clang-format on
 
+/// The type of a membership UDP packet. The value is the first byte of the packet.
 enum class PacketType : std::uint8_t {
   kPing = 1,
   kAck = 2,
@@ -57,17 +62,19 @@ enum class PacketType : std::uint8_t {
   kLeaveAck = 8,
 };
 
+/// A decoded UDP packet of the membership protocol. The type decides which fields are used.
 struct Packet {
   PacketType type = PacketType::kGossip;
-  std::uint32_t sequence = 0;
-  std::uint64_t digest = 0;
-  std::uint64_t target = 0;
-  std::vector<MemberUpdate> updates{};
+  std::uint32_t sequence = 0;  ///< Matches a response to its request. Unused in gossip packets.
+  std::uint64_t digest = 0;  ///< In pings and acks: the sender's MemberTable::view_digest().
+  std::uint64_t target = 0;  ///< In ping requests: the short id of the member to ping.
+  std::vector<MemberUpdate> updates{};  ///< Only if carries_updates(type).
 
   friend bool operator==(const Packet&, const Packet&) = default;
 };
 
-/// What a view holds about one member, without its profile.
+/// The id, incarnation and state of a member, without its profile. Nodes exchange lists of
+/// summaries to find the differences between their views.
 struct MemberSummary {
   std::uint64_t short_id = 0;
   std::uint32_t incarnation = 0;
@@ -76,6 +83,8 @@ struct MemberSummary {
   friend bool operator==(const MemberSummary&, const MemberSummary&) = default;
 };
 
+/// The type of a membership TCP message. A push-pull exchanges member lists, and a probe asks which
+/// process listens at an address. The value is the first byte of the message.
 enum class TcpMessageType : std::uint8_t {
   kPushPullRequest = 1,
   kPushPullResponse = 2,
@@ -83,39 +92,52 @@ enum class TcpMessageType : std::uint8_t {
   kProbeResponse = 4
 };
 
+/// A decoded TCP request or response of the membership protocol. The type decides which fields are
+/// used.
 struct TcpMessage {
   TcpMessageType type = TcpMessageType::kProbe;
-  std::uint64_t member = 0;             // probe: target; probe reply and sync reply: sender
-  std::uint64_t digest = 0;             // sync request
-  std::vector<MemberSummary> summaries{};     // sync request
-  std::vector<std::uint64_t> wanted{};  // sync reply
-  std::vector<MemberUpdate> updates{};          // sync request and reply
+  /// Short id of the target in a probe, or of the sender in either kind of response.
+  std::uint64_t member = 0;
+  /// In a push-pull request: the sender's MemberTable::view_digest().
+  std::uint64_t digest = 0;
+  /// In a push-pull request: all members that the sender knows.
+  std::vector<MemberSummary> summaries{};
+  /// In a push-pull response: the short ids of the members whose updates the sender wants.
+  std::vector<std::uint64_t> wanted{};
+  /// Only in push-pull requests and responses.
+  std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const TcpMessage&, const TcpMessage&) = default;
 };
 
-/// Why bytes were refused. The message is dropped whole; no state changes.
+/// The reason why a membership message could not be decoded. The whole message is then dropped.
 enum class DecodeError : std::uint8_t {
-  kTruncated,    // ended inside a field
-  kTrailing,     // bytes after a message that has no claims
-  kUnknownType,  // type of packet, message or claim
-  kBadCount,     // a count or length out of its range
-  kBadValue,     // a field out of its range: state, incarnation, family, short id 0
-  kBadName,      // name of a member with other characters or none
-  kTooLong,      // longer than any sender makes it
+  kTruncated,  ///< The message ends inside a field.
+  kTrailing,  ///< Extra bytes follow a message that carries no updates.
+  kUnknownType,  ///< The type of the packet, message or update is unknown.
+  kBadCount,  ///< A count or a length is out of range.
+  kBadValue,  ///< A state, incarnation, address or short id is invalid.
+  kBadName,  ///< A member's name does not satisfy is_valid_name().
+  kTooLong,  ///< The message exceeds the size limit.
 };
 inline constexpr std::size_t kDecodeErrorCount = 7;
 
+/// Returns the label of the error in metrics, such as "truncated" or "bad_count".
 [[nodiscard]] std::string_view to_string(DecodeError error);
 
+/// Returns true if packets of this type can carry member updates: ping, ack, gossip and leave.
 [[nodiscard]] bool carries_updates(PacketType type);
-/// Appends one claim. REQUIRES: the invariant of Claim.
+/// Appends the encoding of one member update to `bytes`.
+/// REQUIRES: `update` satisfies the invariants of MemberUpdate.
 void append(std::vector<std::byte>& bytes, const MemberUpdate& update);
 
+/// Returns the UDP payload for a packet.
 [[nodiscard]] std::vector<std::byte> encode(const Packet& packet);
+/// Returns the bytes of a TCP message, without the length prefix.
 [[nodiscard]] std::vector<std::byte> encode(const TcpMessage& message);
+/// Decodes and validates an untrusted UDP payload.
 [[nodiscard]] std::expected<Packet, DecodeError> decode_packet(std::span<const std::byte> bytes);
-/// Refuses more than `max_bytes`.
+/// Decodes and validates an untrusted TCP message. Fails with kTooLong above `max_bytes`.
 [[nodiscard]] std::expected<TcpMessage, DecodeError> decode_tcp_message(
     std::span<const std::byte> bytes, std::size_t max_bytes);
 

@@ -23,13 +23,13 @@ namespace {
 
 namespace json = boost::json;
 
-/// Why a question has no result.
+/// An error message for the user, and the exit code that goes with it.
 struct CommandError {
-  std::string text;  ///< A sentence.
+  std::string text;
   int exit_code = kFailed;
 };
 
-/// What a refusal means, and what can be done about it.
+/// Converts an HTTP error response to a message, with a hint if authentication failed.
 CommandError to_command_error(const Options& options, const http::ClientResponse& response) {
   std::string text = options.nodes[0].text() + ": " + http::describe_error_response(response);
   if (response.status == 401) {
@@ -42,12 +42,12 @@ CommandError to_command_error(const Options& options, const http::ClientResponse
   return {std::move(text), is_denied ? kRefused : kFailed};
 }
 
-/// Requests to one node.
+/// An HTTP client for the node `options.nodes[0]`.
 struct NodeClient {
   const Options& options;
   std::optional<std::string> token{};
 
-  /// Returns the body of the answer. With `body` the request is a POST.
+  /// Sends a GET request, or a POST if `body` is set. Returns the response body.
   [[nodiscard]] std::expected<std::string, CommandError> request(
       std::string target, std::string accept, std::optional<std::string> body = {}) const {
     auto response = http::fetch({.server = options.nodes[0],
@@ -66,6 +66,7 @@ struct NodeClient {
     return std::move(response->body);
   }
 
+  /// Sends a GET request and decodes the JSON response as a Value.
   template <typename Value>
   [[nodiscard]] std::expected<Value, CommandError> get(std::string target) const {
     const auto body = request(std::move(target), "application/json");
@@ -82,7 +83,7 @@ void print_line(std::string_view text) {
   if (!text.ends_with('\n')) print_to(stdout, "\n");
 }
 
-// ── What shows something ──
+// ── status and members ──
 
 /// Returns the status or the member list of a node, in the format for standard output.
 std::expected<std::string, CommandError> fetch_view(const NodeClient& node, bool is_terminal) {
@@ -107,10 +108,10 @@ int print_view(const NodeClient& node) {
   return kDone;
 }
 
-// ── What changes something ──
+// ── stop and leave ──
 
-/// The token that a node on this machine has made for this user. Nothing: --http-token-file must
-/// name it.
+/// Reads the token that a node on this machine generated. Returns nullopt if the node is remote or
+/// the token is not readable; the user must then pass --http-token-file.
 std::optional<std::string> find_local_token(const Options& options) {
   if (!options.nodes[0].is_loopback()) return std::nullopt;
   const auto config = NodeClient{options}.get<http::Config>("/v1/config");
@@ -139,7 +140,8 @@ int request_stop_or_leave(const NodeClient& node) {
   return kDone;
 }
 
-/// How likely a node is meant: by what it does, then by the start of its run.
+/// Orders nodes by how likely the user means them: by state, then by the start time of the run.
+/// Higher is more likely.
 using NodePriority = std::pair<int, std::optional<http::WallTime>>;
 constexpr int kActiveRunPriority = 3;
 
@@ -154,8 +156,8 @@ NodePriority compute_priority(const http::NodeStatus& status) {
 }  // namespace
 
 HostPort find_local_node() {
-  constexpr int kMaxProbedNodes = 100;            // of `hogwild local`, which use every second port
-  constexpr std::chrono::seconds kProbeTimeout{1};  // Another program may never answer.
+  constexpr int kMaxProbedNodes = 100;  // `hogwild local` uses every second port.
+  constexpr std::chrono::seconds kProbeTimeout{1};  // Another program may never respond.
   http::ClientRequest request{{"127.0.0.1", kDefaultHttpPort}, "/v1/status"};
   HostPort best = request.server;
   NodePriority best_priority(-1, {});
@@ -165,7 +167,7 @@ HostPort find_local_node() {
     if (!http::get_member(http::get_member(response, "node"), "state").is_string()) continue;
     const auto status = http::from_json<http::NodeStatus>(response);
     const NodePriority priority = compute_priority(status);
-    // Nodes of one run differ by milliseconds in when it began.
+    // The start times on nodes of one run differ by milliseconds, so keep the run's first node.
     if (priority <= best_priority || (priority.first == best_priority.first && status.run.id == best_run)) continue;
     best = request.server;
     best_priority = priority;

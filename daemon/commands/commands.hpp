@@ -1,32 +1,56 @@
 #pragma once
 
+// daemon/commands/ contains main() and the subcommands of the `hogwild` program.
+//
+// main() parses the command line into Options (daemon/options/) and calls one of the run_*()
+// functions below. Each runs its command to completion and returns an ExitCode. Results go to
+// standard output, and errors to standard error through report_error().
+//
+//   train, predict, data    work on local files, without a network
+//   node                    runs one cluster member (daemon/node/)
+//   local, demo             fork several nodes on this machine and follow their run
+//   status, members,        are HTTP clients of a running node
+//   stop, leave, watch
+//   report                  prints or uploads the output directory of a finished run
+//   keygen                  creates and rotates cluster keys
+//
+// The commands only connect the parts and print for the user. The algorithms are in sgd/.
+
 #include "daemon/options/options.hpp"
 
 namespace hogwild::daemon {
 
-/// Each runs one command of the program to its end and returns the process's exit code. Results go
-/// to standard output, errors to standard error.
+/// Runs `hogwild train`, which trains a model on this machine. Returns the exit code.
 int run_train(const Options& options);
+/// Runs `hogwild predict`, which applies a saved model to a data set. Returns the exit code.
 int run_predict(const Options& options);
+/// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.
 int run_data(const Options& options);
+/// Runs `hogwild status`, `members`, `stop` or `leave` against one node. Returns the exit code.
 int run_client(Options options);
+/// Runs `hogwild watch`, which prints a run's progress until the run ends. Returns the exit code.
 int run_watch(const Options& options);
+/// Runs `hogwild local` or `demo`, which fork a cluster on this machine. Returns the exit code.
 int run_local(const Options& options);
+/// Runs `hogwild report`, which prints or uploads a finished run's files. Returns the exit code.
 int run_report(const Options& options);
+/// Runs `hogwild node`, a cluster member, until it shuts down. Returns the exit code.
 int run_node(Options options);
+/// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
 
-/// run_watch() for nodes that this process has started with `options`.
+/// Prints the progress of a run as `hogwild watch` does, for `nodes` that this program started with
+/// `options`. Trusts their --http-cert. Returns the exit code.
 int watch_local_nodes(Options options, std::vector<HostPort> nodes);
 
-/// Follows the error of a client that finds no node.
+/// The hint appended to a client command's error if no node is listening at the address.
 inline constexpr const char* kNoNodeHint =
     "; no node answers there (give the address of its --http, which it prints at its start, with "
     "https:// if it has a certificate)";
 
-/// The HTTP endpoint that a command without an address asks. Of the nodes at the usual ports of
-/// this machine it is the first whose run is under way, else one that waits for a run, else one of
-/// the newest run. If no node answers, it is the usual address.
+/// Probes the default HTTP ports on 127.0.0.1 and returns the endpoint for a client command that
+/// was given no address. Prefers a node with an active run, then a node that is waiting for a run,
+/// then a node of the most recent finished run. Returns 127.0.0.1:7421 if no node responds.
 [[nodiscard]] HostPort find_local_node();
 
 }  // namespace hogwild::daemon

@@ -25,7 +25,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Writes the weights of rows beside their text, where the reader looks for them, and commits both.
+/// Writes the row weights to the `.weight` file next to `text`, and commits both files.
 sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& dataset) {
   const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
   if (text.path() == "-") {
@@ -34,7 +34,7 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
     }
     return text.commit();
   }
-  if (dataset.weight.empty()) {  // those of the file that is replaced would count for these rows
+  if (dataset.weight.empty()) {  // A stale weight file would be applied to the new rows.
     const auto committed = text.commit();
     if (!committed || !sgd::has_weight_file(text.path()) || ::unlink(path.c_str()) == 0)
       return committed;
@@ -47,7 +47,7 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
   return written ? (*weights)->commit() : written;
 }
 
-/// REQUIRES: labels, and where each row begins; the rows' entries are not looked at.
+/// Prints the output of `data info`. Reads only the labels and row offsets, not the entries.
 int print_info(const sgd::Dataset& dataset, bool as_json) {
   std::map<float, std::uint64_t> labels;
   std::uint64_t unlabelled = 0;
@@ -102,7 +102,7 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
   return kDone;
 }
 
-/// Prints the number of each class, if labels were names.
+/// Prints the number assigned to each class, if the labels were names.
 void print_classes(const sgd::Recipe& recipe) {
   constexpr std::size_t kMaxPrintedClasses = 20;
   const std::size_t count = std::min(recipe.classes.size(), kMaxPrintedClasses);
@@ -114,8 +114,8 @@ void print_classes(const sgd::Recipe& recipe) {
   }
 }
 
-/// Prints the decisions about raw data, and writes the recipe if `fit` is not null. Commit it
-/// after the rows, so that a failure leaves the old pair.
+/// Prints the notes from fitting the recipe, and writes the recipe to `fit` unless that is null.
+/// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
 std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, OutputFile* fit) {
   for (const std::string& note : raw.notes) print_to(stderr, "{}\n", note);
   if (raw.recipe && sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
@@ -129,7 +129,7 @@ std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, Out
   return {};
 }
 
-/// Lays rows out for training where they are written: a cache may be larger than the memory.
+/// Writes a cache file. Builds it directly in the output file, since it may not fit in memory.
 int write_cache(const sgd::DataSource& source, const Options& options, sgd::RecipeContext& raw,
                 OutputFile* fit, OutputFile& output) {
   std::expected<sgd::TrainingSet, sgd::DataError> set;
@@ -139,7 +139,7 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
   if (!spill) return report_error("data convert", spill.error(), kFailed);
   {
     LoadDisplay display;
-    // Training with either kind of loss takes labels that can be both.
+    // Leave the label kind open, so that the cache suits both classification and regression.
     set = sgd::load_training(
         source, options.learn.threads,
         {.progress = display.progress(), .recipe_context = &raw, .spill = *spill, .kind = {}, .file = file});

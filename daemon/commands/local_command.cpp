@@ -38,20 +38,20 @@ namespace {
 
 using std::chrono::seconds;
 
-/// How long nodes may take to leave after SIGTERM, and how long the result may take to be
-/// shown when the nodes have ended.
+/// How long the nodes may take to exit after SIGTERM, before they are killed.
 constexpr seconds kShutdownTimeout{15};
+/// How long the watcher may take to print the result after all nodes have exited.
 constexpr seconds kResultTimeout{5};
 
 // ── Processes ──
 
-/// Processes that end with this one, however it ends. Signals that concern them are blocked here,
-/// to be waited for.
+/// Starts and reaps child processes, which never outlive this process. Blocks SIGCHLD and the
+/// termination signals, so that wait() can receive them synchronously.
 class ChildProcesses {
  public:
   struct ChildExit {
     pid_t pid;
-    int exit_code;  ///< as a shell reports it
+    int exit_code;  ///< As in a shell: 128 + N if killed by signal N.
   };
 
   ChildProcesses() {
@@ -62,7 +62,7 @@ class ChildProcesses {
   ChildProcesses(const ChildProcesses&) = delete;
   ChildProcesses& operator=(const ChildProcesses&) = delete;
 
-  /// A process that does `work` and exits with what that returns. -1 if there cannot be one more.
+  /// Forks a child that runs `work` and exits with its result. Returns the pid, or -1 on failure.
   pid_t start(const std::function<int()>& work) {
     const pid_t pid = start_child([&] {
       ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
@@ -72,14 +72,14 @@ class ChildProcesses {
     return pid;
   }
 
-  /// The next process that has ended. Nothing if a signal asks for the end, or if
-  /// `limit` passes.
+  /// Waits for the next child to exit. Returns nullopt if a termination signal arrives or `timeout`
+  /// expires.
   std::optional<ChildExit> wait(std::optional<seconds> timeout = {}) {
     for (;;) {
       int status = 0;
       const pid_t pid = ::waitpid(-1, &status, WNOHANG);
       if (pid > 0) {
-        if (std::erase(running_, pid) == 0) continue;  // from before exec, as <(zcat …) is
+        if (std::erase(running_, pid) == 0) continue;  // Inherited across exec, as from <(zcat …).
         return ChildExit{pid, WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status)};
       }
       const timespec time{timeout.value_or(seconds(3600)).count(), 0};
@@ -89,19 +89,19 @@ class ChildProcesses {
     }
   }
 
-  /// Ends all that run: nodes leave, and write what they have.
+  /// Sends SIGTERM to all children, so that nodes leave cleanly. Kills those that take too long.
   void stop() {
     for (const pid_t pid : running_) ::kill(pid, SIGTERM);
     signal_ = 0;
     const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
     while (!running_.empty() && std::chrono::steady_clock::now() < deadline) {
-      if (!wait(seconds(1)) && signal_ != 0) break;  // a second Ctrl-C
+      if (!wait(seconds(1)) && signal_ != 0) break;  // A second Ctrl-C.
     }
     for (const pid_t pid : running_) ::kill(pid, SIGKILL);
     while (!running_.empty() && ::waitpid(running_.back(), nullptr, 0) > 0) running_.pop_back();
   }
 
-  /// Whether a signal asks for the end.
+  /// Returns true if a termination signal has arrived. Does not block.
   [[nodiscard]] bool is_stop_requested() {
     sigset_t stop_signals = blocked_signals_;
     ::sigdelset(&stop_signals, SIGCHLD);
@@ -115,12 +115,12 @@ class ChildProcesses {
   sigset_t blocked_signals_{};
   sigset_t previous_mask_{};
   std::vector<pid_t> running_;
-  int signal_ = 0;  ///< that asked for the end
+  int signal_ = 0;  ///< The termination signal received, or 0.
 };
 
-// ── The swarm ──
+// ── The cluster ──
 
-/// `text` as a shell reads it back.
+/// Quotes `text` as one word for a POSIX shell, if necessary.
 std::string shell_quote(const std::string& text) {
   const auto is_plain = [](char c) {
     return http::is_name_char(c) || std::string_view("/:@%+=,").contains(c);
@@ -131,13 +131,15 @@ std::string shell_quote(const std::string& text) {
   return word + "'";
 }
 
-/// Where a node listens, as it reports to this process through a pipe.
+/// The ports that a node listens on. The node sends them to this process through a pipe.
 struct ListenPorts {
   unsigned node = 0;
   std::uint16_t gossip = 0;
   std::uint16_t http = 0;
 };
 
+/// Implements `hogwild local` and `demo`: loads the data once, forks the nodes and a watcher that
+/// prints their progress, and waits for them to exit.
 class LocalCluster {
  public:
   explicit LocalCluster(const Options& options)
@@ -172,8 +174,8 @@ class LocalCluster {
     ListenPorts ports{};
   };
 
-  /// The directory of the results belongs to one run at a time. If it is in use, a number is
-  /// added to its name.
+  /// Locks the output directory for this run. If another run holds the lock, appends a number to
+  /// the directory's name.
   std::expected<void, std::string> lock_output_directory() {
     const std::filesystem::path requested = options_.out.empty() ? "hogwild-out" : options_.out;
     options_.out = requested;
@@ -190,13 +192,13 @@ class LocalCluster {
     return {};
   }
 
-  /// What follows from the number of nodes and from the machine.
+  /// Sets the defaults that depend on the number of nodes and on this machine.
   void apply_cluster_defaults() {
     const auto is_given = [this](std::string_view option) {
       return options_.given.contains(option);
     };
-    // Each run is a cluster of its own: nodes of another one on the same ports are never met. A
-    // checkpoint belongs to its cluster, so with --state the name must be the same next time.
+    // Each run gets its own cluster name, so it never merges with another run on the same ports. A
+    // checkpoint is tied to its cluster, so with --state the name must be the same on every start.
     if (!is_given("cluster")) {
       std::error_code error;
       const auto first =
@@ -217,7 +219,7 @@ class LocalCluster {
     }
   }
 
-  /// Threads of a node. If the CPUs do not divide evenly, the first nodes get one more.
+  /// Returns a node's thread count. If the CPUs do not divide evenly, the first nodes get one more.
   [[nodiscard]] unsigned thread_count(std::size_t node) const {
     if (cpus_ == 0) return options_.learn.threads;
     const auto count = static_cast<unsigned>(nodes_.size());
@@ -226,8 +228,8 @@ class LocalCluster {
 
   // ── Data ──
 
-  /// Reads the rows once, into files without a name that all nodes map: a hundred of them hold the
-  /// rows in memory once. Refuses what the memory cannot hold.
+  /// Loads the data once into anonymous cache files that all nodes map, so that they share one
+  /// copy in memory. Returns an exit code.
   int share_data() {
     const std::filesystem::path directory = std::filesystem::temp_directory_path();
     const int train = open_anonymous_file(directory, 0600);
@@ -251,10 +253,12 @@ class LocalCluster {
       if (::lseek(file, 0, SEEK_END) > 0) *path = fmt::format("/proc/self/fd/{}", file);
     }
     if (!recipe_path.empty()) learn.recipe = recipe_path;
-    learn.from.reset();  // the rows are converted
+    learn.from.reset();  // The rows are already converted.
     return kDone;
   }
 
+  /// Loads the data and writes it to the given descriptors. Fails if the nodes would not fit in
+  /// memory. Runs in a child process, and returns its exit code.
   int load_rows(int train_file, int test_file, int recipe_file) const {
     const LearnOptions& learn = options_.learn;
     const auto watchdog = start_memory_watchdog();
@@ -274,12 +278,12 @@ class LocalCluster {
       written = write_cache(data->train, train_file);
     }
     if (written && data->test && !sgd::is_cache_file(learn.test)) {
-      // Rows without labels can be tested on, if others have several; but not trained on.
+      // Some valid test sets, such as ones with unlabelled rows, are not valid training sets.
       const auto set = sgd::prepare_training(*data->test, learn.threads);
       written = set ? write_cache(*set, test_file) : write_svmlight(*data->test, test_file);
     }
     if (!written) return report_error("local", written.error(), kFailed);
-    // Each node has a base, and the test rows in the numbers of the training set.
+    // Each node needs a fixed base, its own renumbered copy of the test rows, and the learner.
     constexpr std::uint64_t kBaseBytes = 12U << 20U;
     const auto test_bytes = static_cast<std::uint64_t>(::lseek(test_file, 0, SEEK_END));
     const std::uint64_t bytes_per_node =
@@ -301,7 +305,6 @@ class LocalCluster {
     return {};
   }
 
-  /// As a cache.
   [[nodiscard]] IoResult write_cache(const sgd::TrainingSet& set, int file) const {
     return sgd::write_cache(set, options_.learn.threads,
                             [file](std::string_view bytes) { return write_all(file, bytes); });
@@ -314,7 +317,7 @@ class LocalCluster {
 
   // ── Nodes ──
 
-  /// The first one, and then all others, which join through it.
+  /// Starts the first node, then all the others, which join through it. Returns an exit code.
   int start_nodes() {
     for (const auto& [first, last] :
          {std::pair<std::size_t, std::size_t>(0, 1), {1, nodes_.size()}}) {
@@ -327,9 +330,9 @@ class LocalCluster {
         });
         if (nodes_[i].pid < 0) return report_error("local", "cannot start so many processes", kFailed);
       }
-      ::close(pipe[1]);  // the pipe ends when all have written to it, or are gone
+      ::close(pipe[1]);  // The reader gets EOF once every node has written or exited.
       for (pollfd readable{pipe[0], POLLIN, 0};;) {
-        if (::poll(&readable, 1, 100) == 0) {  // a node may read a large --init first
+        if (::poll(&readable, 1, 100) == 0) {  // A node may be loading a large --init model.
           if (children_.is_stop_requested()) return kFailed;
           continue;
         }
@@ -339,7 +342,7 @@ class LocalCluster {
       }
       ::close(pipe[0]);
       if (nodes_[0].ports.gossip != 0) continue;
-      const auto exited = children_.wait();  // It has printed the reason.
+      const auto exited = children_.wait();  // The first node failed, and printed why.
       return exited ? exited->exit_code : kFailed;
     }
     return kDone;
@@ -356,7 +359,7 @@ class LocalCluster {
     node.gossip.port = static_cast<std::uint16_t>(kDefaultGossipPort + 2 * index);
     node.http.port = static_cast<std::uint16_t>(kDefaultHttpPort + 2 * index);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].ports.gossip}};
-    // The first node is known to listen, but it shares the CPUs with all nodes that are starting.
+    // The first node is already listening, but it competes for the CPUs with all starting nodes.
     node.join_warning_delay = seconds(30);
     node.on_start = [=](const NodeOptions& started) {
       const ListenPorts ports{static_cast<unsigned>(index), started.gossip.port, started.http.port};
@@ -385,10 +388,10 @@ class LocalCluster {
     if (!options_.key_file.empty()) {
       join += " --key-file " + shell_quote(std::filesystem::absolute(options_.key_file).string());
     }
-    // A node at full speed would end a slow run at once.
+    // Without the same rate limit, a new node would finish a slow run immediately.
     if (options_.rate) join += fmt::format(" --rate {:g}", std::round(*options_.rate));
     if (!options_.rate) return print_to(stdout, "More nodes join with: {}\n", join);
-    // With a rate limit, the run is slow enough for a person to take part.
+    // With a rate limit, the run is slow enough for the user to interact with it.
     const std::string url = fmt::format("{}://127.0.0.1:{}", scheme, nodes_[0].ports.http);
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
     print_to(stdout, "\nLook at it:     {} in a browser\n", url);
@@ -409,14 +412,14 @@ class LocalCluster {
     return watch_local_nodes(options_, endpoints);
   }
 
-  // ── The end ──
+  // ── Shutdown ──
 
-  /// Until all have ended, or a signal asks for the end.
+  /// Waits until all children have exited or a termination signal arrives. Returns the exit code.
   int supervise() {
     int watcher_exit_code = -1;
-    int failure = kDone;          // of the first node that failed
-    const NodeProcess* finished_node = nullptr;  // a node that has a result
-    int outcome = kDone;          // of the run, if it has a result
+    int failure = kDone;  // The exit code of the first node that failed.
+    const NodeProcess* finished_node = nullptr;  // A node that exited with a result.
+    int outcome = kDone;  // kDiverged if the model diverged.
     for (std::size_t remaining = nodes_.size(); remaining > 0 || watcher_exit_code < 0;) {
       std::fflush(stdout);
       const auto exited = children_.wait(remaining > 0 ? std::nullopt : std::optional(kResultTimeout));
@@ -446,15 +449,15 @@ class LocalCluster {
     const bool is_lost = finished_node == nullptr && failure == kFailed;
     if (children_.signal() != 0 || (has_printed_result_ && !is_lost)) return finish(outcome);
     if (finished_node == nullptr) return finish(failure);
-    // The run was over before it could be followed: its files have the result.
+    // The run ended before the watcher connected, so print the result from a node's files.
     Options report;
     report.out = options_.out / fmt::format("node-{}", finished_node - nodes_.data() + 1);
     const int report_exit_code = run_report(report);
     return finish(report_exit_code == kDone ? outcome : report_exit_code);
   }
 
-  /// Leaves nothing running. The exit code is `code`, or that of a signal that came. As for
-  /// a node, SIGTERM after the end of the run is no failure.
+  /// Stops all children. Returns `code`, or 128 + N if signal N arrived. As for a single node,
+  /// SIGTERM after the end of the run is not a failure.
   int finish(int code) {
     const int signal = children_.signal();
     if (signal != 0) {
@@ -470,12 +473,12 @@ class LocalCluster {
 
   Options options_;
   bool is_demo_;
-  bool is_raw_text_;  ///< The model classifies lines of text.
+  bool is_raw_text_;  ///< True if the model classifies lines of text.
   std::vector<NodeProcess> nodes_;
-  unsigned cpus_ = 0;  ///< to be shared out; 0: each node has as many threads as were asked for
+  unsigned cpus_ = 0;  ///< The CPUs to divide among the nodes; 0 if --threads was given.
   ChildProcesses children_;
   pid_t watcher_ = 0;
-  bool has_printed_result_ = false;  ///< The result of the run was shown.
+  bool has_printed_result_ = false;
 };
 
 }  // namespace

@@ -28,8 +28,8 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Reserves the numbers of closed standard streams. Otherwise the next file to be opened would get
-/// such a number, and messages would go into that file. Reading and writing still fail.
+/// Opens /dev/null on any closed standard stream. Otherwise the next file opened would get that
+/// descriptor and receive our messages. The mode is reversed, so reads and writes still fail.
 void reserve_standard_streams() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(stream, F_GETFD) >= 0) continue;
@@ -37,8 +37,8 @@ void reserve_standard_streams() {
   }
 }
 
-/// Handles SIGBUS. Caches are mapped, so reading behind the new end of a cache that became shorter
-/// raises it. (It interrupts only a memory access, so this handler may call any function.)
+/// Handles SIGBUS, which is raised on reading past the end of a mapped cache file that was
+/// truncated. The signal is synchronous, so the handler is not limited to async-signal-safe calls.
 void handle_sigbus(int signal, siginfo_t* info, void*) {
   const auto address = reinterpret_cast<std::uintptr_t>(info->si_addr);
   std::ifstream maps("/proc/self/maps");
@@ -52,12 +52,12 @@ void handle_sigbus(int signal, siginfo_t* info, void*) {
         line.substr(path));
     ::_exit(kBadData);
   }
-  static_cast<void>(std::signal(signal, SIG_DFL));  // a fault of this program
+  static_cast<void>(std::signal(signal, SIG_DFL));  // Not in a mapped file: a bug, so crash.
 }
 
-/// Turns broken pipes and file size limits into errors of a write. Sets handlers for the signals
-/// that end a process: without them the first process of a container would ignore these signals.
-/// `hogwild node` replaces the handlers.
+/// Ignores SIGPIPE and SIGXFSZ, so that they become write errors. Installs handlers for the
+/// termination signals, which PID 1 in a container would otherwise ignore. `hogwild node` replaces
+/// those handlers.
 void install_signal_handlers() {
   static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
   static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
@@ -71,8 +71,8 @@ void install_signal_handlers() {
   ::sigaction(SIGBUS, &bus_error, nullptr);
 }
 
-/// Tries the files for HTTP and uploads, so that a mistake shows before a long run. Returns the
-/// error, or an empty text. A pipe can be read only once, so its content is not checked here.
+/// Validates the token, certificate and key files, so that a mistake is found before a long run.
+/// The content of a pipe is not checked, because it can be read only once.
 std::expected<void, std::string> validate_http_files(const NodeOptions& options) {
   std::error_code error;
   for (const auto& [flag, path] : {std::pair("--http-token-file", options.http_token_file),
@@ -139,7 +139,7 @@ int run(const Options& options) {
   return kDone;
 }
 
-/// Looks for `--log-format json` before all options are understood: errors of these are JSON, too.
+/// Detects `--log-format json` before the options are parsed, so that usage errors are JSON too.
 bool has_json_log_format(const std::vector<std::string>& args) {
   const auto flag = std::ranges::find(args, "--log-format");
   return std::ranges::find(args, "--log-format=json") != args.end() ||
@@ -162,7 +162,7 @@ int run_command_line(int count, char** arguments) {
   use_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
   if (code == kDiverged) return kFailed;
-  // These two print progress there; their results are files.
+  // `node` and `train` write their results to files, so a failure of stdout is not an error.
   const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;
   const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
   if (is_printed || !prints_result || code != kDone) return code;

@@ -29,8 +29,8 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Warns if other users can read a token or the key of a certificate. Users often make these files
-/// by hand, so the node accepts them anyway.
+/// Logs a warning if other users can access a token or private key file. Users often create these
+/// files by hand, so the node accepts them anyway.
 void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
   struct stat status {};
   if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
@@ -39,7 +39,8 @@ void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
                                   {"hint", "other users can read or change it; use chmod 600"}});
 }
 
-/// The checkpoint in --state, if there is one.
+/// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
+/// it is unreadable or belongs to another cluster.
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(
     const NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
@@ -63,18 +64,18 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(
   return checkpoint;
 }
 
-/// Shows people at a terminal how the run goes: `hogwild watch`, beside the node. Pipes and files
-/// get the lines of the log alone.
+/// Shows a node's progress on a terminal by running `hogwild watch` in a child process. Does
+/// nothing if the output is a pipe or a file, which get the plain log.
 class TerminalView {
  public:
-  /// Changes `options` so that the node reports its port, and logs only what the view does not
-  /// show. REQUIRES: this process has one thread.
+  /// Modifies `options` so that the node passes its port to the view, and does not log what the
+  /// view prints. REQUIRES: the process is single-threaded, because this forks.
   explicit TerminalView(Options& options) {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.given.contains("log-format")) return;
     if (!terminal_size(STDOUT_FILENO) || !terminal_size(STDERR_FILENO)) return;
     const pid_t foreground = ::tcgetpgrp(STDOUT_FILENO);
-    if (foreground > 0 && foreground != ::getpgrp()) {  // it must not draw over other commands
+    if (foreground > 0 && foreground != ::getpgrp()) {  // A background job must not draw.
       options.log.is_watched = true;
       options.on_start = [](const NodeOptions& started) {
         print_addresses(started);
@@ -105,7 +106,8 @@ class TerminalView {
       ::close(pipe);
     };
   }
-  /// Waits for the view to show the result. Without a result, names the files.
+  /// Waits up to two seconds for the view to print the result, then stops it. If the node was
+  /// interrupted before the run ended, prints where its files are.
   void finish(int exit_code) const {
     if (watcher_ <= 0) return;
     std::error_code error;
@@ -116,9 +118,9 @@ class TerminalView {
     }
     ::kill(watcher_, SIGTERM);
     ::waitpid(watcher_, nullptr, 0);
-    print_to(stdout, "\r\x1b[K");  // its live line
+    print_to(stdout, "\r\x1b[K");  // Erase the live line.
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
-    if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // it had no run
+    if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
     print_to(stdout, "{} left before the run was over; other nodes, if any, go on\n", name_);
     print_to(stdout, "files      {}\n", directory_.string());
   }
@@ -146,7 +148,7 @@ class TerminalView {
 }  // namespace
 
 int run_node(Options options) {
-  // SIGHUP makes a node open its log again. The signal waits until the node handles it.
+  // SIGHUP makes a node reopen its log. Block it until the node has installed its handler.
   sigset_t sighup;
   ::sigemptyset(&sighup);
   ::sigaddset(&sighup, SIGHUP);
@@ -162,14 +164,14 @@ int run_node(Options options) {
     if (!read) return report_error("node", read.error(), kUsage);
     keys = std::move(*read);
   }
-  for (const auto& path : {options.model, options.weights}) {  // fail now, not after the run
+  for (const auto& path : {options.model, options.weights}) {  // Fail now, not after the run.
     if (const auto file = OutputFile::open_optional(path); !file) {
       return report_error("node", file.error(), kFailed);
     }
   }
   warn_if_not_private(options.http_token_file, **log);
   warn_if_not_private(options.http_key, **log);
-  // Secrets are in this process: no core file, and no look into it by others of the same user.
+  // The process holds secrets: disable core dumps, and ptrace by other processes of this user.
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     static_cast<void>(::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0));
   }

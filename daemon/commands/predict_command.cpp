@@ -29,7 +29,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Prints the measures of predicted classes on standard error, and adds them to `report`.
+/// Prints the classification metrics on standard error, and adds them to `report`.
 void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Predictor& predictor,
                      std::span<const std::string> classes, boost::json::object& report) {
   report.insert({{"labelled_rows", 0},
@@ -55,7 +55,7 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
   report["measures"] = http::to_json(make_metrics_report(measures, labels));
 }
 
-/// The same for predicted numbers.
+/// Prints the regression metrics on standard error, and adds them to `report`.
 void report_regression_metrics(const sgd::RegressionAccumulator& stats, boost::json::object& report) {
   const sgd::Metrics measures{.rows = stats.rows(), .regression = stats.scores()};
   print_to(stderr, "{}", format_metrics(measures, {}));
@@ -74,7 +74,7 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
   return std::unexpected(sgd::PredictionError{.is_data_error = true, .message = error.message()});
 }
 
-/// Files of svmlight text are predicted as they are read; other sources are loaded first.
+/// Predicts all rows of `source`. Streams svmlight files, and loads other sources first.
 PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw, bool is_table,
                   const sgd::Predictor& predictor, unsigned threads, const sgd::ByteSink& write) {
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
@@ -97,7 +97,7 @@ PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw,
                            [&](std::string_view lines) { return write(table.join(lines)); });
 }
 
-/// Whether the predictions are to be columns of the table that they are for.
+/// Returns true if the output should be the input CSV table with prediction columns appended.
 bool should_write_table(const Options& options, const sgd::DataSource& data,
                   const sgd::LinearModel& model, const sgd::Recipe& recipe) {
   const auto output = sgd::parse_data_source(options.output.string());
@@ -123,7 +123,7 @@ int run_predict(const Options& options) {
     }
     raw.recipe->label_column = label;
   }
-  // A pipe has no name that shows its form. For a model of tables, assume a table.
+  // Standard input has no file extension. If the model was trained on CSV, assume CSV.
   const bool is_piped_table =
       options.data == "-" && raw.recipe && raw.recipe->format == sgd::InputFormat::kCsv;
   const auto source = sgd::parse_data_source(
@@ -155,7 +155,7 @@ int run_predict(const Options& options) {
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
-  // Excel knows UTF-8 by this mark.
+  // Keep the input's byte order mark, which Excel needs to detect UTF-8.
   if (is_table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }

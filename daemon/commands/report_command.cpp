@@ -25,10 +25,10 @@ namespace json = boost::json;
 using http::format_fixed;
 using http::to_display;
 
-/// The report of a finished run, from its files.
+/// The output directory of a finished run, with its parsed report.json.
 struct RunDirectory {
   std::filesystem::path path;
-  json::value report;  ///< An object. It keeps the members that another version wrote.
+  json::value report;  ///< Kept as JSON, to preserve fields that another version wrote.
 
   [[nodiscard]] std::string render_json() const { return http::format_json_value(report) + "\n"; }
   [[nodiscard]] std::string render_html() const {
@@ -37,7 +37,7 @@ struct RunDirectory {
                        read_file(path / "train_stats.csv").value_or(""), list_run_files(path));
   }
 
-  /// Takes over what has been sent to `url` so far.
+  /// Adds the links and errors of the upload to `url` so far to the report. Returns *this.
   RunDirectory& record_upload(const std::string& url, const http::UploadOutcome& progress) {
     json::object& members = report.get_object();
     json::value& links = members["links"];
@@ -75,7 +75,7 @@ void print_report(const RunDirectory& run) {
 int upload(RunDirectory& run, const Options& options) {
   auto destination = http::make_upload_options(options.upload, options.ca_file, std::random_device{}());
   if (!destination) return report_error("report", destination.error(), kFailed);
-  destination->unreachable_timeout = std::chrono::seconds(10);  // no result waits for this upload
+  destination->unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
   auto [files, bytes] = plan_upload(
       run.path, "", options.upload_model,
       [&](const auto& progress) { return run.record_upload(options.upload, progress).render_html(); },

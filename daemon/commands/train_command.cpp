@@ -36,8 +36,8 @@ namespace {
 
 using StageResult = DataResult<void>;
 
-/// The first Ctrl-C ends training with the model so far, if there can be one, and the second one
-/// ends the process.
+/// Handles Ctrl-C. During training, the first one stops training and saves the current model. A
+/// second one, or one before training, exits immediately.
 class Interruption {
  public:
   static void install_handler() {
@@ -50,7 +50,7 @@ class Interruption {
     });
     if (previous == SIG_IGN) static_cast<void>(std::signal(SIGINT, SIG_IGN));
   }
-  /// From now on there is a model to finish. Returns what becomes true when a user wants that.
+  /// Marks the start of training. Returns the flag that the first Ctrl-C will set.
   static const std::atomic<bool>* begin_training() {
     is_training_ = true;
     return &is_requested_;
@@ -99,6 +99,7 @@ StageResult load_data(TrainJob& job) {
   return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
 }
 
+/// Validates the loaded data against the options, and derives the run's constants and limits.
 StageResult describe_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
@@ -115,7 +116,7 @@ StageResult describe_run(TrainJob& job) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
   job.info.constants = compute_run_constants(data);
-  train.mean_square = std::vector<double>();  // training uses this memory again
+  train.mean_square = std::vector<double>();  // Free this memory for training.
   job.info.recipe = std::move(data.recipe);
   job.info.feature_names = std::move(train.names);
   sgd::RunSettings& settings = job.info.settings;
@@ -125,7 +126,7 @@ StageResult describe_run(TrainJob& job) {
   return {};
 }
 
-/// Chooses one of several values of lambda, and shows what it was chosen by.
+/// Runs the grid search or cross-validation, if requested, prints it, and selects the best lambda.
 StageResult search_lambda(TrainJob& job) {
   const GridSearchPlan plan{.lambdas = job.options.learn.lambda,
                         .folds = job.options.folds,
@@ -166,7 +167,7 @@ StageResult search_lambda(TrainJob& job) {
 
 // ── Training ──
 
-/// Trains to the limits. With early stopping, returns the weights of the best test loss.
+/// Trains until a limit is reached. With early stopping, returns the best weights by test loss.
 DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
   const std::uint64_t rows = job.info.trained_rows();
   const std::uint64_t patience = job.data.test ? job.info.settings.early_stopping : 0;
@@ -208,7 +209,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
   return trained;
 }
 
-/// Measures the final weights on the training rows, and checks them for divergence.
+/// Evaluates the final weights on the training rows, and checks them for divergence.
 void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
   const std::uint64_t rows = job.info.trained_rows();
   const auto evaluate = [&](std::uint64_t count) {
@@ -222,7 +223,7 @@ void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule, Trai
                            .loss = {trained.train_evaluation.mean_loss, rows}};
     trained.has_diverged = has_diverged(model, job.info, rule, &job.data, job.learn.threads);
   };
-  // If nobody sees the figures, a pass over all rows is only needed to confirm a suspicion.
+  // If the metrics are not reported, a sample suffices, unless it suggests divergence.
   constexpr std::uint64_t kSampleRows = 10'000;
   if (job.progress_format == ProgressFormat::kNone && !job.report && rows > kSampleRows) {
     trained.train_evaluation.mean_loss = std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
@@ -274,7 +275,7 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   return result;
 }
 
-/// Writes the files, and returns the exit code. A file that cannot be written costs no other one.
+/// Writes the output files and returns the exit code. One failure does not stop the others.
 int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
   const auto& [model, weights, report] = std::tie(job.model, job.weights, job.report);
   int code = kDone;
@@ -286,7 +287,7 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
   if (report) check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
   if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
-  if (code != kDone && is_continued) {  // A second try with the new model would count rows twice.
+  if (code != kDone && is_continued) {  // Retrying from the new model would count rows twice.
     return report_error("train", job.options.model.string() + " has the new model", code);
   }
   if (code != kDone) return code;
@@ -304,8 +305,8 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
 }  // namespace
 
 int run_train(const Options& options) {
-  // What was freed is used again: new pages cost more than all else that is done with them. (A node
-  // gives them back, since it lives long.)
+  // Keep freed memory for reuse: faulting in new pages costs more than the work done on them. A
+  // node is long-lived, so it returns memory to the system instead.
   constexpr int kNever = std::numeric_limits<int>::max();
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);

@@ -11,58 +11,66 @@
 #include "daemon/training/training_data.hpp"
 #include "sgd/model/main_effects.hpp"
 
-/// What `hogwild train` knows at each stage (train_command.cpp), and how it shows that
+/// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
 /// (train_output.cpp).
 namespace hogwild::daemon {
 
-/// What standard output gets. It gets nothing if a file is written there.
+/// The format in which `hogwild train` prints its progress on standard output.
 enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
+/// Returns the progress format for `options`: kNone at log level 0 or if an output file is standard
+/// output, otherwise the value of --log-format.
 [[nodiscard]] ProgressFormat select_progress_format(const Options& options);
 
-/// Everything that is known before the first update.
+/// The inputs of `hogwild train`: its options, data and open output files, set up before training.
 struct TrainJob {
   const Options& options;
   ProgressFormat progress_format = select_progress_format(options);
-  LearnOptions learn = options.learn;                        ///< completed by the model of --init
-  std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless a user asked for it.
-  std::shared_ptr<const WarmStartModel> initial{};
+  LearnOptions learn = options.learn;  ///< Updated from the --init model.
+  std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
+  std::shared_ptr<const WarmStartModel> initial{};  ///< The --init model, or null.
   TrainingData data{};
   sgd::RunSpec info{};
-  sgd::SettingValues given{};  ///< the settings that the user named
+  sgd::SettingValues given{};  ///< The settings that the user set explicitly.
   LocalLimits limits{};
-  boost::json::value search{};  ///< for the report; null if lambda was given
+  boost::json::value search{};  ///< The lambda search results for the report, or null.
 
+  /// Converts a number of updates (rows processed) to passes over the training rows.
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
     return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
   }
 };
 
-/// The weights that training ends with, and how they came about.
+/// The current weights of `hogwild train`, with their evaluation and the progress so far.
 struct TrainingOutcome {
   LocalProgress progress{};
   sgd::Weights weights{};
-  std::optional<sgd::Evaluation> test{};  ///< of these weights
+  std::optional<sgd::Evaluation> test{};  ///< The evaluation on the test rows, if any.
   sgd::RecentLosses losses{};
-  /// The evaluation on the training rows. If nothing shows it, it holds only an estimated loss.
+  /// The evaluation on the training rows. If it is never reported, only an estimated loss is set.
   sgd::Evaluation train_evaluation{};
   double objective = 0;
   bool has_diverged = false;
 
+  /// Returns the mean test loss, or sgd::kUnknown without test rows.
   [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }
+  /// Returns the test accuracy, or sgd::kUnknown without test rows.
   [[nodiscard]] double test_accuracy() const { return test ? test->accuracy() : sgd::kUnknown; }
 };
 
-/// The model as users get it.
+/// The exported model of `hogwild train`, with its feature names and test metrics.
 struct TrainResult {
   sgd::LinearModel model;
   sgd::FeatureInfo notes;
-  sgd::Metrics measures;  ///< of the test rows, if there are any
+  sgd::Metrics measures;  ///< The metrics on the test rows, if any.
 };
 
+/// Prints a summary of the data and settings before training, if the progress format is text.
 void print_start(const TrainJob& job);
+/// Prints one evaluation as a table row or a JSON event. `is_first` adds the table's header.
 void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool is_first);
+/// Prints the final objective and metrics, in the job's progress format.
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
-/// The content of --report.
+/// Builds the JSON object that `hogwild train --report` writes.
 [[nodiscard]] boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
                                             const TrainResult& result);
 

@@ -1,4 +1,4 @@
-// What `hogwild train` prints, and the report that it writes.
+// The terminal output of `hogwild train`, and its JSON report.
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
@@ -15,7 +15,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// The figure that a model is judged by, in a line for programs.
+/// Returns the model's main test metric as a log field: RMSE for regression, otherwise accuracy.
 LogField primary_metric_field(const TrainingOutcome& trained) {
   if (trained.test && trained.test->regression)
     return {"test_rmse", trained.test->regression->rmse};
@@ -55,7 +55,7 @@ void print_start(const TrainJob& job) {
   print_to(stdout, "starts from {}, {} weights that are not 0{}\n", job.initial->path,
       job.initial->model.nonzero_weights(),
       prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
-  // Few rows cannot be summed up well in a model (docs/algorithm.md, "Training that continues").
+  // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
   constexpr std::uint64_t kFewRows = 100'000;
   if (prior_rows && job.info.rows_learned() < kFewRows && !job.learn.forget) {
     print_to(stdout, "with so few rows, training on all files at once gives a better model\n");

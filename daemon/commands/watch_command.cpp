@@ -33,14 +33,14 @@ using http::from_json;
 using http::format_percent;
 using http::to_display;
 
-/// A node sends its status once per second.
+/// The timeout for a silent node. A healthy node sends a status event every second.
 constexpr std::chrono::seconds kEventTimeout{5};
-/// How long all nodes may be out of reach, but not gone.
+/// How long to keep retrying while no node responds, unless all nodes are known to be gone.
 constexpr std::chrono::seconds kUnreachableTimeout{60};
 
-// ── What is shown ──
+// ── Output ──
 
-/// The figures that the model is judged by.
+/// Prints the model's accuracy or RMSE, and related metrics.
 void print_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
   const http::TrainingInfo& training = status.training;
   const std::string objective = format_fixed(result.objective, 5);
@@ -66,7 +66,7 @@ void print_quality(const http::NodeStatus& status, const http::ResultInfo& resul
     print_to(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
 }
 
-/// `from` is the node that reports it, `seconds` the time that training took.
+/// Prints the result of a run as reported by the node `from`. `seconds` is the training time.
 void print_run_result(const HostPort& from, const http::FinishedEvent& end, std::optional<double> seconds) {
   const auto& [status, report] = end;
   const http::TrainingInfo& training = status.training;
@@ -74,7 +74,7 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end, std:
   print_quality(status, result);
   print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n", to_display(training.updates_total),
       format_fixed(training.epoch, 2), format_fixed(seconds, 3), to_display(training.stop_reason));
-  // Members confirm that they hold the same model, bit for bit, before a run is over.
+  // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   print_to(stdout, "digest     {}, model {} {}{}{}\n", to_display(status.replica.state_digest),
       result.nodes == 1 ? "on"
@@ -95,7 +95,7 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end, std:
   print_to(stdout, "{}", sgd::format_feature_importance(effects, errors_left));
 }
 
-/// Prints the links of the uploaded files. If the upload failed, prints why, and `statistics`.
+/// Prints the links to the uploaded files. If the upload failed, prints why, then `statistics`.
 void print_upload(const http::ReportStatus& report, std::string_view statistics) {
   for (const http::ReportFile& file : report.files) {
     if (file.link) print_to(stdout, "link       {}  {}\n", file.name, *file.link);
@@ -106,8 +106,8 @@ void print_upload(const http::ReportStatus& report, std::string_view statistics)
       statistics);
 }
 
-/// Where a member's HTTP endpoint can be reached from here; nothing if it listens only on the
-/// loopback address of another machine.
+/// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
+/// the member listens only on the loopback interface of another machine.
 std::optional<HostPort> reachable_http_address(const http::MemberStatus& member) {
   auto http = http::parse_destination(member.http.value_or(""));
   const auto gossip = http::parse_destination(member.gossip);
@@ -119,7 +119,7 @@ std::optional<HostPort> reachable_http_address(const http::MemberStatus& member)
 
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
-/// What a terminal shows below the table while a node has that status.
+/// Formats the live status line that a terminal shows below the table of evaluations.
 std::string format_live_line(const http::NodeStatus& status) {
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
   const http::TrainingInfo& training = status.training;
@@ -132,9 +132,10 @@ std::string format_live_line(const http::NodeStatus& status) {
   return text;
 }
 
-// ── Following ──
+// ── Following a run ──
 
-/// Shows each event of a run once, whichever of its nodes reports it.
+/// Follows a run through the event stream of one node, and fails over to the other nodes. Prints
+/// each event once, whichever node reports it.
 class RunWatcher {
  public:
   RunWatcher(const Options& options, std::vector<HostPort> nodes)
@@ -146,7 +147,7 @@ class RunWatcher {
     for (auto last_response = Clock::now();;) {
       bool is_any_node_up = false;
       std::string reason;
-      for (std::size_t i = 0; i < nodes_.size(); ++i) {  // a node names others
+      for (std::size_t i = 0; i < nodes_.size(); ++i) {  // follow() may append to nodes_.
         has_responded_ = false;
         const http::FetchError failure = follow(HostPort(nodes_[i]));
         if (has_ended_) return exit_code_;
@@ -155,7 +156,7 @@ class RunWatcher {
         reason = failure.message;
       }
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
-      if (is_lost && has_result_) return exit_code_;  // only the links are missing
+      if (is_lost && has_result_) return exit_code_;  // Only the upload links are missing.
       if (!live_.empty() && is_lost) print_to(stdout, "\n");
       if (members_.empty()) {
         const bool needs_hint = !is_any_node_up && options_.command == kWatchCommand;
@@ -171,8 +172,8 @@ class RunWatcher {
  private:
   using Clock = std::chrono::steady_clock;
 
-  /// Members know each other by addresses, which certificates often lack. If the user has chosen
-  /// the authority, its signature is enough for nodes that the user did not name.
+  /// Builds a request to `node`. Discovered members are addressed by IP, which certificates often
+  /// omit. So with --ca-file, the host name is verified only for nodes that the user named.
   [[nodiscard]] http::ClientRequest make_request(const HostPort& node, std::string target) const {
     return {
         .server = node,
@@ -188,13 +189,13 @@ class RunWatcher {
         http::fetch_json(make_request(node, target), {.request_timeout = kEventTimeout}));
   }
 
-  /// Follows a node until the run is over or the node stops answering. Returns the reason.
+  /// Reads a node's events until the run ends or the connection fails. Returns why it stopped.
   http::FetchError follow(const HostPort& node) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
       const json::value event = http::parse_json(data);
       if (event.is_null() || has_ended_) return;
-      // From level 2 on, the log scrolls through the terminal, and there is no live line.
+      // At log level 2 and above, log lines scroll through the terminal, so omit the live line.
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
       if (size) print_to(stdout, "\r\x1b[K");
       if (!std::exchange(has_responded_, true)) catch_up(node);
@@ -220,7 +221,7 @@ class RunWatcher {
     return {node.text() + " has ended", true};
   }
 
-  /// What happened before this node was followed.
+  /// Fetches the members and evaluations from before the event stream was opened.
   void catch_up(const HostPort& node) {
     const bool is_first = members_.empty();
     for (const auto& member : get<http::MemberList>(node, "/v1/members").members) {
@@ -232,7 +233,7 @@ class RunWatcher {
     for (const auto& row : rows) handle_evaluation(node, row);
   }
 
-  /// Nodes that serve their result may be forgotten ones, of another run than the user means.
+  /// Warns if the run ended before this command started: the user may mean a different run.
   void print_old_run_notice(const http::NodeStatus& status, const http::HistoryRow& last) const {
     if (status.node.state != http::NodeState::kFinished || !status.run.started_at) return;
     using Seconds = std::chrono::duration<double>;
@@ -259,7 +260,7 @@ class RunWatcher {
       return;
     }
     if (!live_.empty()) return;
-    // Shows a wait only if two statuses in a row have it.
+    // Without a live line, print a wait reason once, if two consecutive statuses report it.
     const auto& wait_reason = status.node.waiting_for;
     const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
     if (!is_persistent || !wait_reason || wait_reason == std::exchange(printed_wait_reason_, *wait_reason)) return;
@@ -275,7 +276,7 @@ class RunWatcher {
          http::primary_metric_name(to_display(get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
     const std::string line = format_evaluation_row(row, is_regression, is_first);
     if (options_.log.level > 0) print_to(stdout, "{}", line);
-    // At level 0 the table is not printed, and from level 2 on, log lines tear it apart.
+    // At level 0 the table is not printed, and at level 2 and above, log lines interrupt it.
     if (options_.log.level != 1) deferred_table_ += line;
     last_row_updates_ = row.updates;
     seconds_ = row.t_seconds;
@@ -290,9 +291,9 @@ class RunWatcher {
     }
     const auto [known, is_new] = members_.try_emplace(member.id, is_live);
     const bool was_live = std::exchange(known->second, is_live);
-    if (has_result_) return;  // nodes leave when the run is over
+    if (has_result_) return;  // Nodes are expected to leave after the run.
     if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
-    if (is_live && !has_run_) return;  // all join before it begins
+    if (is_live && !has_run_) return;  // Do not announce the initial members.
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
     print_to(stdout, "{} {}; {} {}\n", member.name,
         is_live                 ? (is_new ? "joined" : "is back")
@@ -318,17 +319,17 @@ class RunWatcher {
 
   const Options& options_;
   const Clock::time_point started_ = Clock::now();
-  std::vector<HostPort> nodes_;          ///< to be followed, in this order
-  std::map<std::string, bool> members_;  ///< whether they live, by id
+  std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
+  std::map<std::string, bool> members_;  ///< Maps member ids to true if alive or suspect.
   bool has_run_ = false;
-  bool has_responded_ = false;  ///< the node that is followed
-  bool has_result_ = false;    ///< The result was printed; the upload may go on.
+  bool has_responded_ = false;  ///< True once the current node has sent an event.
+  bool has_result_ = false;  ///< True once the result is printed; uploads may continue.
   bool has_ended_ = false;
   int exit_code_ = kDone;     ///< Valid once there is a result.
-  std::string deferred_table_;  ///< the evaluations, unless they were printed as one table
+  std::string deferred_table_;  ///< The evaluation table, unless it was printed intact.
   std::uint64_t last_row_updates_ = 0;
-  std::optional<double> seconds_;  ///< of training, by the last row
-  std::string live_;               ///< the line below the table
+  std::optional<double> seconds_;  ///< The training time at the last evaluation.
+  std::string live_;  ///< The live line below the table.
   bool is_waiting_ = false;        ///< True if the last status had a wait reason.
   std::optional<std::string> last_wait_reason_;
   std::string printed_wait_reason_;

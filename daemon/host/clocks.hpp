@@ -6,18 +6,19 @@
 
 namespace hogwild::daemon {
 
-/// For dates that people read. Use the steady clock for everything that waits or expires.
+/// Returns the wall-clock time, for display. Use the steady clock for timeouts and intervals.
 [[nodiscard]] inline http::WallTime wall_now() {
   return floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
 }
 
-/// The date of a moment of the steady clock.
+/// Converts a time point of the steady clock to wall-clock time.
 [[nodiscard]] inline http::WallTime to_wall_time(std::chrono::steady_clock::time_point then) {
-  // Rounded once, so that each answer has the same time.
+  // Round only once, so that repeated calls give the same millisecond.
   const auto ago = std::chrono::steady_clock::now() - then;
   return floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - ago);
 }
 
+/// The real steady and wall clocks, for the parts of http/ that take their clocks as a parameter.
 inline constexpr http::Clocks kClocks{[] { return std::chrono::steady_clock::now(); }, wall_now};
 
 }  // namespace hogwild::daemon

@@ -27,8 +27,8 @@ bool should_use_colour(int descriptor) {
 
 constexpr int kRetryDelayMs = 10;
 
-/// Opens standard error again, so that writing never blocks. O_NONBLOCK on the given descriptor
-/// would affect other processes that share it.
+/// Returns a non-blocking descriptor for standard error, or STDERR_FILENO if that is a regular file
+/// or cannot be reopened. Setting O_NONBLOCK on the original would affect processes that share it.
 int reopen_stderr_nonblocking() {
   struct stat info {};
   if (::fstat(STDERR_FILENO, &info) != 0 || S_ISREG(info.st_mode)) return STDERR_FILENO;
@@ -64,7 +64,7 @@ Console::~Console() {
 
 std::expected<void, std::string> Console::open() {
   if (options_.file.empty()) return {};
-  // A pipe that is open for reading, too, survives its reader: the next reader goes on.
+  // With O_RDWR, a FIFO stays writable when its reader exits, so another reader can take over.
   const int opened = ::open(options_.file.c_str(),
                             O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
   if (opened < 0) return file_error(options_.file, "cannot open");
@@ -77,14 +77,14 @@ void Console::print(std::string_view line, LogLevel level, bool is_warning) {
   if (options_.is_watched && !is_warning && level <= LogLevel::kEvaluations) return;
   std::string text = options_.prefix + std::string(line);
   if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
-    text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // yellow, bold
+    text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // Yellow, bold.
   }
-  if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // erases the live line
+  if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // Erase the live line.
   is_stalled_ = !write_with_timeout(descriptor_, text + '\n', is_stalled_ ? 0 : kWriteTimeoutMs);
 }
 
-// A pipe takes a piece of PIPE_BUF bytes as a whole. A terminal may report room that is too small
-// for a letter: then this waits.
+// A writable pipe accepts PIPE_BUF bytes without blocking. A terminal may poll as writable and
+// still have too little space for one character, so EAGAIN is retried after a delay.
 bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms) {
   while (!text.empty()) {
     pollfd ready{.fd = descriptor, .events = POLLOUT, .revents = 0};

@@ -10,23 +10,23 @@
 
 namespace hogwild::daemon {
 
+/// The size of a terminal, in characters.
 struct TerminalSize {
   std::size_t columns = 80;
   std::size_t rows = 24;
 };
 
-/// The current size of the terminal behind a descriptor, 80 by 24 if it is unknown. Returns nothing
-/// for files, pipes and terminals that cannot move the cursor (TERM is dumb or not set).
+/// Returns the size of the terminal at `descriptor`, or 80 by 24 if it reports none. Returns
+/// nullopt for files, pipes, and terminals that cannot move the cursor (TERM is `dumb` or unset).
 [[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
 
-/// A main result for standard output: green on a terminal, unless NO_COLOR is set.
+/// Returns `text` in bold green if standard output is a terminal and NO_COLOR is not set.
 [[nodiscard]] std::string highlight(const std::string& text);
 
-/// Shows the log while a node runs: on standard error, or in --log-file.
+/// Writes log lines to standard error or to --log-file, in colour on a terminal.
 ///
-/// A terminal gets colours. If the reader takes nothing for a
-/// second, lines are dropped until there is room again. Threads: one at a time; the
-/// caller locks.
+/// If the reader stalls for a second, lines are dropped until it resumes.
+/// Thread safety: none; the caller must lock.
 class Console {
  public:
   explicit Console(const LogOptions& options);
@@ -34,10 +34,10 @@ class Console {
   Console(const Console&) = delete;
   Console& operator=(const Console&) = delete;
 
-  /// Opens the file, again if it is open: it may have been moved. If that fails, lines go where
-  /// they went before. The error names the file.
+  /// Opens --log-file, or reopens it after log rotation. Does nothing without --log-file. On
+  /// failure, keeps the previous destination and returns a message that names the file.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// Leaves out what `hogwild watch` shows on the same terminal.
+  /// Writes `line` and a newline. Skips lines that `hogwild watch` shows on the same terminal.
   void print(std::string_view line, LogLevel level, bool is_warning);
 
  private:
@@ -47,8 +47,10 @@ class Console {
   bool is_stalled_ = false;
 };
 
+/// The default timeout of write_with_timeout().
 inline constexpr int kWriteTimeoutMs = 1000;
-/// Returns false if writing fails, or if `descriptor` takes nothing for `patience_ms`.
+/// Writes all of `text` to `descriptor`. Returns false if a write fails, or if the descriptor
+/// accepts no data for `timeout_ms`.
 bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms = kWriteTimeoutMs);
 
 }  // namespace hogwild::daemon

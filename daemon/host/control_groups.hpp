@@ -6,9 +6,9 @@
 
 namespace hogwild::daemon {
 
-/// Directories of the control groups that this process is in, as far as they have to do with
-/// `controller` (`cpu`, `memory`): those of the unified hierarchy (cgroup v2) and those of the
-/// controller's own (v1), each from its root down. Some of them may not exist.
+/// Returns the directories of this process's cgroups and their ancestors, from the root down, for
+/// both cgroup v2 and the v1 hierarchy of `controller` (`cpu` or `memory`). Some may not exist.
+/// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::path& root,
                                                                 std::string_view controller);
 

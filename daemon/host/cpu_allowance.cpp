@@ -13,10 +13,10 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::size_t kMaxCpus = 8192;  // what Linux can be built for
+constexpr std::size_t kMaxCpus = 8192;  // The largest NR_CPUS that Linux supports.
 using CpuSet = std::array<cpu_set_t, kMaxCpus / CPU_SETSIZE>;
 
-/// The CPUs that this process may run on. Empty if the system does not report them.
+/// Returns the CPUs in this process's affinity mask, or an empty list on failure.
 std::vector<unsigned> affinity_cpus() {
   CpuSet set{};
   if (sched_getaffinity(::getpid(), sizeof set, set.data()) != 0) return {};
@@ -27,8 +27,8 @@ std::vector<unsigned> affinity_cpus() {
   return cpus;
 }
 
-/// The quota of a group, in CPUs. Cgroup v2 has `150000 100000` or `max 100000` in one file. Cgroup
-/// v1 has two files, and -1 for no quota.
+/// Returns a cgroup's quota in CPUs, or kMaxCpus if it has none. Cgroup v2 has `150000 100000` or
+/// `max 100000` in one file. Cgroup v1 has two files, and -1 for no quota.
 double read_cpu_quota(const std::filesystem::path& group) {
   double quota = 0;
   double period = 0;
@@ -57,7 +57,7 @@ std::vector<unsigned> select_cpus_for_pinning(Pinning pinning, unsigned workers)
 void pin_to_cpu(unsigned cpu) {
   CpuSet set{};
   CPU_SET(cpu % CPU_SETSIZE, &set.at(cpu / CPU_SETSIZE));
-  static_cast<void>(sched_setaffinity(0, sizeof set, set.data()));  // of the calling thread
+  static_cast<void>(sched_setaffinity(0, sizeof set, set.data()));  // 0 is the calling thread.
 }
 
 }  // namespace hogwild::daemon

@@ -6,20 +6,21 @@
 
 namespace hogwild::daemon {
 
-/// How many CPUs this process may keep busy: its affinity mask, and the tightest `cpu.max` of its
-/// cgroup (v2) and of those above it, rounded down; at least 1. More workers than that ruin
-/// convergence, since a worker that waits for a CPU holds its examples back.
-/// `root` is where /proc and /sys are looked for.
+/// Returns the number of CPUs that this process can keep busy, at least 1: the size of its affinity
+/// mask, capped by the lowest CPU quota (rounded down) of its cgroups, v1 or v2.
+///
+/// More workers than this harm convergence, because a descheduled worker delays its updates.
+/// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] unsigned available_cpu_count(const std::filesystem::path& root = "/");
 
-/// Whether each worker is bound to a CPU. kAuto binds if there are as many workers as CPUs that the
-/// process may use, and more than one. With fewer workers, another process could choose the same
-/// CPU.
+/// Selects whether each worker thread is pinned to a CPU (--pin). kAuto pins only if there are
+/// several workers, and exactly one per CPU in the affinity mask. With fewer workers, another
+/// process could pick the same CPUs.
 enum class Pinning : std::uint8_t { kAuto, kOn, kOff };
 
-/// The CPUs to bind `workers` workers to, in turn. Empty: they are not bound.
+/// Returns the CPUs to pin `workers` threads to, round-robin. Empty if they should not be pinned.
 [[nodiscard]] std::vector<unsigned> select_cpus_for_pinning(Pinning pinning, unsigned workers);
-/// Binds the calling thread to this CPU, if the system allows it.
+/// Pins the calling thread to `cpu`. Ignores failure.
 void pin_to_cpu(unsigned cpu);
 
 }  // namespace hogwild::daemon

@@ -2,21 +2,21 @@
 
 namespace hogwild::daemon {
 
-/// What the process ends with; scripts rely on these.
+/// The exit codes of the program. Scripts depend on these values.
 enum ExitCode : int {
   kDone = 0,
-  kFailed = 1,   ///< failed while running
-  kUsage = 2,    ///< wrong usage
-  kBadData = 3,  ///< unusable data or model
-  kRefused = 4,  ///< refused by the cluster
-  kInterrupted = 130,
-  kTerminated = 143,  ///< by a signal, before its work was done
+  kFailed = 1,  ///< A runtime error.
+  kUsage = 2,  ///< An invalid command line or configuration.
+  kBadData = 3,  ///< Invalid data or an invalid model.
+  kRefused = 4,  ///< The cluster rejected the node or the request.
+  kInterrupted = 130,  ///< SIGINT.
+  kTerminated = 143,  ///< SIGTERM, before the work was done.
   /// The run has a result, but its model diverged. Only child processes of hogwild exit with this
   /// code, so that their parent can tell it from other failures. main() turns it into kFailed.
   kDiverged = 100,
 };
 
-/// Returns true if a process with this exit code saw its run end with a result, good or bad.
+/// Returns true if `exit_code` means that the run ended with a model, even a diverged one.
 [[nodiscard]] constexpr bool has_run_result(int exit_code) {
   return exit_code == kDone || exit_code == kDiverged;
 }

@@ -31,14 +31,14 @@ std::string new_token(std::uint16_t http_port) {
   return token;
 }
 
-/// Whether a directory is there that belongs to this user and is closed to all others.
+/// Returns true if `directory` exists, belongs to this user, and is inaccessible to others.
 bool is_private(const std::filesystem::path& directory) {
   struct stat status {};
   return ::lstat(directory.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
          status.st_uid == ::geteuid() && (status.st_mode & kGroupAndOtherBits) == 0;
 }
 
-/// A private directory of this user that outlives no restart of the machine.
+/// Returns a private directory for this user's runtime files, and creates it if necessary.
 std::optional<std::filesystem::path> runtime_directory() {
   const auto make_private =
       [](const std::filesystem::path& directory) -> std::optional<std::filesystem::path> {
@@ -58,7 +58,7 @@ std::optional<std::filesystem::path> runtime_directory() {
   return make_private(temporary / fmt::format("hogwild-{}", ::geteuid()));
 }
 
-/// Removes the token files of killed processes, which no process has locked.
+/// Removes the token files left by killed processes. A live process holds a lock on its file.
 void remove_stale_tokens(const std::filesystem::path& directory) {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
@@ -70,12 +70,12 @@ void remove_stale_tokens(const std::filesystem::path& directory) {
   }
 }
 
-/// A new file that only this user can read, locked until this process ends; nothing if `directory`
-/// cannot have one.
+/// Writes `text` to a new file in `directory` that only this user can read, and locks the file
+/// until this process exits. Returns the path, or nullopt on failure.
 std::optional<std::filesystem::path> write_private_file(const std::filesystem::path& directory,
                                                    const std::string& text) {
   std::string path = directory / "http-token-XXXXXX";
-  const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);  // mode 0600, and never through a link
+  const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);  // Mode 0600; follows no symlink.
   if (descriptor < 0) return std::nullopt;
   struct stat status {};
   const bool is_written =
@@ -102,8 +102,8 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
   const std::string text = new_token(http_port) + '\n';
   if (!state_directory.empty()) {
     if (const auto written = write_private_file(state_directory, text)) {
-      // One name, so that processes that were killed leave one file. Clients have other working
-      // directories.
+      // A fixed name keeps killed processes from piling up files. The path is absolute because
+      // clients have other working directories.
       const auto path = std::filesystem::absolute(state_directory) / "http-token";
       if (::rename(written->c_str(), path.c_str()) == 0) return path;
       ::unlink(written->c_str());
@@ -111,7 +111,7 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
   }
   const auto directory = runtime_directory();
   if (!directory) return std::nullopt;
-  // One process at a time: a file that another one makes has no lock at first.
+  // Lock the directory: another process's new file is briefly unlocked, and would look stale.
   const int directory_lock = ::open(directory->c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   ::flock(directory_lock, LOCK_EX);
   remove_stale_tokens(*directory);
@@ -122,7 +122,7 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
 
 std::optional<std::string> read_node_token(const std::filesystem::path& file, std::uint16_t http_port) {
   std::error_code error;
-  if (!std::filesystem::is_regular_file(file, error)) return std::nullopt;  // a pipe would block
+  if (!std::filesystem::is_regular_file(file, error)) return std::nullopt;  // A pipe would block.
   auto token = read_token(file);
   if (!token || !token->starts_with(token_prefix(http_port))) return std::nullopt;
   return token;

@@ -7,21 +7,21 @@
 
 namespace hogwild::daemon {
 
-/// The bearer token in the first line of a file, without the blanks around it. Nothing: there is
-/// none, or the file cannot be read.
+/// Returns the bearer token on the first line of `file`, without surrounding whitespace. Returns
+/// nullopt if that line is blank or the file cannot be read.
 [[nodiscard]] std::optional<std::string> read_token(const std::filesystem::path& file);
 
-/// Makes a file with a new token that only this user can read, and returns its path. It is in
-/// `state`; without one it is in the user's runtime directory, or else in a private directory for
-/// temporary files. Nothing: no place keeps it from other users.
+/// Writes a new random bearer token to a file that only this user can read, and returns the path.
 ///
-/// The token begins with the HTTP port of its node, see own_token().
+/// Tries `state_directory` (unless empty), then the user's runtime directory, then a private
+/// temporary directory. Returns nullopt if none of them can keep the file private. The token
+/// begins with `hogwild-PORT-`, which read_node_token() checks.
 [[nodiscard]] std::optional<std::filesystem::path> create_token_file(
     const std::filesystem::path& state_directory, std::uint16_t http_port);
 
-/// Reads the token file that the node at `http_port` names in /v1/config. Returns nothing if this
-/// user cannot read the file, or if it is not such a token. So another program at that port cannot
-/// make a client send the contents of other files.
+/// Reads the token `file` that the node at `http_port` advertises in /v1/config. Returns nullopt if
+/// the file is unreadable or holds no token generated for that port. This check keeps another
+/// program on the port from tricking a client into sending the contents of an arbitrary file.
 [[nodiscard]] std::optional<std::string> read_node_token(const std::filesystem::path& file,
                                                    std::uint16_t http_port);
 

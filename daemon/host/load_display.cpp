@@ -45,7 +45,7 @@ LoadDisplay::LoadDisplay() {
         bool has_line = false;
         while (!sleeper.wait_for(lock, stop, kRefreshInterval, [&stop] { return stop.stop_requested(); })) {
           const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
-          // Carriage return, text, and erasing to the end of the line.
+          // Return to the start of the line, print, and erase the rest of the line.
           print_to(stderr, "\r{}\x1b[K", format_load_progress(progress_, time.count()));
           has_line = true;
         }

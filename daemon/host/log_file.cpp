@@ -14,7 +14,7 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::size_t kMaxBufferedBytes = 1U << 16U;  // of an open file
+constexpr std::size_t kMaxBufferedBytes = 1U << 16U;  // The flush threshold of an open file.
 
 std::filesystem::path partial_path(const std::filesystem::path& path) {
   auto name = path;
@@ -22,7 +22,8 @@ std::filesystem::path partial_path(const std::filesystem::path& path) {
   return name;
 }
 
-/// Not through a link: in a directory of another user it could lead to any file of this one.
+/// Opens `path` for appending. Does not follow a symlink, which another user who owns the directory
+/// could point at any of our files.
 int open_to_append(const std::filesystem::path& path, int extra_flags) {
   return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | extra_flags, 0666);
 }
@@ -36,7 +37,7 @@ LogFile::~LogFile() {
 
 std::expected<void, std::string> LogFile::open(const std::filesystem::path& path) {
   assert(!is_open());
-  // Keeps the log of a process that was killed.
+  // Keep the log of a process that was killed.
   auto crashed = path;
   std::rename(partial_path(path).c_str(), (crashed += ".crashed").c_str());
   descriptor_ = open_to_append(partial_path(path), O_TRUNC);

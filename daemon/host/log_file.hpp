@@ -10,13 +10,15 @@
 
 namespace hogwild::daemon {
 
-/// A file of log lines of a run, which may be opened after the first lines came.
-/// Threads: one at a time; the caller locks.
-/// Invariants: at most kMostPendingBytes wait for the file to be opened, and it takes kTraffic
-/// lines only while it has fewer than `most_bytes`, others up to twice that. It has whole lines
-/// only, also on a full disk.
+/// A size-limited log file in a run's output directory. It accepts lines before it is opened, and
+/// buffers up to kMaxPendingBytes of them.
+///
+/// kTraffic lines are dropped once the file would exceed `max_bytes`, and other lines at twice that
+/// size. The file never ends in a partial line, even if the disk is full.
+/// Thread safety: none; the caller must lock.
 class LogFile {
  public:
+  /// The maximum size of the lines buffered before open().
   static constexpr std::size_t kMaxPendingBytes = 1U << 20U;
 
   explicit LogFile(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
@@ -24,21 +26,25 @@ class LogFile {
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
 
-  /// Starts `path` anew under the temporary name `path`.partial, with the lines that came before.
+  /// Creates `path`.partial and writes the buffered lines to it. An existing `path`.partial, left
+  /// by a killed process, is first renamed to `path`.crashed. REQUIRES: not already open.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
-  /// Syncs the file and gives it its name. Creates the directory again if it was moved away. Later
-  /// lines are appended, and another call syncs them. Error: the file
-  /// keeps its temporary name, or was never opened.
+  /// Syncs the file and renames it to its final path, recreating the directory if it was moved.
+  /// Later lines are still appended, and another call syncs them. Fails, and keeps the temporary
+  /// name, if a write failed. Also fails if the file was never opened.
   [[nodiscard]] std::expected<void, std::string> finish();
 
+  /// Buffers `line` and a newline, or drops the line if the size limit for `level` is reached.
   void append(LogLevel level, std::string_view line);
+  /// Writes the buffered lines, without syncing. Does nothing before open().
   void flush();
 
+  /// Returns the number of lines dropped at a size limit. Drops before open() count only after it.
   [[nodiscard]] std::uint64_t dropped_lines() const { return dropped_lines_; }
 
  private:
-  /// For a name that a rename cannot give: the directory was moved away, or the name is a mount
-  /// point.
+  /// Copies the file to its final path if a rename is impossible: the directory was moved, or the
+  /// path is a mount point.
   [[nodiscard]] std::expected<void, std::string> copy_to_final_path();
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }
   [[nodiscard]] bool has_capacity(LogLevel level, std::size_t bytes) const;
@@ -46,12 +52,12 @@ class LogFile {
   std::uint64_t max_bytes_;
   std::filesystem::path path_;
   int descriptor_ = -1;
-  std::string pending_;             // not written yet
-  std::uint64_t bytes_ = 0;         // written and pending
-  std::uint64_t dropped_before_open_ = 0;  // without room before the file was opened
+  std::string pending_;  // Lines not yet written.
+  std::uint64_t bytes_ = 0;  // The total size of written and pending lines.
+  std::uint64_t dropped_before_open_ = 0;
   std::uint64_t dropped_lines_ = 0;
-  bool has_failed_ = false;  // to write a line
-  bool has_final_name_ = false;    // no longer the temporary one
+  bool has_failed_ = false;  // True if a write has failed.
+  bool has_final_name_ = false;
 };
 
 }  // namespace hogwild::daemon

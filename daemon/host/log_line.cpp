@@ -7,14 +7,14 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Appends `text` as a JSON string that commands no terminal: DEL and U+0080 to U+009F, which JSON
-/// allows, are escaped too.
+/// Appends `text` as a JSON string. Also escapes DEL and U+0080 to U+009F, which JSON allows but a
+/// terminal may interpret as commands.
 void append_quoted(std::string& line, std::string_view text) {
   std::string quoted;
   http::append_quoted(quoted, text);
   for (std::size_t i = 0; i < quoted.size(); ++i) {
     const bool is_c1 = quoted[i] == '\xc2' && static_cast<unsigned char>(quoted[i + 1]) < 0xa0;
-    if (is_c1) ++i;  // its last byte is the code point
+    if (is_c1) ++i;  // The second UTF-8 byte equals the code point.
     if (is_c1 || quoted[i] == '\x7f') {
       line += fmt::format("\\u{:04x}", static_cast<unsigned char>(quoted[i]));
     } else {

@@ -13,27 +13,32 @@
 
 namespace hogwild::daemon {
 
+/// The format of log lines (--log-format): `key=value` text, or one JSON object per line.
 enum class LogFormat { kText, kJson };
 
+/// The configuration of a process's log.
 struct LogOptions {
-  int level = 1;
+  int level = 1;  ///< The highest LogLevel to print, 0 to 3.
   LogFormat format = LogFormat::kText;
-  std::filesystem::path file;  ///< empty: standard error
-  std::string prefix{};        ///< of each line on standard error
-  bool is_watched = false;     ///< `hogwild watch` shows the run there: no lines on what that shows
-  bool has_viewer = false;     ///< A process that this one started follows the run on its terminal.
+  std::filesystem::path file;  ///< The log file; standard error if empty.
+  std::string prefix{};  ///< Prepended to each console line.
+  /// True if progress is shown by `hogwild watch`, so the console omits the lines that it covers.
+  bool is_watched = false;
+  /// True if a watcher process on the same terminal prints the run's result and upload errors.
+  bool has_viewer = false;
 };
 
-/// What the level lets through; each holds those before it.
+/// The verbosity of the log (--log-level). Each level includes the lower levels.
 enum class LogLevel : std::uint8_t {
-  kMinimal = 0,      ///< warnings, the final result, the links
-  kEvaluations = 1,  ///< each evaluation; joins and deaths, on the oldest node
-  kMembership = 2,   ///< joins, leaves, suspicions, elections
-  kTraffic = 3,      ///< rounds, each send and each receive
+  kMinimal = 0,  ///< Warnings, the final result and upload links.
+  kEvaluations = 1,  ///< Evaluations. The oldest node also logs joins and deaths.
+  kMembership = 2,  ///< Joins, leaves, suspicions and elections.
+  kTraffic = 3,  ///< Rounds, and every send and receive.
 };
 inline constexpr std::size_t kLogLevelCount = 4;
 
-/// A value of a log line. Text is not owned: it must live until the call that logs it returns.
+/// The value of a log field: a bool, a number or a string. A string is not copied, so it must
+/// outlive the logging call.
 class LogValue {
  public:
   template <std::same_as<bool> Bool>
@@ -55,9 +60,9 @@ class LogValue {
   Variant value_;
 };
 
-/// Text that may quote a user's data: values, words, labels, names of columns. It is no LogValue,
-/// so that it gets into no file that is uploaded, and not to strangers: see
-/// Logging::show_data_text().
+/// Text that may quote the user's data, such as values, labels or column names. It does not convert
+/// to LogValue, so it cannot end up in uploaded log files or in /v1/logs by accident. Log it with
+/// Logging::log_sensitive().
 struct SensitiveText {
   std::string text{};
 
@@ -66,12 +71,13 @@ struct SensitiveText {
   operator std::string_view() const { return text; }
 };
 
+/// A key-value pair in a log line.
 struct LogField {
-  std::string_view key;  ///< snake_case, from the program and never from a peer
+  std::string_view key;  ///< In snake_case. It is not escaped, so it must not come from a peer.
   LogValue value;
 };
 
-/// What is logged: `event` in snake_case, as a verb of the past or a claim (`member_joined`).
+/// One log entry before formatting. `event` is a snake_case name such as `member_joined`.
 struct LogRecord {
   http::WallTime time;
   LogLevel level = LogLevel::kMinimal;
@@ -79,15 +85,17 @@ struct LogRecord {
   std::span<const LogField> fields;
 };
 
-/// `2026-11-23T04:13:00.123Z event=member_suspect name=b incarnation=3`, without a newline.
-/// Fractions have six digits here, and all of them in JSON.
-/// A text value becomes a JSON string if it is empty, is not UTF-8, or contains a space, a quote,
-/// `=`, a backslash or a control character. So no value can forge a line or move the cursor of a
-/// terminal.
+/// Formats `record` as one line, without a newline:
+/// `2026-11-23T04:13:00.123Z event=member_suspect name=b incarnation=3`.
+///
+/// Floating-point values have six significant digits. A string is quoted as in JSON if it is empty,
+/// is invalid UTF-8, or contains a space, a quote, `=`, a backslash or a control character. So no
+/// value can forge a line or send commands to a terminal.
 [[nodiscard]] std::string format_text_line(const LogRecord& record);
 
-/// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`, without a newline;
-/// always valid JSON: numbers that are not finite are null, bytes that are not UTF-8 are U+FFFD.
+/// Formats `record` as one JSON object, without a newline:
+/// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`.
+/// Non-finite numbers become null and invalid UTF-8 becomes U+FFFD, so the JSON is always valid.
 [[nodiscard]] std::string format_json_line(const LogRecord& record);
 
 }  // namespace hogwild::daemon

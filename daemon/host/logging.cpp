@@ -21,10 +21,10 @@
 namespace hogwild::daemon {
 namespace {
 
-// What spdlog's levels stand for here: the four of LogLevel, and a warning.
+// spdlog's levels warn to trace encode the four LogLevels, so its level err encodes a warning.
 constexpr auto kWarning = spdlog::level::err;
 
-/// The logger of lines that no file gets.
+/// The name of the logger whose lines go only to the console.
 constexpr const char* kConsoleOnlyLogger = "console";
 
 constexpr spdlog::level::level_enum to_spdlog(LogLevel level) {
@@ -41,7 +41,7 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
 
 }  // namespace
 
-/// Where lines go. spdlog's thread holds the lock of its base while it writes one.
+/// Passes lines to the console, the files and the ring buffers. spdlog holds mutex_ for each line.
 class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit Sink(const LogOptions& options)
@@ -51,9 +51,9 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
     return line <= level.load(std::memory_order_relaxed);
   }
 
-  std::atomic<LogLevel> level;  // Relaxed: a line more or less at a change is harmless.
+  std::atomic<LogLevel> level;  // Relaxed: a line may see the old level, which is harmless.
 
-  // With mutex_
+  // Guarded by mutex_.
   using base_sink::mutex_;
   Console console;
   LogFile filtered{kMaxFileBytes};
@@ -61,7 +61,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
   std::uint64_t handled = 0;
   std::condition_variable line_handled;
 
-  // The lines of /v1/logs. They have a lock of their own, so that readers never wait for a disk.
+  // The ring buffers for /v1/logs. They have their own lock, so readers never wait for a disk.
   std::mutex recent_mutex;
   std::uint64_t last_sequence = 0;
   std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
@@ -113,18 +113,18 @@ Logging::Logging(const LogOptions& options)
 
 Logging::~Logging() {
   drain();
-  pool_.reset();  // Its thread ends before the loggers, which queued lines share.
+  pool_.reset();  // Join the writer thread first, because queued lines refer to the loggers.
 }
 
 void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
                   std::span<const LogField> fields) {
   if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
-    dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // a counter, orders nothing
+    dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter.
     return;
   }
   const LogRecord record{wall_now(), level, event, fields};
   const auto line = format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
-  queued_lines_.fetch_add(1, std::memory_order_relaxed);  // read by the thread that drains
+  queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
   logger.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
 }
 

@@ -28,7 +28,7 @@ namespace {
 
 constexpr std::uint64_t kUnlimited = std::numeric_limits<std::uint64_t>::max();
 
-/// `MemAvailable:   12345 kB` of /proc/meminfo.
+/// Returns MemAvailable from `meminfo` in bytes, or kUnlimited if it is missing.
 std::uint64_t read_mem_available(const std::filesystem::path& meminfo) {
   std::ifstream file(meminfo);
   std::string key;
@@ -45,9 +45,9 @@ std::optional<std::uint64_t> read_number(const std::filesystem::path& path) {
   return file >> number ? std::optional(number) : std::nullopt;
 }
 
-/// What a group leaves; pages of files count as used, though the kernel would drop them first.
+/// Returns a cgroup's memory limit minus its usage. The page cache counts as free.
 std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
-  auto limit = read_number(group / "memory.max");  // "max" is no number
+  auto limit = read_number(group / "memory.max");  // Nullopt for "max".
   auto used = read_number(group / "memory.current");
   if (!used) {  // cgroup v1
     limit = read_number(group / "memory.limit_in_bytes");
@@ -69,7 +69,7 @@ std::filesystem::path or_temp_directory(std::filesystem::path directory) {
   return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
 }
 
-/// The memory of this process, without the files that it has mapped.
+/// Returns the resident memory of this process, excluding mapped files.
 std::uint64_t private_resident_bytes() {
   std::uint64_t size = 0;
   std::uint64_t resident = 0;
@@ -78,8 +78,8 @@ std::uint64_t private_resident_bytes() {
   return (resident - std::min(resident, shared)) * static_cast<std::uint64_t>(::getpagesize());
 }
 
-/// Free bytes in a directory, whose files may be in memory (tmpfs). Nothing if that cannot be
-/// known.
+/// Returns the free space in `directory`, or nullopt if unknown. A tmpfs is also limited by the
+/// available memory.
 std::optional<std::uint64_t> free_disk_bytes(const std::filesystem::path& directory) {
   struct statfs system {};
   if (::statfs(directory.c_str(), &system) != 0) return std::nullopt;
@@ -98,8 +98,7 @@ std::uint64_t available_memory_bytes(const std::filesystem::path& root) {
 }
 
 sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {
-  // What is left is for text and rows at hand, what each row takes beside its values, and the
-  // model.
+  // The reserve and the remaining third are for input buffers, per-row metadata and the model.
   constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
   const std::uint64_t available = available_memory_bytes();
   const auto new_file = [directory = or_temp_directory(std::move(directory))] {
@@ -117,7 +116,7 @@ std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSo
   sgd::SpillPolicy policy = make_spill_policy(directory);
   const std::uint64_t row_bytes = sgd::estimate_row_bytes(source, policy.memory_bytes);
   policy.expected_bytes = row_bytes;
-  const std::uint64_t disk_bytes = 2 * row_bytes;  // they wait there, and are then laid out
+  const std::uint64_t disk_bytes = 2 * row_bytes;  // The spill file, plus the final layout.
   const std::uint64_t free = free_disk_bytes(directory).value_or(kUnlimited);
   if (row_bytes <= policy.memory_bytes || disk_bytes <= free) return policy;
   return std::unexpected(fmt::format(
@@ -159,7 +158,7 @@ std::jthread start_memory_watchdog() {
     while (!stop.stop_requested()) {
       const std::uint64_t resident = private_resident_bytes();
       std::uint64_t remaining = limit - std::min(limit, resident);
-      if (remaining < reserve) remaining = available_memory_bytes();  // other processes may have given some back
+      if (remaining < reserve) remaining = available_memory_bytes();  // Others may have freed some.
       if (remaining < reserve) {
         print_to(stderr,
             "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
@@ -167,6 +166,7 @@ std::jthread start_memory_watchdog() {
             resident >> 20U, remaining >> 20U);
         ::_exit(kFailed);
       }
+      // Sleep for as long as the remaining memory would last at the fastest plausible growth.
       const std::chrono::microseconds pause(
           std::min<std::uint64_t>(remaining / (kMaxGrowthBytesPerMs / 1000), 60'000'000));
       sleeper.wait_for(lock, stop, pause, [] { return false; });

@@ -11,31 +11,35 @@
 
 namespace hogwild::daemon {
 
-/// How many bytes of memory this process may still take: MemAvailable of the machine, and what the
-/// tightest `memory.max` of its cgroup (v2) and of those above it leaves; 2⁶⁴ − 1 if unknown.
-/// Linux grants more than that and kills the process later, so compare known needs with it
-/// first. `root` is where /proc and /sys are looked for.
+/// Returns how many more bytes this process can use: the minimum of the machine's MemAvailable and
+/// the headroom in each of its cgroups (v1 or v2). Returns UINT64_MAX if unknown.
+///
+/// Linux overcommits and kills the process later, so check large allocations against this first.
+/// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::uint64_t available_memory_bytes(const std::filesystem::path& root = "/");
 
-/// Room for rows: most of the memory that is available, and files in `directory` for all others.
-/// Without a directory that is TMPDIR, else /var/tmp, since /tmp may be memory.
+/// Returns a policy that lets loaded rows use about two thirds of the available memory, and spills
+/// the rest to `directory`. The default is TMPDIR, or else /var/tmp, since /tmp may be a tmpfs.
 [[nodiscard]] sgd::SpillPolicy make_spill_policy(std::filesystem::path directory = {});
 
-/// The same for the rows of `source`, which are about to be read.
-/// Error: neither memory nor disk is likely to suffice, with the figures.
+/// Returns a policy for loading `source`, which spills rows that exceed the available memory to
+/// `directory` (default: TMPDIR or /var/tmp). Fails if the estimated size of the rows fits neither
+/// in memory nor on disk.
 [[nodiscard]] std::expected<sgd::SpillPolicy, std::string> make_spill_policy(
     const sgd::DataSource& source, std::filesystem::path directory = {});
 
-/// Why the temporary directory cannot take `needed` bytes of `what`; empty if it can.
+/// Checks that the temporary directory (TMPDIR or /var/tmp) is writable and has `needed_bytes`
+/// free. `description` names the data in the error message.
 [[nodiscard]] std::expected<void, std::string> validate_disk_space(const std::string& description, std::uint64_t needed_bytes);
 
-/// Why `needed` bytes for `purpose` are too many; empty if they are not.
+/// Checks that `needed_bytes` does not exceed `available` bytes of memory. The error message gives
+/// `purpose` and both sizes.
 [[nodiscard]] std::expected<void, std::string> validate_memory(const std::string& purpose, std::uint64_t needed_bytes,
                                            std::uint64_t available);
 
-/// Starts a thread that ends the process with a message and exit code 1 shortly before the memory
-/// runs out: the kernel would kill it without a word. This covers what cannot be known in advance,
-/// such as the number of features in a text. The thread ends with the result.
+/// Starts a thread that prints an error and exits with code 1 just before memory runs out, where
+/// the OOM killer would give no explanation. It covers needs that cannot be estimated in advance,
+/// such as the number of features in a text file. Destroying the returned thread stops it.
 [[nodiscard]] std::jthread start_memory_watchdog();
 
 }  // namespace hogwild::daemon

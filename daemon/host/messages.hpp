@@ -18,39 +18,38 @@
 
 namespace hogwild::daemon {
 
-/// Prints to standard output or standard error, and never fails: a full disk or a reader that went
-/// away must not end the work. (fmt::print would throw.) If a command prints its result, main()
-/// checks standard output at the end.
+/// Prints formatted text to `stream` and ignores write errors, where fmt::print would throw: a full
+/// disk or a closed pipe must not abort training. If a command's result goes to standard output,
+/// main() checks that stream at exit.
 template <typename... Arguments>
 void print_to(std::FILE* stream, fmt::format_string<Arguments...> format, Arguments&&... arguments) {
   const std::string text = fmt::format(format, std::forward<Arguments>(arguments)...);
   static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
 }
 
-/// "1 node", "2 nodes".
+/// Formats a count with its noun, adding an "s" for the plural: "1 node", "2 nodes".
 inline std::string format_count(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-/// "FILE: WHAT: REASON", with the reason from errno.
+/// Returns the error "PATH: ACTION: REASON", where REASON is the message for the current errno.
 inline std::unexpected<std::string> file_error(const std::filesystem::path& path,
                                                  std::string_view action) {
   return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
 }
 
-/// Prints an event for programs: a JSON object on a line of its own, as nodes log it.
+/// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
                std::initializer_list<LogField> fields);
 
-/// Whether errors are printed as JSON, for `--log-format json`. main() sets it before a command
-/// runs.
+/// True if report_error() prints JSON (`--log-format json`). main() sets it before a command runs.
 inline bool use_json_errors = false;
 
 /// Prints an error of `hogwild COMMAND` on standard error, as a line of text or as a JSON object
 /// with the event `error`. Returns `exit_code`.
 int report_error(std::string_view command, std::string_view message, int exit_code);
 
-/// Ends the process without a message, as filters do when their reader is gone (`| head`).
+/// Terminates the process silently with SIGPIPE, as Unix filters do when their reader exits.
 inline void exit_on_broken_pipe() {
   static_cast<void>(std::signal(SIGPIPE, SIG_DFL));
   static_cast<void>(std::raise(SIGPIPE));

@@ -21,21 +21,21 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kMaxWriteBytes = std::size_t{1} << 24U;  // at once: zlib counts in an int
-constexpr int kMaxSymlinks = 40;  // that lead to each other, as Linux has it
+constexpr std::size_t kMaxWriteBytes = std::size_t{1} << 24U;  // Per call: zlib returns an int.
+constexpr int kMaxSymlinks = 40;  // The limit that Linux has for a chain of symlinks.
 
 fs::path parent_directory(const fs::path& path) {
   return path.has_parent_path() ? path.parent_path() : fs::path(".");
 }
 
-/// A hidden name beside `path` that no other file has.
+/// Returns a random hidden file name in the same directory as `path`.
 fs::path make_sibling_name(const fs::path& path) {
   std::random_device random;
   return parent_directory(path) /
          fmt::format(".{}.{:08x}{:08x}", path.filename().string(), random(), random());
 }
 
-/// Whether this user or root made it.
+/// Returns true if the file is owned by this user or by root.
 bool is_trusted(const struct stat& info) {
   return info.st_uid == ::geteuid() || info.st_uid == 0;
 }
@@ -46,22 +46,21 @@ std::optional<struct stat> try_lstat(const fs::path& path) {
   return info;
 }
 
-/// Whether the file is written in place: it is not a regular file. A pipe of another user is
-/// replaced, because it may have no reader, and writing would block forever.
+/// Returns true for special files, which are written directly instead of being replaced. Another
+/// user's FIFO is replaced, because it may have no reader, and writing would block forever.
 bool is_written_in_place(const struct stat& existing) {
   if (S_ISFIFO(existing.st_mode)) return is_trusted(existing);
   return !S_ISREG(existing.st_mode) && !S_ISLNK(existing.st_mode);
 }
 
-/// A file that is mounted by itself cannot be replaced, as containers have it.
+/// Returns true if `path` is a mount point, such as a file bind-mounted into a container.
 bool is_mount_point(const fs::path& path) {
   struct statx info {};
   return ::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, 0, &info) == 0 &&
          (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
-/// Makes the rename last through a power cut. Best effort: some file systems cannot sync
-/// directories.
+/// Makes a rename in `directory` durable. Best effort: some file systems cannot sync directories.
 void sync_directory(const fs::path& directory) {
   const int descriptor = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (descriptor < 0) return;
@@ -69,7 +68,8 @@ void sync_directory(const fs::path& directory) {
   ::close(descriptor);
 }
 
-/// Owner, group and mode of `old`. A group that cannot be kept must not give its rights to another.
+/// Copies the owner, group and mode of `old`. If the group cannot be set, clears the group bits, so
+/// that another group does not gain access.
 void copy_permissions(int descriptor, const struct stat& old) {
   const bool has_group = ::fchown(descriptor, old.st_uid, old.st_gid) == 0 ||
                          ::fchown(descriptor, static_cast<uid_t>(-1), old.st_gid) == 0;
@@ -129,7 +129,7 @@ std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
     descriptor_ = open_anonymous_file(parent_directory(target_), mode);
     if (descriptor_ >= 0) return {};
   }
-  // Nothing can take its place: then it must be there, and take the content itself.
+  // The target cannot be replaced, so it must already exist and be writable in place.
   const int saved_errno = errno;
   can_replace_ = false;
   const int old = ::open(target_.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
@@ -166,7 +166,7 @@ std::expected<void, std::string> OutputFile::write(std::string_view content) {
     }
     content.remove_prefix(static_cast<std::size_t>(written));
   }
-  // The disk begins now, so that fsync() waits less. Best effort: a pipe has no such thing.
+  // Start writeback now, so that fsync() waits less. This fails harmlessly on a pipe.
   if (is_large) ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WRITE);
   return {};
 }
@@ -184,7 +184,7 @@ std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
   return {};
 }
 
-/// False, with errno, if a new file cannot have the target's name.
+/// Gives the anonymous file the target's name. Returns false, with errno set, on failure.
 bool OutputFile::replace_target() const {
   const auto old = try_lstat(target_);
   if (old && S_ISREG(old->st_mode)) copy_permissions(descriptor_, *old);
@@ -203,8 +203,8 @@ bool OutputFile::replace_target() const {
   return false;
 }
 
-/// Room is taken before old content goes: a full disk leaves that as it is. False, with errno,
-/// if it fails.
+/// Copies the content to `path`. Allocates the space first, so that a full disk leaves the old
+/// content intact. Returns false, with errno set, on failure.
 bool OutputFile::copy_to(const fs::path& path) const {
   struct stat content {};
   ::fstat(descriptor_, &content);

@@ -13,31 +13,31 @@ struct gzFile_s;
 
 namespace hogwild::daemon {
 
-/// A file that is being written. commit() puts it in the place of its target; without commit(),
-/// nothing changes.
+/// Writes a file atomically: commit() replaces the target, and without commit() nothing changes.
 ///
-/// Until then the content is in a file without a name in the target's directory. So nothing is left
-/// behind if the process ends early, even if it is killed. Other processes find the old content or
-/// the new content, also after a crash. The target's mode, owner and symbolic link are kept. A link
-/// that another user made is replaced, not followed: it could lead to any file. So is a pipe, which
-/// may have no reader.
+/// Until then, the content is in an anonymous file in the target's directory, so a killed process
+/// leaves nothing behind. Readers see either the old or the new content, even after a crash. The
+/// target keeps its mode and owner, and symlinks to it are followed. Another user's symlink or FIFO
+/// is replaced instead: the link could point to any file, and the FIFO may have no reader.
 ///
-/// Pipes, devices and standard output are written directly. Some files cannot be replaced: mount
-/// points, and files in a directory that takes no new ones. commit() copies the content into them.
-/// Blocks for as long as the disk takes: not for the network thread. Threads: one at a time.
+/// Two cases are not atomic. Pipes, devices and standard output are written directly. Mount points
+/// and files in unwritable directories cannot be replaced, so commit() overwrites them in place.
+///
+/// Thread safety: none. Calls block on the disk, so do not use it on the network thread.
 class OutputFile {
  public:
+  /// Selects whether the content is compressed as it is written.
   enum class CompressionMode {
     kNone,
-    kByExtension  ///< packed by gzip if the name ends in `.gz`
+    kByExtension  ///< Compresses with gzip if the path ends in `.gz`.
   };
 
-  /// Fails if `path` cannot be written, so call it before the work starts. An empty path or `-` is
-  /// standard output. A new file gets `mode`, less the umask. Every error of this class reads
-  /// "FILE: cannot be written: why".
+  /// Opens `path` for writing; an empty path or `-` means standard output. Call it before the work
+  /// starts, to detect an unwritable path early. A new file gets `mode` minus the umask. All errors
+  /// of this class have the form "PATH: cannot be written: REASON".
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
       const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone, mode_t mode = 0666);
-  /// The same for an optional output: returns null if `path` is empty.
+  /// Opens `path` for writing like open(), but returns null if `path` is empty.
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_optional(
       const std::filesystem::path& path) {
     return path.empty() ? nullptr : open(path);
@@ -46,15 +46,17 @@ class OutputFile {
   OutputFile(const OutputFile&) = delete;
   OutputFile& operator=(const OutputFile&) = delete;
 
+  /// Returns the path as given to open(), or `-` for standard output.
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }
+  /// Appends `content`. If standard output is a closed pipe, terminates the process with SIGPIPE.
   [[nodiscard]] std::expected<void, std::string> write(std::string_view content);
-  /// The file, for content that does not come in order. Nothing if it cannot be mapped: a pipe, a
-  /// device, or a file that is packed.
+  /// Returns the file descriptor, for random access or mmap. Returns nullopt if the output is
+  /// sequential: standard output, a pipe, a device or a compressed file.
   [[nodiscard]] std::optional<int> descriptor() const {
     return target_.empty() || gzip_ != nullptr ? std::nullopt : std::optional(descriptor_);
   }
-  /// Writes `rest`, syncs the file and puts it in the target's place. Creates the directory again
-  /// if it was moved or removed since open(). REQUIRES: nothing is written afterwards.
+  /// Appends `rest`, syncs the file and replaces the target with it. Recreates the directory if it
+  /// was moved or removed since open(). REQUIRES: nothing is written afterwards.
   [[nodiscard]] std::expected<void, std::string> commit(std::string_view rest = {});
 
  private:
@@ -65,27 +67,27 @@ class OutputFile {
   [[nodiscard]] bool copy_to(const std::filesystem::path& path) const;
   [[nodiscard]] std::unexpected<std::string> write_error() const;
 
-  std::filesystem::path path_;    ///< as the user named it
-  std::filesystem::path target_;  ///< behind all links; empty: `path_` is written directly
-  bool can_replace_ = true;       ///< false: the target gets the content itself
+  std::filesystem::path path_;  ///< The path as the user gave it.
+  std::filesystem::path target_;  ///< With symlinks resolved; empty if written directly.
+  bool can_replace_ = true;  ///< False if the target must be overwritten in place.
   int descriptor_ = -1;
   gzFile_s* gzip_ = nullptr;
 };
 
-/// Writes a whole file. Creates its directory if that is missing: a user may have moved it.
+/// Atomically replaces the file at `path` with `content`. Creates its directory if it is missing.
 [[nodiscard]] std::expected<void, std::string> write_file(const std::filesystem::path& path,
                                                           std::string_view content,
                                                           mode_t mode = 0666);
 
-/// Reads a whole file. Nothing if it cannot be read.
+/// Returns the contents of the file at `path`, or nullopt if it cannot be read.
 [[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
 
-/// Follows the symbolic links that this user or root made. Returns an empty path for an open file
-/// of this process, such as /dev/fd/3.
+/// Follows `path` through symlinks that this user or root owns, and returns the final path.
+/// Returns an empty path if it leads into /proc, as /dev/fd/3 does.
 [[nodiscard]] std::filesystem::path resolve_trusted_links(std::filesystem::path path);
 
-/// Opens a new file without a name in `directory`. It is gone when its descriptor is closed.
-/// Negative, with errno, if that fails.
+/// Creates an unnamed file in `directory`, which is deleted when it is closed. Returns a read-write
+/// descriptor, or -1 with errno set.
 [[nodiscard]] int open_anonymous_file(const std::filesystem::path& directory, mode_t mode);
 
 }  // namespace hogwild::daemon

@@ -26,7 +26,7 @@ pid_t start_child(const std::function<int()>& work) {
   if (pid != 0) return pid;
   exit_with_parent();
   if (::getppid() != parent) ::_exit(kTerminated);
-  ::setpgid(0, 0);  // Ctrl-C is for the parent, which ends its children
+  ::setpgid(0, 0);  // Ctrl-C should reach only the parent, which stops its children.
   int exit_code = kFailed;
   try {
     exit_code = work();
@@ -47,7 +47,7 @@ void notify_systemd(std::string_view lines) {
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
   if (!name.starts_with('/') && !name.starts_with('@')) return;
   if (name.copy(address.sun_path, sizeof address.sun_path) == sizeof address.sun_path) return;
-  if (name.starts_with('@')) address.sun_path[0] = '\0';  // an abstract name
+  if (name.starts_with('@')) address.sun_path[0] = '\0';  // An abstract socket address.
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
   static_cast<void>(::sendto(socket, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT,

@@ -1,5 +1,19 @@
 #pragma once
 
+// daemon/os/ wraps the Linux facilities that the program needs. The headers are independent of each
+// other, and know nothing of the cluster protocol:
+//
+//   process.hpp              child processes, the host name, and systemd notifications
+//   exit_code.hpp            the program's exit codes
+//   cpu_allowance.hpp        the CPUs available under affinity and cgroup limits; thread pinning
+//   memory_allowance.hpp     the available memory and disk space; the out-of-memory watchdog
+//   output_file.hpp          atomic file replacement, used for models, reports and checkpoints
+//   http_token.hpp           the private file that holds a node's HTTP bearer token
+//   wake_signal.hpp          an eventfd with which other threads wake the network thread
+//   clocks.hpp, version.hpp  the wall clock; the versions of the program and its protocol
+//
+// Functions that read /proc and /sys take a `root` directory, so that tests can supply fake files.
+
 #include <sys/types.h>
 
 #include <chrono>
@@ -8,25 +22,25 @@
 #include <string>
 #include <string_view>
 
-/// This process among others: its children, its parent, its machine and systemd.
 namespace hogwild::daemon {
 
-/// Starts a process that does `work` and exits with what that returns. The kernel ends it when this
-/// process ends, for whatever reason. Returns -1 if there cannot be one more.
-/// REQUIRES: this process has one thread.
+/// Forks a child that runs `work` and exits with its result. The child gets its own process group,
+/// and receives SIGTERM when this process exits. Returns the child's pid, or -1 if fork() fails.
+/// REQUIRES: this process is single-threaded.
 [[nodiscard]] pid_t start_child(const std::function<int()>& work);
 
-/// Has the kernel send SIGTERM to this process when its parent ends, even if it is killed.
+/// Asks the kernel to send SIGTERM to this process when its parent exits or is killed.
 void exit_with_parent();
 
-/// The name of this machine. Empty if it has none.
+/// Returns this machine's host name, or "" on failure.
 [[nodiscard]] std::string host_name();
 
-/// Sends lines such as `READY=1` to the socket in NOTIFY_SOCKET, if there is one (sd_notify(3)). If
-/// a message is lost, the time limits of systemd apply.
+/// Sends status lines such as `READY=1` to systemd, as sd_notify(3) does. Does nothing if
+/// NOTIFY_SOCKET is not set. Never blocks, and ignores errors.
 void notify_systemd(std::string_view lines);
 
-/// The interval for `WATCHDOG=1`: half of systemd's limit. Nothing if this process has no limit.
+/// Returns how often to send `WATCHDOG=1` to systemd: half of WATCHDOG_USEC. Returns nullopt if the
+/// watchdog is not enabled for this process.
 [[nodiscard]] std::optional<std::chrono::microseconds> watchdog_interval();
 
 }  // namespace hogwild::daemon

@@ -2,7 +2,7 @@
 
 namespace hogwild::daemon {
 
-// A unit of its own: tests link another one in its place (tests/e2e/support/other_version.cpp).
+// In its own file, so that tests can link a replacement (tests/e2e/support/other_version.cpp).
 std::uint8_t protocol_version() { return kProtocolVersion; }
 
 }  // namespace hogwild::daemon

@@ -30,12 +30,13 @@ std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6)
   boost::asio::io_context context;
   boost::system::error_code error;
   ip::udp::socket socket(context);
-  socket.connect({peer, 9}, error);  // sends nothing
+  socket.connect({peer, 9}, error);  // Connecting a UDP socket only selects a route.
   const auto local = error ? IpAddress() : socket.local_endpoint(error).address();
   return local.is_unspecified() ? std::nullopt : std::optional(local);
 }
 
 IpAddress guess_local_address(bool is_v6) {
+  // These addresses are reserved for documentation, so they select the default route.
   for (const char* remote : {"192.0.2.1", "2001:db8::1"}) {
     if (const auto local = local_address_toward(ip::make_address(remote), is_v6)) return *local;
   }

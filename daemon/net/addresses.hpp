@@ -7,38 +7,41 @@
 #include "http/url.hpp"
 #include "membership/endpoint.hpp"
 
-/// Asio's addresses, those of the cores (which map IPv4 into IPv6), and those of this machine.
 namespace hogwild::daemon {
 
 using IpAddress = boost::asio::ip::address;
 
+/// Converts an Asio address and a port to a membership::Endpoint, which stores IPv4 as v4-mapped.
 [[nodiscard]] inline membership::Endpoint to_endpoint(const IpAddress& address,
                                                       std::uint16_t port) {
   if (address.is_v4()) return membership::Endpoint::v4(address.to_v4().to_bytes(), port);
   return {address.to_v6().to_bytes(), port};
 }
-/// `at` is an endpoint of TCP or UDP.
+/// Converts an Asio TCP or UDP endpoint to a membership::Endpoint.
 [[nodiscard]] membership::Endpoint to_endpoint(const auto& endpoint) {
   return to_endpoint(endpoint.address(), endpoint.port());
 }
 
+/// Returns the IP address of `endpoint` as an Asio address. A v4-mapped address becomes IPv4.
 [[nodiscard]] inline IpAddress to_address(const membership::Endpoint& endpoint) {
   const boost::asio::ip::address_v6 address(endpoint.address);
   if (address.is_v4_mapped()) return make_address_v4(boost::asio::ip::v4_mapped, address);
   return address;
 }
 
-/// The first address of a name, or with `prefers_v4` its first IPv4 address if it has one. Throws
-/// with the flag and the value.
+/// Resolves `host` with a blocking lookup, and returns its first address. With `prefers_v4`,
+/// returns its first IPv4 address if it has one. On failure, throws std::runtime_error with a
+/// message that names the command-line option `flag`.
 [[nodiscard]] IpAddress resolve(const http::HostPort& host, std::string_view flag,
                                 bool prefers_v4 = false);
 
-// `is_v6`: whether this node's sockets are IPv6. IPv4 sockets receive nothing at an IPv6 address.
-
-/// The address of the interface that leads to `peer`. Nothing without a route, and for loopback,
-/// which other machines cannot use.
+/// Returns the local address from which this host reaches `peer`. `is_v6` says whether this node's
+/// sockets are IPv6. Returns nullopt if there is no route, if `peer` is a loopback address, or if
+/// `peer` is IPv6 and the sockets are not.
 [[nodiscard]] std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6);
-/// The address of the default route, else of an interface that is up, else 127.0.0.1.
+/// Returns an address at which other hosts can probably reach this host: the source address of the
+/// default route, or else the address of any interface that is up, or else 127.0.0.1. Returns an
+/// IPv6 address only if `is_v6` is true.
 [[nodiscard]] IpAddress guess_local_address(bool is_v6);
 
 }  // namespace hogwild::daemon

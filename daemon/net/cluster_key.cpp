@@ -26,12 +26,12 @@ constexpr std::size_t kMaxKeyFileBytes = 64U << 10U;
 
 using Secret = std::array<std::byte, ClusterKey::kBytes>;
 
-/// The bytes of a key, or nothing if the text is no key.
+/// Decodes a base64 key. Returns nullopt unless `text` encodes exactly 32 bytes.
 std::optional<Secret> decode_key(std::string_view text) {
   if (text.size() != kEncodedKeyBytes || text.back() != '=' || text[kEncodedKeyBytes - 2] == '=') {
     return std::nullopt;
   }
-  std::array<unsigned char, 33> decoded;  // OpenSSL counts the padding as a byte
+  std::array<unsigned char, 33> decoded;  // OpenSSL decodes the padding as an extra byte.
   const int length =
       ::EVP_DecodeBlock(decoded.data(), reinterpret_cast<const unsigned char*>(text.data()),
                         static_cast<int>(text.size()));
@@ -56,7 +56,8 @@ bool is_key_line(std::string_view line) {
   return !http::trim_ascii(line).empty() && !http::trim_ascii(line).starts_with('#');
 }
 
-/// Each key with the comments before it. The last element has only comments, or is empty.
+/// Splits a key file into entries that each hold one key and the comments before it. The last entry
+/// holds only the trailing comments, and may be empty.
 std::vector<KeyText> split_key_entries(std::string_view text) {
   std::vector<KeyText> entries(1);
   while (!text.empty()) {
@@ -67,17 +68,17 @@ std::vector<KeyText> split_key_entries(std::string_view text) {
   return entries;
 }
 
-/// The content of a file that only its owner and group can read.
+/// Reads a file. Fails if other users can read or write it, or if its group can write it.
 std::expected<KeyText, std::string> read_private_file(const std::filesystem::path& path) {
   const auto unreadable = [] {
     return std::unexpected(fmt::format("cannot be read: {}", std::strerror(errno)));
   };
   std::ifstream in;
-  in.rdbuf()->pubsetbuf(nullptr, 0);  // A buffer would keep a copy.
+  in.rdbuf()->pubsetbuf(nullptr, 0);  // A stream buffer would keep a copy of the keys.
   in.open(path, std::ios::binary);
   struct stat status {};
   if (!in || ::stat(path.c_str(), &status) != 0) return unreadable();
-  // As ssh does with private keys; but a group may read, since that is how secrets are mounted.
+  // This is like ssh's check of private keys, but allows group reads for mounted secrets.
   if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
     return std::unexpected(
         fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "

@@ -13,14 +13,14 @@
 
 namespace hogwild::daemon {
 
-/// HMAC with SHA-256 (RFC 2104).
+/// Returns the HMAC-SHA-256 of `message` under `key` (RFC 2104).
 [[nodiscard]] std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
                                                     std::span<const std::byte> message);
 
-/// Overwrites `bytes` with zeros, even if nothing reads them afterwards.
+/// Overwrites `bytes` with zeros in a way that the compiler cannot optimize away.
 void wipe(std::span<std::byte> bytes);
 
-/// Wipes memory before it is freed.
+/// An allocator that zeroes memory before freeing it, for containers that hold secrets.
 template <typename T>
 struct WipingAllocator : std::allocator<T> {
   void deallocate(T* first, std::size_t count) {
@@ -28,16 +28,17 @@ struct WipingAllocator : std::allocator<T> {
     std::allocator<T>::deallocate(first, count);
   }
 };
-/// The text of keys. Test: no_text_of_a_key_stays_in_freed_memory.
+/// A string for the contents of key files. Its heap memory is zeroed when it is freed.
 using KeyText = std::basic_string<char, std::char_traits<char>, WipingAllocator<char>>;
 
-/// One key of a cluster. Every process that has it can be a member.
+/// A shared secret that encrypts and authenticates the traffic between nodes. Any process that has
+/// the key can join the cluster. The destructor zeroes the secret.
 struct ClusterKey {
   static constexpr std::size_t kBytes = 32;
 
-  /// HKDF-Extract of the bytes in the file (RFC 5869): what all other keys are expanded from.
+  /// HKDF-Extract (RFC 5869) of the key in the file. All encryption keys are derived from it.
   std::array<std::byte, kBytes> root{};
-  /// The public name of the key. It reveals nothing about the key itself.
+  /// Public identifier of the key, which is sent in messages. It does not reveal the key.
   std::uint16_t id = 0;
 
   ClusterKey() = default;
@@ -47,38 +48,42 @@ struct ClusterKey {
   friend bool operator==(const ClusterKey&, const ClusterKey&) = default;
 };
 
-/// The first key encrypts, and all of them decrypt. Empty: nothing is encrypted.
+/// The cluster keys of a node. The first key encrypts, and all keys decrypt. An empty ring disables
+/// encryption.
 using KeyRing = std::vector<ClusterKey>;
 
-/// The most keys in a file, because members exchange the ids of all their keys.
+/// Maximum number of keys in a key file. The ids of all keys must fit into a member's metadata.
 inline constexpr std::size_t kMaxKeys = 6;
 
-/// Four hex digits.
+/// Formats the id of a cluster key as four hexadecimal digits.
 [[nodiscard]] std::string format_key_id(std::uint16_t id);
+/// Formats the ids of all keys as hexadecimal numbers, joined by `separator`.
 [[nodiscard]] std::string format_key_ids(const KeyRing& keys, std::string_view separator);
 
-/// Reads one key per line (base64 of 32 bytes). Skips empty lines and comment lines (#).
-/// Error: a sentence with the line, never with the key.
+/// Parses the contents of a key file: one key per line, as 32 bytes in base64. Skips blank lines
+/// and lines that start with '#'. Fails if a key is malformed or repeated, or unless there are 1 to
+/// kMaxKeys keys. The error message gives the line number, but never a key.
 [[nodiscard]] std::expected<KeyRing, std::string> parse_keys(std::string_view text);
 
-/// parse_keys() for a file that only its owner and group can read. An error begins with the option
-/// and the file.
+/// Reads and parses a key file. Fails if other users can read or write the file, or if its group
+/// can write it. The error message starts with "--key-file PATH: ".
 [[nodiscard]] std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path);
 
-/// The text of a key file with a new random key. Throws if the system has no random bytes.
+/// Returns the contents of a key file with one new random key, preceded by a comment line. Throws
+/// std::runtime_error if the system cannot provide random bytes.
 [[nodiscard]] KeyText generate_key_file();
 
-/// The three steps that change the key of a running cluster. Finish each step on all nodes before
-/// the next one; /v1/members shows the keys of each node. No message is refused meanwhile.
+/// The three steps that replace the key of a running cluster without losing messages. Each step
+/// must reach all nodes before the next step begins; /v1/members shows the keys of each node.
 enum class RotationStep {
-  kAdd,      ///< a new key comes last: it opens
-  kPromote,  ///< the last key comes first: it seals
-  kRetire    ///< all but the first go
+  kAdd,  ///< Appends a new key, so that nodes can decrypt with it.
+  kPromote,  ///< Moves the last key to the front, so that nodes encrypt with it.
+  kRetire  ///< Removes all keys except the first.
 };
 
-/// Applies a step to a key file, and replaces it as a whole. Comments stay with their keys. Owner
-/// and mode stay. kAdd creates a missing file with mode 0600. Returns a sentence about the new
-/// keys. An error names the file, which is then unchanged.
+/// Applies a rotation step to a key file, and replaces the file atomically. Preserves the owner,
+/// the mode, and the comments before each key. kAdd creates a missing file with mode 0600. Returns
+/// a human-readable description of the resulting keys. On error, the file is unchanged.
 [[nodiscard]] std::expected<std::string, std::string> rotate_key_file(
     const std::filesystem::path& path, RotationStep step);
 

@@ -10,8 +10,8 @@ constexpr std::array<char, 2> kMagic{'h', 'w'};
 constexpr std::uint8_t kEncryptedBit = 0x80;
 constexpr std::uint8_t kHintChannel = 3;
 
-/// An envelope as it is sent. A hint is its first 16 bytes, with the reason in place of the
-/// cluster.
+/// The wire layout of an envelope. A hint uses the first 16 bytes of the same layout, with the
+/// reason in place of the cluster.
 struct WireEnvelope {
   std::array<char, 2> magic;
   std::uint8_t version;
@@ -21,7 +21,7 @@ struct WireEnvelope {
   std::uint64_t recipient;
 };
 
-/// Bytes that `message` lacks are 0.
+/// Reads the envelope at the start of `message`. Pads a short message with zeros.
 WireEnvelope read_wire_envelope(std::span<const std::byte> message) {
   EnvelopeBytes bytes{};
   std::copy_n(message.begin(), std::min(message.size(), bytes.size()), bytes.begin());
@@ -89,7 +89,7 @@ std::optional<RefusalHint> make_hint(std::span<const std::byte> request, Refusal
   using enum RefusalReason;
   constexpr std::array kMisconfigurations{kOtherVersion, kOtherCluster, kNotEncrypted, kEncrypted, kUnknownKey};
   const WireEnvelope header = read_wire_envelope(request);
-  // Never longer than the request, and never about another hint.
+  // A hint is never longer than the request, and never responds to another hint.
   if (request.size() < sizeof(HintBytes) || header.channel == kHintChannel) return std::nullopt;
   if (std::ranges::count(kMisconfigurations, refusal) == 0) return std::nullopt;
   return RefusalHint{.reason = refusal, .requester = header.sender};

@@ -14,18 +14,21 @@
 
 namespace hogwild::daemon {
 
-/// What a node announces through membership, which does not interpret it.
+/// The metadata that a node gossips in its membership profile. The membership protocol treats the
+/// encoded form as opaque bytes.
 struct MemberMeta {
   static constexpr std::size_t kMaxHttpBytes = 72;
   static constexpr std::size_t kMaxVersionBytes = 32;
 
-  std::uint16_t data_port = 0;  ///< UDP, at the gossip address: deltas have a socket of their own
-  std::string http;             ///< HOST:PORT of the status endpoint
-  std::string version;
-  std::vector<std::uint16_t> keys{};  ///< ids of its keys, the one that encrypts first
+  /// UDP port for the messages of the training run, at the same IP address as the gossip port.
+  std::uint16_t data_port = 0;
+  std::string http;  ///< HOST:PORT of the node's HTTP API.
+  std::string version;  ///< Version of the program.
+  std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
 
   friend bool operator==(const MemberMeta&, const MemberMeta&) = default;
-  /// The keys fill the rest of `size` bytes.
+  /// Encodes or decodes the fields. The key ids have no count, so decoding needs the total `size`
+  /// of the encoded metadata in bytes.
   friend void code(sgd::Codec& codec, MemberMeta& meta, std::size_t size) {
     codec.fixed(meta.data_port);
     codec.array(meta.http, kMaxHttpBytes);
@@ -35,19 +38,21 @@ struct MemberMeta {
   }
 };
 
-/// Cuts texts that are too long. REQUIRES: at most kMostKeys keys.
+/// Encodes a node's metadata for its membership profile. Truncates strings that are too long.
+/// REQUIRES: meta.keys.size() <= kMaxKeys.
 [[nodiscard]] inline std::vector<std::byte> encode_meta(MemberMeta meta) {
   meta.http = meta.http.substr(0, MemberMeta::kMaxHttpBytes);
   meta.version = meta.version.substr(0, MemberMeta::kMaxVersionBytes);
   return sgd::encode(meta, std::size_t{0});
 }
 
-/// Nothing if the bytes are no meta of this version of the protocol.
+/// Decodes the metadata in a member's profile. Returns nullopt if the bytes are malformed.
 [[nodiscard]] inline std::optional<MemberMeta> decode_meta(std::span<const std::byte> bytes) {
   return sgd::decode<MemberMeta>(bytes, bytes.size());
 }
 
-/// Only the data port, or 0 if there is none. Called for each datagram that is sent.
+/// Returns the data port from encoded MemberMeta bytes, or 0 if they are too short. Does not
+/// allocate, because it runs for each datagram that is sent.
 [[nodiscard]] inline std::uint16_t decode_data_port(std::span<const std::byte> bytes) {
   std::uint16_t port = 0;
   if (bytes.size() >= sizeof port) std::memcpy(&port, bytes.data(), sizeof port);

@@ -11,9 +11,9 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Senders whose numbers are remembered; only holders of the key get a place.
+/// Maximum number of senders with a replay window. Only authenticated senders get one.
 constexpr std::size_t kMaxSenders = 4096;
-/// The buffer of one large stream message is given back with the next message.
+/// A larger plaintext buffer, left by a large TCP message, is freed at the next small message.
 constexpr std::size_t kMaxRetainedBufferBytes = 64U << 10U;
 
 const unsigned char* as_uchars(const std::byte* bytes) {
@@ -21,8 +21,8 @@ const unsigned char* as_uchars(const std::byte* bytes) {
 }
 unsigned char* as_uchars(std::byte* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
 
-/// Encrypts or decrypts `in`, as `context` is set up. The tag will also cover `head` and `request`.
-/// If `key` is null, the context keeps its key.
+/// Encrypts or decrypts `in` into `out`, depending on how `context` was created. `header` and
+/// `request` are the additional authenticated data. If `key` is null, the context keeps its key.
 bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t number,
                 SecureChannel::ByteView header, SecureChannel::ByteView request, SecureChannel::ByteView in,
                 std::byte* out) {
@@ -67,8 +67,8 @@ SecureChannel::SecureChannel(std::string cluster, std::uint64_t self, KeyRing ke
 
 void SecureChannel::set_keys(KeyRing keys) {
   keys_ = std::move(keys);
-  // Nothing of the old keys may stay in memory.
-  decrypt_context_ = new_context(/*seals=*/false, nullptr);
+  // Drop all contexts and derived keys, so that no old key material stays in memory.
+  decrypt_context_ = new_context(/*encrypts=*/false, nullptr);
   for (SendLane& lane : sending_) lane.context.reset();
   for (auto& [id, sender] : senders_) {
     for (ReceiveLane& lane : sender.lanes) lane.key.reset();
@@ -85,14 +85,14 @@ SecureChannel::RequestHeader SecureChannel::request_header(ByteView request) {
 
 SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
                                                 Lane lane, std::uint32_t generation) const {
-  // Fields of fixed length, then the name: no two sets of values give the same bytes.
+  // The only variable-length field comes last, so different inputs give different bytes.
   std::vector<std::byte> info(14 + cluster_.size() + 1);
   info[0] = std::byte{protocol_version()};
   info[1] = static_cast<std::byte>(lane);
   std::memcpy(info.data() + 2, &generation, sizeof generation);
   std::memcpy(info.data() + 6, &sender, sizeof sender);
   std::memcpy(info.data() + 14, cluster_.data(), cluster_.size());
-  info.back() = std::byte{1};  // HKDF-Expand: its first and only block
+  info.back() = std::byte{1};  // The counter of HKDF-Expand's first and only block.
   return {key.id, generation, hmac_sha256(key.root, info)};
 }
 
@@ -111,7 +111,7 @@ bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient,
   const std::uint64_t number = next_number++;
   if (!context || number % kMessagesPerKey == 0) {
     const DerivedKey key = derive_key(keys_.front(), self_, lane, key_generation(number));
-    context = new_context(/*seals=*/true, &key);
+    context = new_context(/*encrypts=*/true, &key);
   }
   const std::uint64_t number_and_key_id = number << 16U | keys_.front().id;
   std::memcpy(&message[Envelope::kBytes], &number_and_key_id, sizeof number_and_key_id);
@@ -122,7 +122,7 @@ bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient,
                  &message[kEncryptedHeaderBytes]) &&
       ::EVP_CipherFinal_ex(context.get(), as_uchars(tag), &length) == 1 &&
       ::EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
-  assert(is_done);  // Nothing in it depends on what others send.
+  assert(is_done);  // Encryption does not depend on input from the network.
   return true;
 }
 
@@ -143,7 +143,7 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
   const Lane lane = is_tcp ? kTcpLane : datagram_lane(envelope->channel);
   const auto known = senders_.find(envelope->sender);
   const ReceiveLane* const state = known == senders_.end() ? nullptr : &known->second.lanes[lane];
-  // A reply is fresh because its request was. Its number is one of many that went elsewhere.
+  // A response needs no replay check, because it is bound to a request that was sent only once.
   if (request.empty() && state && !state->window.is_new(number)) {
     return std::unexpected(RefusalReason::kReplayed);
   }
@@ -165,7 +165,7 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
       ::EVP_CipherFinal_ex(decrypt_context_.get(), as_uchars(tag.data()), &length) == 1;
   if (!is_authentic) return std::unexpected(RefusalReason::kForged);
 
-  // Only now is anything remembered.
+  // Update the state only after authentication, so that forged messages cannot change it.
   if (!state && senders_.size() >= kMaxSenders) {
     senders_.erase(std::ranges::min_element(
         senders_, {}, [](const auto& entry) { return entry.second.last_used; }));

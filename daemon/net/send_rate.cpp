@@ -7,25 +7,26 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Bytes per second. A status to each of some peers must always pass.
+/// The rate never falls below this value, so that heartbeats to a few peers always fit.
 constexpr double kMinBytesPerSecond = 20e3;
 constexpr double kInitialBytesPerSecond = 1e6;
 constexpr std::chrono::milliseconds kMinAdaptInterval{100};
-/// In the first second, members report every 10 ms what arrived. Until too much was sent, the rate
-/// doubles each time, and the data on the way are limited.
+/// During slow start, members report deliveries every 10 ms. The rate doubles with each report
+/// until the first backoff, and the window of unacknowledged data is short.
 constexpr std::chrono::seconds kSlowStartDuration{1};
 constexpr std::chrono::milliseconds kSlowStartAdaptInterval{8};
-constexpr double kSlowStartWindowSeconds = 0.03;  // seconds
+constexpr double kSlowStartWindowSeconds = 0.03;
 constexpr double kFullDatagramBytes = 1200;
-/// The fewest datagrams that allow a conclusion about a path.
+/// Minimum number of datagrams in a sample from which the loss is estimated.
 constexpr std::uint32_t kMinSampleDatagrams = 30;
-/// May always be sent at once: a few datagrams.
+/// Minimum capacity of each token bucket, so that a few datagrams always fit.
 constexpr double kMinBurstBytes = 5e3;
-/// Bytes that may always be on the way: what is new in a small model, for some peers.
+/// This many bytes may always be unacknowledged: the deltas of a small model for a few peers.
 constexpr double kMinWindowBytes = 150e3;
-/// In vain, before the loss counts as none of this node's making.
+/// After this many backoffs that do not reduce the loss, the loss is not taken for congestion.
 constexpr int kMaxBackoffs = 2;
-/// A loss that was none of this node's making is looked at again after some seconds.
+/// The estimate of the background loss decays with each adaptation, so that it is tested again
+/// after some seconds.
 constexpr double kBackgroundLossDecay = 0.995;
 
 double seconds(CongestionControl::Instant::duration time) {
@@ -40,9 +41,9 @@ void DeliveryTracker::restart_after(std::uint32_t sent) {
 }
 
 void DeliveryTracker::on_receipt(DeliveryReceipt receipt) {
-  // Sent before restart_after(), or overtaken by a newer one.
+  // Ignore a receipt from before restart_after(), or one that arrives out of order.
   if (static_cast<std::int32_t>(receipt.sent - newest_.sent) < 0) return;
-  if (receipt.arrived == 0) return;  // it does not know this node yet
+  if (receipt.arrived == 0) return;  // The peer does not know this node yet.
   if (!first_) first_ = receipt;
   newest_ = receipt;
 }
@@ -50,14 +51,14 @@ void DeliveryTracker::on_receipt(DeliveryReceipt receipt) {
 DeliveryReceipt DeliveryTracker::sample() const {
   if (!first_) return {};
   const std::uint32_t sent = newest_.sent - first_->sent;
-  return {sent, std::min(sent, newest_.arrived - first_->arrived)};  // some may come twice
+  return {sent, std::min(sent, newest_.arrived - first_->arrived)};  // Duplicates count twice.
 }
 
 CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
     : max_rate_(max_bytes_per_second),
       rate_(std::min(max_rate_, kInitialBytesPerSecond)),
       new_data_{.burst_seconds = 0.02, .refilled_at = now},
-      // Requests come every 50 ms.
+      // Retransmission requests arrive every 50 ms.
       repairs_{.burst_seconds = 0.1, .refilled_at = now},
       control_{.burst_seconds = 0.1, .refilled_at = now},
       adapted_at_(now),
@@ -104,20 +105,20 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   if (sample.sent < kMinSampleDatagrams) return Change::kNone;
   if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval)) return Change::kNone;
   const double loss = 1 - static_cast<double>(sample.arrived) / sample.sent;
-  // What was sent stands in a queue: nothing is lost yet, and faster would be too fast.
+  // If most of the sent data are still queued, nothing is lost yet, but the rate must not grow.
   const bool is_queued = sample.arrived * kFullDatagramBytes < used_bytes_ / 3;
   if (in_slow_start && is_queued && loss < 0.1) return Change::kNone;
-  // The more datagrams, the less of it is chance.
+  // Tolerate 10% loss above the background, plus a margin for noise that shrinks with the sample.
   const double excess = loss - background_loss_ - 0.1 - 1 / std::sqrt(sample.sent);
   const double used = used_bytes_ / seconds(now - adapted_at_);
   used_bytes_ = 0;
   adapted_at_ = now;
   const bool is_needed = std::exchange(was_throttled_, false) || used > rate_ / 2;
-  if (!is_needed && used < rate_ / 4) {  // the rate follows what is used
+  if (!is_needed && used < rate_ / 4) {  // Keep the rate near the demand.
     rate_ = std::max(4 * used, std::min(rate_, kInitialBytesPerSecond));
     return Change::kFaster;
   }
-  // A cut follows an unusually bad sample, so by chance alone the next sample looks better.
+  // A backoff follows an unusually bad sample, so the next sample looks better by chance alone.
   const double standard_error = std::sqrt(loss * (1 - loss) / sample.sent);
   const bool has_helped = !backoff_ || loss + 2 * standard_error < 0.75 * backoff_->loss;
   if (!has_helped && backoff_->count == kMaxBackoffs) {
@@ -129,7 +130,7 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
     if (has_helped) backoff_ = {rate_, capacity_, loss, 0};
     backoff_->loss = std::max(backoff_->loss, loss);
     ++backoff_->count;
-    // Less than what arrived, so that queues become empty.
+    // Send less than what arrived, so that the queues drain.
     capacity_ = std::min(rate_, used) * std::max(1 - loss, 0.02);
     rate_ = std::clamp(0.7 * capacity_, std::min(kMinBytesPerSecond, max_rate_), max_rate_);
     return Change::kSlower;
@@ -137,7 +138,7 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
     backoff_.reset();
     background_loss_ *= kBackgroundLossDecay;
     const double growth = in_slow_start ? 2 : rate_ < 0.7 * capacity_ ? 1.5 : 1.1;
-    // A large model sends large bursts. If they arrived, the path can take more.
+    // A large model sends large bursts. If they arrived, the path has more capacity.
     if (is_needed) rate_ = std::min(std::max(rate_ * growth, used / 2), max_rate_);
   }
   return Change::kFaster;

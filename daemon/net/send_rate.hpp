@@ -7,24 +7,26 @@
 
 namespace hogwild::daemon {
 
-/// Of the first `sent` datagrams from one node to another, `arrived` have arrived. Both wrap
-/// around.
+/// A delivery report: `arrived` of `sent` datagrams from one node reached the other node. Both
+/// counters wrap around.
 struct DeliveryReceipt {
   std::uint32_t sent = 0;
   std::uint32_t arrived = 0;
 };
 
-/// How many datagrams arrive at a peer, by its receipts.
+/// Measures how many of this node's datagrams reach one peer, from the peer's cumulative receipts.
 class DeliveryTracker {
  public:
-  /// Counts from the newest receipt on.
+  /// Starts a new sample at the newest receipt.
   void restart() {
     if (first_) first_ = newest_;
   }
-  /// Counts only what is sent after the first `sent` datagrams.
+  /// Starts a new sample that excludes the first `sent` datagrams to the peer.
   void restart_after(std::uint32_t sent);
+  /// Records a receipt from the peer. Ignores a receipt that is older than the newest one.
   void on_receipt(DeliveryReceipt receipt);
-  /// What was sent, and what of it arrived, between the first and the newest receipt that count.
+  /// Returns the numbers of datagrams that were sent and that arrived in the current sample, that
+  /// is, between its first and its newest receipt.
   [[nodiscard]] DeliveryReceipt sample() const;
 
  private:
@@ -32,67 +34,78 @@ class DeliveryTracker {
   DeliveryReceipt newest_;
 };
 
-/// How fast this node sends: as fast as its links take it, and never faster than a ceiling.
+/// Limits this node's total send rate to what its network delivers, and to a configured maximum.
 ///
-/// It begins slowly, and grows while all arrives and more is wanted, at first fast. If more than
-/// a tenth is lost it slows down to less than what arrived. If as much is lost then, the loss is
-/// none of its making (radio, a broken cable), and it goes on as before: repair copes with that.
-/// Source: token bucket; slow start and congestion avoidance of Jacobson 1988. Time is passed in.
+/// The rate starts low and grows while datagrams arrive and there is demand, quickly at first. If
+/// more than a tenth of the datagrams is lost, it backs off to below the delivered rate. If that
+/// does not reduce the loss, the cause is not congestion (it may be a radio link or a bad cable).
+/// The previous rate is then restored, and retransmission handles the loss.
+///
+/// The class reads no clock, and is not thread-safe.
+/// Source: token buckets; slow start and congestion avoidance (Jacobson 1988).
 class CongestionControl {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  /// REQUIRES: most_bytes_per_second > 0.
+  /// Starts at a rate of 1 MB/s, or at the maximum if that is lower.
+  /// REQUIRES: max_bytes_per_second > 0.
   CongestionControl(double max_bytes_per_second, Instant now);
 
-  /// Counts deltas that were sent, new ones or repeated ones.
+  /// Charges sent deltas, whether new or retransmitted, against the rate.
   void on_deltas_sent(std::size_t bytes);
-  /// Counts other messages. They take at most half of the rate away from deltas: they are never
-  /// held back, so on a slow link they could otherwise stop the training forever.
+  /// Charges other messages, such as heartbeats and gossip, against the rate, but for at most half
+  /// of it. They are never throttled, so on a slow link they could otherwise starve the deltas.
   void on_control_sent(std::size_t bytes, Instant now);
-  /// Whether new data may be sent now. All earlier data must be within the rate, and peers must
-  /// lack no more `bytes` than they receive in `seconds`. Otherwise repair would never end.
+  /// Returns true if new deltas may be sent now. That requires that all earlier traffic is within
+  /// the rate, and that `unacked_bytes` is at most 150 kB plus `window_seconds` of traffic at the
+  /// current rate. Without the second limit, retransmission might never catch up.
   [[nodiscard]] bool can_send(Instant now, double unacked_bytes, double window_seconds);
-  /// Bytes that may be sent again now. Repairs do not wait for new data, but the next new data wait
-  /// for repairs.
+  /// Returns the number of bytes that may be retransmitted now. New deltas do not reduce this
+  /// budget, but retransmissions delay new deltas.
   [[nodiscard]] std::size_t repair_budget(Instant now);
-  /// Counts what was sent again, besides sent().
+  /// Charges a retransmission against repair_budget(). Call on_deltas_sent() for it as well.
   void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
 
+  /// The result of adapt(). kNone means that the sample is still too small or too recent. kSlower
+  /// means a backoff because of loss. kFaster covers all other cases, even if the rate did not
+  /// rise.
   enum class Change : std::uint8_t { kNone, kFaster, kSlower };
-  /// Adapts the rate to what all peers received since the last change. kNone: too little is known
-  /// yet. After kSlower, only data sent from now on count.
+  /// Adapts the rate to `sample`, the deliveries to all peers since the last adaptation. Unless the
+  /// result is kNone, the caller must start a new sample. After kSlower, that sample must include
+  /// only datagrams that are sent from now on.
   [[nodiscard]] Change adapt(Instant now, DeliveryReceipt sample);
 
+  /// Returns the current limit of the send rate.
   [[nodiscard]] double bytes_per_second() const { return rate_; }
 
  private:
   [[nodiscard]] bool is_slow_start(Instant now) const;
-  /// Bytes that may be sent at once; negative: sent beyond the rate.
+  /// A token bucket of bytes whose balance can become negative.
   struct SendCredit {
-    double burst_seconds;  ///< that were not used
-    double bytes = 0;
+    double burst_seconds;  ///< The bucket holds at most this many seconds of unused rate.
+    double bytes = 0;  ///< Bytes that may be sent now; negative after exceeding the rate.
     Instant refilled_at;
     void refill(double rate, Instant now);
   };
 
-  double max_rate_;
-  double rate_;
+  double max_rate_;  ///< In bytes per second.
+  double rate_;  ///< The current limit, in bytes per second.
   SendCredit new_data_;
   SendCredit repairs_;
-  SendCredit control_;           ///< what other messages may still take from news_
-  double used_bytes_ = 0;       ///< since adapted_at_
-  bool was_throttled_ = false;  ///< new data, since then
+  /// Limits the bytes of control messages that are charged against new_data_.
+  SendCredit control_;
+  double used_bytes_ = 0;  ///< Bytes sent since adapted_at_.
+  bool was_throttled_ = false;  ///< True if can_send() has returned false since adapted_at_.
   Instant adapted_at_;
   std::optional<Instant> first_send_at_;
-  double capacity_;         ///< what arrived when too much was sent the last time
-  double background_loss_ = 0;  ///< share that is lost at any rate
-  /// Slowed down the last time: how it was before.
+  double capacity_;  ///< Delivered bytes per second at the last backoff.
+  double background_loss_ = 0;  ///< Fraction of datagrams that is lost at any rate.
+  /// The state before the current series of backoffs, which is restored if they do not help.
   struct BackoffState {
     double rate;
     double capacity;
-    double loss;
-    int count;
+    double loss;  ///< The highest loss fraction in the series.
+    int count;  ///< Number of backoffs in the series.
   };
   std::optional<BackoffState> backoff_;
 };

@@ -28,20 +28,20 @@ using http::kAwait;
 using membership::TcpFailure;
 
 constexpr std::size_t kMaxInboundConnections = 64;
-/// The most from one host, so that it cannot keep others out. This machine has no such limit.
+/// Prevents one host from using up all connections. Loopback addresses are exempt.
 constexpr std::size_t kMaxInboundConnectionsPerHost = 24;
-/// A comparison of views takes 13 bytes for each member, and nothing that nodes ask is longer.
+/// The longest request is a push-pull, which takes 13 bytes per member.
 constexpr std::uint32_t kMaxTcpRequestBytes = 256U << 10U;
-/// The announced length is not trusted: the buffer grows with what has arrived.
+/// The length prefix is not trusted, so the buffer starts at this size and grows as data arrive.
 constexpr std::size_t kInitialReadBytes = 4U << 10U;
 constexpr std::chrono::seconds kRequestReadTimeout{5};
 constexpr std::chrono::seconds kResponseWriteTimeout{60};
-/// The limit until a reply begins, so that a silent member delays nothing for long.
+/// Time until a response must begin, so that a silent member does not cause a long delay.
 constexpr std::chrono::seconds kFirstByteTimeout{10};
-/// The path may be broken, and then another member can be asked. The kernel tries three times.
+/// Leaves time for three SYN attempts. After that, it is better to try another member.
 constexpr std::chrono::milliseconds kTcpConnectTimeout{3500};
 
-/// What one host can send from: an IPv4 address, or the 64 bits that an IPv6 network begins with.
+/// Returns the part of an address that identifies a host: all of IPv4, or the /64 prefix of IPv6.
 asio::ip::address to_host_prefix(const asio::ip::address& address) {
   if (address.is_v4()) return address;
   const auto v6 = address.to_v6();
@@ -51,8 +51,8 @@ asio::ip::address to_host_prefix(const asio::ip::address& address) {
   return asio::ip::address_v6(bytes);
 }
 
-/// Segments small enough for every path: no packet is longer than 1,280 bytes. To be set before the
-/// connection is made.
+/// Limits TCP segments so that packets fit into 1,280 bytes, the minimum MTU of IPv6. Call it
+/// before connect() or listen().
 void limit_segment_size(int handle) {
   const int bytes = 1220;
   static_cast<void>(::setsockopt(handle, IPPROTO_TCP, TCP_MAXSEG, &bytes, sizeof bytes));
@@ -65,7 +65,8 @@ asio::awaitable<error_code> write_framed(tcp_stream& stream, const TcpRpc::Bytes
   co_return std::get<0>(co_await asio::async_write(stream, parts, kAwait));
 }
 
-/// Reads a message of at most `most` bytes. Once it has begun, it may take until `end`.
+/// Reads a length-prefixed message of at most `max_bytes`. The stream's current timeout applies to
+/// the prefix, and `deadline` applies to the rest.
 asio::awaitable<error_code> read_framed(tcp_stream& stream, std::uint32_t max_bytes,
                                         std::chrono::steady_clock::time_point deadline,
                                         TcpRpc::Bytes& message) {
@@ -85,7 +86,7 @@ asio::awaitable<error_code> read_framed(tcp_stream& stream, std::uint32_t max_by
 
 }  // namespace
 
-/// Each coroutine gets `self`, which keeps the members alive.
+/// The state that TcpRpc shares with its coroutines. Each coroutine holds `self` to keep it alive.
 struct TcpRpc::SharedState {
   using Self = std::shared_ptr<SharedState>;
   using Clock = std::chrono::steady_clock;
@@ -93,32 +94,34 @@ struct TcpRpc::SharedState {
     tcp_stream stream;
     tcp::endpoint from;
     asio::ip::address host = to_host_prefix(from.address());
-    bool awaits_request = true;  ///< Its request has not arrived yet.
+    bool awaits_request = true;  ///< True until the complete request has arrived.
   };
 
   tcp::acceptor acceptor;
   RequestHandler handler{};
-  std::list<InboundConnection> connections{};  ///< the oldest first
-  bool is_destroyed = false;        ///< The port was destroyed: its callbacks must not be called.
+  std::list<InboundConnection> connections{};  ///< Oldest first.
+  bool is_destroyed = false;  ///< True after ~TcpRpc(). No callback may run then.
 
   asio::awaitable<void> accept(Self self) {
     while (acceptor.is_open()) {
       auto [error, socket] = co_await acceptor.async_accept(kAwait);
       if (error == asio::error::operation_aborted) co_return;
-      if (error) {  // There are no descriptors or no memory, perhaps only for a moment.
+      if (error) {  // Out of file descriptors or memory, which may be temporary.
         asio::steady_timer pause(acceptor.get_executor(), std::chrono::milliseconds(100));
         co_await pause.async_wait(kAwait);
         continue;
       }
       const auto from = socket.remote_endpoint(error);
-      if (error || !evict_if_full(to_host_prefix(from.address()))) continue;  // The client may try again.
+      // A rejected client may retry.
+      if (error || !evict_if_full(to_host_prefix(from.address()))) continue;
       const auto client = connections.insert(connections.end(), {tcp_stream(std::move(socket)), from});
       asio::co_spawn(acceptor.get_executor(), serve(self, client), asio::detached);
     }
   }
 
-  /// At the limit of connections, closes the one that has been open for longest without a request.
-  /// So idle clients cannot keep others out. Returns false if all have sent requests.
+  /// Returns true if a new connection from `host` can be served. At a connection limit, closes the
+  /// oldest connection that has not completed its request, so that idle clients cannot lock others
+  /// out. Returns false if there is no such connection.
   bool evict_if_full(const asio::ip::address& host) {
     const auto host_count = static_cast<std::size_t>(std::ranges::count(connections, host, &InboundConnection::host));
     const bool is_host_full = !host.is_loopback() && host_count >= kMaxInboundConnectionsPerHost;

@@ -15,40 +15,43 @@
 
 namespace hogwild::daemon {
 
-/// Requests and replies between nodes over TCP: one framed message each way, then the end.
+/// Sends and serves requests between nodes over TCP. Each connection carries one request and one
+/// response. Each message is preceded by its length, as a little-endian u32.
 ///
-///     u32  length of the message, little-endian
-///          the message, envelope first
-///
-/// Threads: network thread only; never blocks it. Bounds: connections served at once, length of a
-/// request, time for each side; memory for a reply grows with what has arrived, not with what was
-/// announced.
+/// The number of inbound connections, the size of a request and the time for each phase are
+/// limited. Buffers grow with the bytes that have arrived, not with the announced length.
+/// Thread safety: use it only on the network thread, which it never blocks.
 class TcpRpc {
  public:
   using Bytes = std::vector<std::byte>;
+  /// Computes the response to a request. An empty result closes the connection without a response.
   using RequestHandler = std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
+  /// Receives the response to a request, or the failure. The bytes are valid only during the call.
   using ResponseCallback =
       std::function<void(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;
 
-  /// Listens; throws boost::system::system_error if that fails.
+  /// Binds and listens. Throws boost::system::system_error on failure.
   TcpRpc(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind);
   ~TcpRpc();
   TcpRpc(const TcpRpc&) = delete;
   TcpRpc& operator=(const TcpRpc&) = delete;
 
+  /// Returns the local port on which the server listens.
   [[nodiscard]] std::uint16_t port() const;
-  /// Answers each request with what `serve` returns; an empty one closes without an answer.
+  /// Starts to accept connections, and responds to each request with the result of `handler`.
   void start(RequestHandler handler);
-  /// Sends `message` to `to` and calls `reply` exactly once, later, unless the port is destroyed.
-  /// A reply of more than `reply_bytes_max` counts as a failure.
+  /// Sends `message` over a new connection, and calls `callback` exactly once, asynchronously,
+  /// unless this object is destroyed first. `timeout` covers the whole exchange. In addition, the
+  /// connection must be established within 3.5 s, and the response must begin within 10 s. A
+  /// response longer than `max_response_bytes` fails with kClosed.
   void request(const membership::Endpoint& to, Bytes message, std::chrono::nanoseconds timeout,
                std::uint32_t max_response_bytes, ResponseCallback callback);
-  /// Stops listening; requests under way end as they would.
+  /// Stops accepting connections. Requests in progress continue.
   void close();
 
  private:
   struct SharedState;
-  std::shared_ptr<SharedState> shared_;  // The coroutines may outlive the port.
+  std::shared_ptr<SharedState> shared_;  ///< Shared, because coroutines can outlive this object.
 };
 
 }  // namespace hogwild::daemon

@@ -21,22 +21,21 @@ namespace {
 namespace ip = boost::asio::ip;
 
 constexpr std::size_t kReceiveBatchSize = 64;
-/// A turn reads no further batch after so many datagrams. Until the turn ends, the node sends
-/// nothing and answers no probe or HTTP request, which takes seconds if it gets only a small share
-/// of a CPU.
+/// A read handler starts no further batch after this many datagrams. While it runs, the node sends
+/// nothing and responds to no probe or HTTP request, which can last seconds on a starved CPU.
 constexpr std::size_t kMaxDatagramsPerWakeup = 64;
-/// Larger than any datagram of ours: what is longer is cut, and then refused by its decoder.
+/// Size of a receive buffer without GRO. Valid datagrams are smaller, and longer ones are dropped.
 constexpr std::size_t kSlotBytes = 2048;
-/// What the kernel may put together of one sender's datagrams.
+/// Size of a receive buffer with GRO, in which the kernel coalesces the datagrams of one sender.
 constexpr std::size_t kCoalescedBytes = 65'535;
 constexpr std::size_t kCoalescedBatchSize = 8;
-/// In one call, by the kernel's limits: segments, and bytes of an IPv4 datagram.
+/// The kernel's limits for one send with UDP_SEGMENT: 64 segments, and one IPv4 datagram's bytes.
 constexpr std::size_t kMaxSegmentsPerSend = 64;
 constexpr std::size_t kMaxBytesPerSend = 65'507;
-/// While the socket takes none: a flush of a large model to some peers.
+/// Limit of the send backlog. It is enough for the deltas of a large model to a few peers.
 constexpr std::size_t kMaxBacklogBytes = 8U << 20U;
 
-/// The control message of this level and type that came with a datagram.
+/// Returns the value of the control message (cmsg) with this level and type, if there is one.
 template <typename Value>
 std::optional<Value> control_value(msghdr& message, int level, int type) {
   for (cmsghdr* each = CMSG_FIRSTHDR(&message); each != nullptr;
@@ -49,13 +48,14 @@ std::optional<Value> control_value(msghdr& message, int level, int type) {
   return std::nullopt;
 }
 
-/// The other side, the bytes and the control messages of one datagram.
+/// The peer address, data buffer and control buffer for one sendmsg() or recvmsg() message.
 struct MessageSlot {
   ip::udp::endpoint peer{};
   iovec bytes{};
   alignas(cmsghdr) std::array<char, 128> control{};
 
-  /// The kernel overwrites lengths, so each call needs a new one.
+  /// Returns a header that points into this slot. The kernel overwrites the lengths in it, so each
+  /// system call needs a new header.
   msghdr header() {
     return {peer.data(),
             static_cast<socklen_t>(peer.capacity()),
@@ -67,10 +67,12 @@ struct MessageSlot {
   }
 };
 
-/// Sends datagrams of `segment` bytes each in one call. False, with errno, if that fails.
+/// Sends `bytes` as datagrams of `segment_bytes` each, in one system call. Returns false and sets
+/// errno on failure.
 bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byte> bytes,
                std::size_t segment_bytes) {
-  MessageSlot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};  // They are only read.
+  // The cast is safe, because sendmsg() only reads the bytes.
+  MessageSlot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};
   msghdr message = slot.header();
   const auto size = static_cast<std::uint16_t>(segment_bytes);
   cmsghdr* const control = CMSG_FIRSTHDR(&message);
@@ -87,7 +89,7 @@ struct FaultInjector {
   struct DelayedDatagram {
     membership::Endpoint from;
     std::vector<std::byte> bytes;
-    int delay = 0;  ///< datagrams that will overtake it
+    int delay = 0;  ///< Number of arrivals until this datagram is delivered.
   };
   FaultSpec spec;
   UdpSocket::ReceiveHandler deliver;
@@ -142,7 +144,7 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   static_cast<void>(::setsockopt(handle, SOL_SOCKET, SO_RXQ_OVFL, &on, sizeof on));
   static_cast<void>(is_v6_ ? ::setsockopt(handle, IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof on)
                            : ::setsockopt(handle, IPPROTO_IP, IP_RECVERR, &on, sizeof on));
-  // A kernel that knows the option can do it; 0 leaves single sends as they are.
+  // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   const int none = 0;
   has_segmentation_ = ::setsockopt(handle, SOL_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
   const bool is_coalesced =
@@ -161,7 +163,7 @@ void UdpSocket::start(const FaultSpec& fault, ReceiveHandler receive, Unreachabl
 
 void UdpSocket::wait_readable() {
   socket_.async_wait(ip::udp::socket::wait_read, [this](const boost::system::error_code& error) {
-    if (error) return;  // closed
+    if (error) return;  // The socket was closed.
     receive_errors();
     receive_some();
     wait_readable();
@@ -174,7 +176,7 @@ void UdpSocket::receive_some() {
     for (std::size_t i = 0; i < slots.size(); ++i) messages[i] = {slots[i].header(), 0};
     const int count = ::recvmmsg(socket_.native_handle(), messages.data(),
                                  static_cast<unsigned>(slots.size()), MSG_DONTWAIT, nullptr);
-    // The error of an earlier send comes before the datagrams that are there.
+    // The kernel reports an error of an earlier send before it returns any queued datagram.
     if (count < 0 && errno != EAGAIN && receive_errors()) continue;
     for (std::size_t i = 0; std::cmp_less(i, count); ++i) {
       auto& [header, size] = messages[i];
@@ -182,11 +184,11 @@ void UdpSocket::receive_some() {
         counters_.receive_drops_total = *drops;
       }
       if ((header.msg_flags & MSG_TRUNC) != 0) continue;
-      // The kernel may have put several datagrams of one size together.
+      // With GRO, the buffer may hold several datagrams of gro_size bytes each.
       const unsigned gro_size = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
       const membership::Endpoint from = to_endpoint(slots[i].peer);
       std::span left(static_cast<const std::byte*>(slots[i].bytes.iov_base), size);
-      do {  // An empty datagram counts, too.
+      do {  // An empty datagram is delivered too.
         const auto datagram = gro_size > 0 && gro_size < left.size() ? left.first(gro_size) : left;
         receive_(from, datagram);
         left = left.subspan(datagram.size());
@@ -200,7 +202,7 @@ void UdpSocket::receive_some() {
 void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
                    std::size_t segment_bytes) {
   if (!socket_.is_open()) return;
-  if (!is_v6_ && !to.is_v4()) {  // the end of its address is that of another host
+  if (!is_v6_ && !to.is_v4()) {  // An IPv4 socket cannot reach an IPv6 address.
     counters_.send_failures_total += (datagrams.size() + segment_bytes - 1) / segment_bytes;
     return;
   }
@@ -217,7 +219,7 @@ void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> 
 
 void UdpSocket::flush_backlog() {
   socket_.async_wait(ip::udp::socket::wait_write, [this](const boost::system::error_code& error) {
-    if (error) return;  // closed
+    if (error) return;  // The socket was closed.
     while (!backlog_.empty()) {
       BacklogEntry& first = backlog_.front();
       const auto rest = send_some(first.to, first.datagrams, first.segment_bytes);
@@ -241,13 +243,13 @@ std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
     const auto batch =
         datagrams.first(std::min(datagrams.size(), has_segmentation_ ? max_bytes : segment_bytes));
     bool is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
-    // The error may be that of an earlier datagram, to any peer. This one was not sent then.
+    // The error may belong to an earlier datagram, to any peer. Retry, since nothing was sent.
     if (!is_sent && errno != EAGAIN)
       is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
     if (!is_sent && errno == EAGAIN) return datagrams;
     if (!is_sent && batch.size() > segment_bytes &&
         (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
-      has_segmentation_ = false;  // not on this way out: one by one from now on
+      has_segmentation_ = false;  // The route does not support it. Send datagrams singly.
       continue;
     }
     if (!is_sent) counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;

@@ -1,5 +1,19 @@
 #pragma once
 
+// daemon/net/ holds the sockets for the traffic between nodes. It moves bytes and does not
+// interpret them: envelopes, encryption and routing are in daemon/core/.
+//
+// * UdpSocket (this file) sends and receives datagrams in batches. A node has two of them, one for
+//   membership gossip and one for the messages of the training run.
+// * TcpRpc (tcp_rpc.hpp) sends and serves one request per connection, on the gossip port. It
+//   carries member lists, probes, snapshots and chunks of data.
+// * addresses.hpp converts between Asio addresses and membership::Endpoint, resolves names, and
+//   finds the address of this host.
+//
+// daemon/node/context/transport.cpp owns the sockets. It passes the received bytes to NodeCore, and
+// sends the contents of the resulting NodeOutbox. Everything runs on the network thread, on one
+// Asio io_context. Only resolve() can block.
+
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/udp.hpp>
 #include <cstddef>
@@ -15,45 +29,51 @@
 
 namespace hogwild::daemon {
 
-/// What a UDP socket did since it was opened.
+/// Counts the datagrams that a UDP socket has lost since it was opened.
 struct UdpCounters {
-  std::uint64_t send_failures_total = 0;  ///< not sent: no buffer, no route, IPv6 from IPv4
-  std::uint64_t receive_drops_total = 0;  ///< dropped by the kernel: the receive buffer was full
+  /// Datagrams that were not sent, because of a full backlog or an unreachable destination.
+  std::uint64_t send_failures_total = 0;
+  /// Datagrams that the kernel dropped because the receive buffer was full.
+  std::uint64_t receive_drops_total = 0;
 };
 
-/// One UDP socket on the network thread, which receives in batches and never blocks to send.
+/// A non-blocking UDP socket that sends and receives datagrams in batches.
 ///
-/// If the kernel supports it, one call transfers many datagrams of equal size (UDP_SEGMENT,
-/// UDP_GRO).
-/// Datagrams that the socket does not accept at once are kept, up to a limit. Others are dropped
-/// and counted, as a network would do; the protocols repair that. Threads: network thread only.
+/// If the kernel supports it, one system call transfers many datagrams of equal size (UDP_SEGMENT,
+/// UDP_GRO). Datagrams that the kernel does not accept at once wait in a backlog of up to 8 MiB.
+/// Further datagrams are dropped and counted, and the protocols treat that as packet loss.
+/// Thread safety: use it only on the network thread.
 class UdpSocket {
  public:
+  /// Receives one datagram. The bytes are valid only during the call.
   using ReceiveHandler = std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
+  /// Receives the destination of an earlier datagram that caused an ICMP "port unreachable" error.
   using UnreachableHandler = std::function<void(const membership::Endpoint& to)>;
 
-  /// Binds; throws boost::system::system_error if that fails. `buffer_bytes`, for each
-  /// direction, are asked of the kernel, beyond its limit for ordinary users if the process may.
-  /// `coalesces`: many datagrams of one size come from one sender, so the kernel may put them
-  /// together, which takes half a megabyte here.
+  /// Opens and binds the socket. Throws boost::system::system_error on failure. `buffer_bytes` is
+  /// the requested size of each kernel buffer; a privileged process can exceed the system's limit.
+  /// `use_gro` lets the kernel coalesce received datagrams, which needs 512 KiB of buffers.
   UdpSocket(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
           int buffer_bytes, bool use_gro);
   ~UdpSocket();
 
-  /// Starts to call `receive` for each datagram, many in one handler. `fault` is applied first.
-  /// `unreachable` is called if a host reports by ICMP that a port is closed.
+  /// Starts to receive. Calls `receive` for each datagram, after injecting the drops, duplicates
+  /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP "port unreachable"
+  /// error.
   void start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable);
-  /// Sends datagrams that lie one after the other, each of `segment` bytes, the last perhaps
-  /// shorter.
+  /// Splits `datagrams` into datagrams of `segment_bytes` each, and sends them to `to`. The last
+  /// datagram may be shorter. Never blocks; failures are only counted.
   void send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
             std::size_t segment_bytes);
-  /// Whether datagrams are kept until the socket takes them.
+  /// Returns true if datagrams are queued because the kernel's send buffer was full.
   [[nodiscard]] bool has_backlog() const { return !backlog_.empty(); }
+  /// Closes the socket, and discards the datagrams in the backlog.
   void close();
 
+  /// Returns the local port to which the socket is bound.
   [[nodiscard]] std::uint16_t port() const { return socket_.local_endpoint().port(); }
-  /// Whether it is an IPv6 socket, which sends to IPv4 addresses, too. One of IPv4 does not send to
-  /// IPv6.
+  /// Returns true for an IPv6 socket, which can also send to IPv4 addresses. An IPv4 socket cannot
+  /// send to IPv6 addresses.
   [[nodiscard]] bool is_v6() const { return is_v6_; }
   [[nodiscard]] const UdpCounters& counters() const { return counters_; }
 
@@ -61,14 +81,15 @@ class UdpSocket {
   struct ReceiveBatch;
 
   void wait_readable();
-  /// Sends as much as the socket takes; returns the rest.
+  /// Sends datagrams until the kernel's buffer is full, and returns the remaining bytes.
   [[nodiscard]] std::span<const std::byte> send_some(const membership::Endpoint& to,
                                                      std::span<const std::byte> datagrams,
                                                      std::size_t segment_bytes);
+  /// Waits until the socket is writable, and then sends the backlog.
   void flush_backlog();
   /// Receives a bounded number of batches.
   void receive_some();
-  /// Reads ICMP errors about earlier datagrams. Returns whether there were any.
+  /// Reads the queued errors of earlier sends. Returns true if there were any.
   bool receive_errors();
 
   boost::asio::ip::udp::socket socket_;

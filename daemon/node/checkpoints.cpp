@@ -8,9 +8,9 @@
 namespace hogwild::daemon {
 namespace {
 
-/// A state that takes long to write is written less often: this part of the time goes into it.
+/// The maximum fraction of time spent on writing checkpoints. Slow writes stretch the interval.
 constexpr double kMaxWriteTimeShare = 0.02;
-/// The time after which the same failure is logged again.
+/// The time after which an identical failure is logged again.
 constexpr std::chrono::minutes kFailureLogInterval{1};
 
 }  // namespace
@@ -24,7 +24,6 @@ void Checkpointer::start() {
       [this] { start(); });
 }
 
-// Returns false if there is nothing new to save.
 bool Checkpointer::save() {
   const sgd::Run& run = context_.run();
   const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
@@ -60,7 +59,7 @@ bool Checkpointer::save() {
   return true;
 }
 
-// The run goes on, but a restart of all nodes would lose more work.
+// A failed write is not fatal. It only means that a restart of all nodes would lose more work.
 void Checkpointer::on_write_failed(const std::string& reason) {
   ++counters_.failed_total;
   const Instant now = NodeContext::Clock::now();

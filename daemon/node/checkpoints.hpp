@@ -11,31 +11,37 @@
 
 namespace hogwild::daemon {
 
-/// Keeps the run's state in --state. Threads: network thread only; files are written in the
-/// background.
+/// Periodically saves a snapshot of the run in the --state directory, so that a restarted node can
+/// resume. Does nothing without --state.
+///
+/// Thread safety: network thread only. Files are written on the background thread.
 class Checkpointer {
  public:
   explicit Checkpointer(NodeContext& context) : context_(context) {}
 
-  /// Starts to save at each interval.
+  /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
-  /// Saves the newest state before the node exits. Returns true while a file is written or removed.
+  /// Starts the final checkpoint, once. Returns true while a write or a deletion is in progress;
+  /// poll it until it returns false before the process exits.
   [[nodiscard]] bool flush_before_exit();
-  /// Removes the checkpoint once the result is in --out, so that the next start begins another run.
+  /// Deletes the checkpoint and stops saving. Call it once the result is written, so that the next
+  /// start begins a new run.
   void discard();
 
-  /// Nothing without --state.
+  /// Returns the checkpoint statistics for the HTTP status, or std::nullopt without --state.
   [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
+  /// Starts to write a checkpoint. Returns false if it is disabled, busy, or the state is
+  /// unchanged.
   bool save();
   void on_write_failed(const std::string& reason);
 
   NodeContext& context_;
   http::CheckpointInfo counters_;
   Instant written_at_{};
-  std::shared_ptr<const sgd::RunSpec> info_;       ///< of the run that is saved
-  std::pair<sgd::RunId, std::uint64_t> last_saved_{};  ///< run and digest that were saved last
+  std::shared_ptr<const sgd::RunSpec> info_;  ///< Shared with the background job.
+  std::pair<sgd::RunId, std::uint64_t> last_saved_{};  ///< The run id and the state digest.
   bool is_saving_ = false;
   bool is_removing_ = false;
   bool is_discarded_ = false;

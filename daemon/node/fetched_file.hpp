@@ -11,24 +11,27 @@
 
 namespace hogwild::daemon {
 
-/// A cache that arrives in pieces, in order. Errors are sentences with the path.
+/// A data set in the binary cache format that is being downloaded from a peer, chunk by chunk and
+/// in order. Errors are messages for the user that include the path.
 struct DownloadFile {
-  /// Opens `directory`/`name`.partial, and keeps what an earlier process stored there. If `name` is
-  /// empty, the file has none, and is gone with this process.
+  /// Opens `directory`/`name`.partial and keeps its content, so that an interrupted download can
+  /// resume. If `name` is empty, creates an anonymous file that disappears with the process.
   [[nodiscard]] static std::expected<std::shared_ptr<DownloadFile>, std::string> open(
       const std::filesystem::path& directory, const std::string& name);
 
-  /// After the last piece, the file gets its name. Waits for the disk: not for the network thread.
+  /// Writes `chunk` at its offset. After the last chunk, syncs a named file and renames it to
+  /// `final_path`. This blocks on the disk, so do not call it on the network thread.
   [[nodiscard]] std::expected<void, std::string> store(const sgd::FetchResult& chunk);
-  /// The path under which this process can open it.
+  /// Returns a /proc/self/fd path that opens the file, even if the file is anonymous.
   [[nodiscard]] std::string path() const {
     return "/proc/self/fd/" + std::to_string(file.native_handle());
   }
 
   boost::beast::file_posix file;
-  std::string final_path;  ///< Empty if it has no name.
-  // What open() found. Both are 0 if it is of no use.
+  std::string final_path;  ///< The path of the completed file. Empty for an anonymous file.
+  /// The id in the header of the partial file that open() found, or 0 if there was no valid header.
   std::uint64_t cache_id = 0;
+  /// The size of the partial file that open() found, or 0 if it had no valid header.
   std::uint64_t existing_bytes = 0;
 };
 

@@ -23,7 +23,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// A host that was suspended for longer has missed messages.
+/// A host that was suspended for longer than this is assumed to have missed messages.
 constexpr seconds kMinSuspendTime{1};
 
 std::uint64_t random_uint64() {
@@ -31,19 +31,21 @@ std::uint64_t random_uint64() {
   return std::uint64_t{device()} << 32U | device();
 }
 
-/// How long this host was suspended since it started: what the boot clock counts and the monotonic
-/// clock does not.
+/// Returns how long the host has been suspended since it booted. CLOCK_BOOTTIME includes that time
+/// and CLOCK_MONOTONIC does not.
 std::chrono::nanoseconds total_suspended_time() {
   const auto read = [](clockid_t clock) {
     timespec time{};
     ::clock_gettime(clock, &time);
     return seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
   };
-  const auto boot = read(CLOCK_BOOTTIME);  // first: a pause in between must not look like sleep
+  // Read the boot clock first, so that a delay between the two reads is not taken for a suspend.
+  const auto boot = read(CLOCK_BOOTTIME);
   return boot - read(CLOCK_MONOTONIC);
 }
 
-/// The terminal that this node was started from. -1 if the node should survive it (nohup).
+/// Returns a descriptor of the controlling terminal, or stderr if there is none. Returns -1 if
+/// SIGHUP is ignored (nohup), because the node should then outlive the terminal.
 int find_terminal() {
   struct sigaction hang_up {};
   ::sigaction(SIGHUP, nullptr, &hang_up);
@@ -54,7 +56,7 @@ int find_terminal() {
 
 }  // namespace
 
-// ── Start ──
+// ── Startup ──
 
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
            std::shared_ptr<const WarmStartModel> initial_model)
@@ -71,12 +73,13 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
   if (checkpoint) context_.run().set_checkpoint(std::move(*checkpoint));
 }
 
-// The two ports follow each other. If another process has a port that the user did not name, the
-// next two are tried.
+// The default gossip and HTTP ports are adjacent. If a default port is in use, the next pair is
+// tried. A port that the user specified is never changed.
 void Node::open_ports() {
   NodeOptions& options = context_.options;
   const auto requested_http_port = options.http.port;
-  // A node without data leaves the port that it joins to the node that may start a moment later.
+  // A node without data must not bind the loopback port that it is told to join, because the node
+  // that is meant to listen there may start a moment later.
   const auto is_own_seed = [&](const HostPort& seed) {
     return seed.is_loopback() && seed.port == options.gossip.port &&
            !options.given.contains("gossip") && options.learn.train.empty() &&
@@ -104,7 +107,7 @@ void Node::open_ports() {
   }
 }
 
-// Sets the node's name and directories, whose defaults follow from its ports.
+// The default name and directories depend on the ports, so the ports must be open.
 void Node::init_name_and_directories() {
   NodeOptions& options = context_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
@@ -130,7 +133,7 @@ void Node::create_core(KeyRing keys, const std::string& init_fingerprint) {
   core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
   core.random_seed = random_uint64();
   core.run = make_run_options(context_.options, init_fingerprint, random_uint64());
-  // Giving data and states leaves the other half of the link to training.
+  // Serving data and snapshots may use half of the bandwidth. The rest is reserved for training.
   core.run.donor_bytes_per_second = core.max_bytes_per_second / 2;
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
 }
@@ -145,11 +148,11 @@ int Node::run() {
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog();
   checkpointer_.start();
-  // A turn follows each handler, so that no change of the core can be forgotten.
+  // A turn follows every handler, so handlers never have to drain the outbox themselves.
   do {
     run_turn();
   } while (context_.io.run_one() > 0);
-  if (loader_.is_loading()) {  // loading cannot be interrupted
+  if (loader_.is_loading()) {  // The loader thread cannot be cancelled, so do not wait for it.
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);
@@ -183,7 +186,7 @@ void Node::log_start() {
     context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
 }
 
-// ── Turns ──
+// ── Event loop ──
 
 void Node::run_turn() {
   if (context_.is_closed) return;
@@ -200,7 +203,7 @@ void Node::run_turn() {
   trainer_.step(now);
   drain_outbox();
   check_shutdown(now);
-  if (is_tick_due) backend_->publish_leaders();  // it looks at all members
+  if (is_tick_due) backend_->publish_leaders();  // This scans all members, so it is rate-limited.
   transport_.log_traffic(now);
   arm_timer();
 }
@@ -209,7 +212,8 @@ void Node::arm_timer() {
   if (context_.is_closed) return;
   Instant next = std::min(context_.core->next_deadline(), trainer_.next_deadline());
   if (context_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
-  if (timer_deadline_ && *timer_deadline_ <= next) return;  // it is set anew when it rings
+  // An earlier timer may stay: the turn after it fires arms the timer again.
+  if (timer_deadline_ && *timer_deadline_ <= next) return;
   timer_deadline_ = next;
   timer_.expires_at(next);
   timer_.async_wait([this](const boost::system::error_code& error) {
@@ -231,7 +235,7 @@ void Node::drain_outbox() {
   }
 }
 
-// ── End ──
+// ── Signals and shutdown ──
 
 void Node::reload_files() {
   if (const auto opened = context_.log.reopen(); !opened) {
@@ -243,7 +247,7 @@ void Node::reload_files() {
   transport_.reload_keys();
 }
 
-// SIGHUP reloads, unless the terminal is gone. A second SIGINT ends the process at once.
+// SIGHUP reloads files, unless the terminal has hung up. A second SIGINT exits immediately.
 void Node::wait_for_signal(bool is_interrupted) {
   signals_.async_wait([this, is_interrupted](const boost::system::error_code& error, int signal) {
     if (error) return;
@@ -255,8 +259,8 @@ void Node::wait_for_signal(bool is_interrupted) {
 }
 
 void Node::handle_exit_signal(int signal) {
-  // The others continue without this node, or it continues later with --state. Otherwise the model
-  // so far is the result.
+  // On Ctrl-C, a single node without --state stops its run and exports the current model, which
+  // would otherwise be lost. In all other cases the node simply leaves.
   const sgd::Replica* const replica = context_.run().replica();
   if (signal == SIGINT && context_.options.state.empty() && context_.is_alone() && replica != nullptr &&
       replica->sums().updates() > 0 && backend_->request_stop("interrupted")) {
@@ -268,7 +272,7 @@ void Node::handle_exit_signal(int signal) {
                                 : signal == SIGHUP ? "SIGHUP"
                                                    : "SIGTERM";
   context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
-  // Exit code 143 marks the work of a Kubernetes Job as not done.
+  // Exit code 143 tells a Kubernetes Job that the work is unfinished.
   const bool is_done = context_.is_leaving || context_.options.mode == NodeMode::kIdle ||
                        context_.run().phase() == sgd::Phase::kDone;
   context_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
@@ -303,7 +307,7 @@ void Node::shut_down() {
   backend_->close();
 }
 
-// Only while this thread takes its turns: a node that hangs is started again by its manager.
+// Runs on the network thread, so that systemd restarts a node whose event loop hangs.
 void Node::feed_watchdog() {
   const auto interval = watchdog_interval();
   if (!interval) return;

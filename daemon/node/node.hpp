@@ -1,5 +1,24 @@
 #pragma once
 
+// daemon/node/ is the event loop of one `hogwild node` process. It connects the protocol logic
+// (NodeCore in daemon/core/, which performs no I/O) to real sockets, clocks and threads.
+//
+//   context/   the state that all components share, the sockets, and the seeds
+//   services/  data loading, training, checkpoints and results
+//   api/       the node's side of the HTTP API
+//   Node       owns all of these components and runs the loop
+//
+// The loop runs one Asio handler (a datagram, a timer, an HTTP request or a finished job), and then
+// one *turn*. A turn ticks the core, publishes the workers' updates, and drains the core's outbox:
+// it sends the queued messages and dispatches the queued events to the services (events.cpp).
+//
+// Threads:
+//   network     the thread that calls Node::run(); it owns the core, and no other thread uses it
+//   workers     train on rows, and wake the network thread when they need more rows
+//   loader      reads a data set, one job at a time
+//   background  evaluates models, computes predictions and writes files
+// The loader and the background thread post their results to the network thread.
+
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
@@ -22,53 +41,59 @@ namespace hogwild::daemon {
 
 class NodeBackend;
 
-/// One daemon: a NodeCore on real sockets, a clock and threads.
+/// Runs one cluster node: owns its sockets, its protocol core and its services, and drives them
+/// from an event loop.
 ///
-/// Threads: everything runs on the network thread, inside run(), but for workers, one thread that
-/// loads data, and one of low priority for evaluations, exports and files; these hand their results
-/// back by posting. A turn follows each handler, whatever it did: it steps the core, flushes what
-/// workers made, and carries out what the core wants.
+/// Thread safety: construct it and call run() on one thread, which becomes the network thread.
 class Node {
  public:
-  /// Opens the sockets; throws std::exception with a sentence for the user if that fails.
-  /// `checkpoint`: what --state has of a run. `initial`: what --init names, or null.
+  /// Opens the sockets and locks the --state directory.
+  /// `checkpoint` is the snapshot found in --state, if any. `initial_model` is the model from
+  /// --init, or null. `log` must outlive the node.
+  /// Throws std::exception with a message for the user if the node cannot start.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
        std::shared_ptr<const WarmStartModel> initial_model);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
-  /// Runs until the node has left; returns the process's exit code.
+  /// Runs the event loop until the node has left the cluster. Returns the process's exit code.
   int run();
 
  private:
   using Clock = NodeContext::Clock;
 
-  // node.cpp: start, turns, end
+  // Startup, the event loop and shutdown (node.cpp).
   void open_ports();
   void init_name_and_directories();
   void create_core(KeyRing keys, const std::string& init_fingerprint);
   void log_start();
+  /// Ticks the core, steps the trainer and drains the outbox. Runs after every Asio handler.
   void run_turn();
+  /// Sets the timer to the next deadline of the core or the trainer.
   void arm_timer();
+  /// Sends the core's queued messages and dispatches its queued events, until none are left.
   void drain_outbox();
+  /// Reopens the log file, and reloads the TLS certificate and the cluster keys (SIGHUP).
   void reload_files();
   void wait_for_signal(bool is_interrupted = false);
   void handle_exit_signal(int signal);
+  /// Advances the end of a finished run, and shuts down once the node has left the cluster.
   void check_shutdown(Instant now);
   void shut_down();
   void feed_watchdog();
 
-  // node_events.cpp: what the cores report
+  // Handlers for the events of the core (events.cpp).
   void on_member_event(const membership::MemberEvent& event);
   void on_run_event(sgd::RunEvent& event);
   void on_refusal(const RefusalEvent& refusal);
   void on_run_joined();
+  /// Evaluates a snapshot on the background thread, and passes the result to the run.
   void evaluate(sgd::EvaluationRequest request);
   void log_evaluation();
 
   NodeContext context_;
-  // Parts
+  // Components
   Transport transport_{context_};
   SeedJoiner seeds_{context_, transport_};
   DataLoader loader_;
@@ -78,14 +103,16 @@ class Node {
   RunResults results_;
   std::unique_ptr<NodeBackend> backend_;
   // Signals
-  int terminal_;  ///< found before signals_ replaces the handler of SIGHUP
+  /// The descriptor of the controlling terminal, or -1 under nohup. It must be initialized before
+  /// signals_ replaces the handler of SIGHUP.
+  int terminal_;
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
-  // Turns
+  // Event loop
   boost::asio::steady_timer timer_{context_.io};
-  std::optional<Instant> timer_deadline_;  ///< when timer_ ends, while it runs
-  std::chrono::nanoseconds suspended_time_;   ///< how long the host had slept by the last turn
-  NodeOutbox spare_outbox_;  ///< empty, with its memory, unless what was in it is being carried out
-  std::uint64_t logged_updates_ = 0;
+  std::optional<Instant> timer_deadline_;  ///< Empty while timer_ is not armed.
+  std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.
+  NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
+  std::uint64_t logged_updates_ = 0;  ///< The update count of the last logged evaluation.
 };
 
 }  // namespace hogwild::daemon

@@ -24,9 +24,9 @@ namespace {
 using http::ApiError;
 using sgd::hex;
 
-/// The longest age of a model that predicts during training.
+/// During training, predictions may use a model that is up to this old.
 constexpr std::chrono::seconds kMaxCachedModelAge{1};
-// Each holds a copy of the state, a model, or rows; beyond, clients are asked to come again.
+// Each pending job holds a snapshot, a model or a request body. Further requests get status 503.
 constexpr long kMaxPendingExports = 8;
 constexpr long kMaxPendingPredictions = 32;
 const ApiError kTooManyRequests{ApiError::kUnavailable, "too many requests are waiting; try again"};
@@ -36,13 +36,13 @@ std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
   return std::unexpected(ApiError{status, std::move(reason)});
 }
 
-/// Those of the model as it is now.
+/// Returns the probability calibration of the final model. Empty until that model is confirmed.
 sgd::Sigmoids final_sigmoids(const sgd::Run& run) {
   return run.phase() >= sgd::Phase::kConfirmed ? run.final_record()->result.sigmoids
                                                : sgd::Sigmoids();
 }
 
-/// The fewest digits of a member's id in a request.
+/// The minimum length of the id prefix that identifies a member in a request.
 constexpr std::size_t kMinIdDigits = 8;
 
 }  // namespace
@@ -102,7 +102,7 @@ void NodeBackend::configure_access() {
   server_.set_access(std::move(access));
 }
 
-// ── What is shown (status, members, metrics: node_status.cpp) ──
+// ── Queries (see also status.cpp and metrics.cpp) ──
 
 http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {context_.log.lines(query)}; }
 
@@ -145,7 +145,7 @@ std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
 
 void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ExportResult)> completion) {
-  // First, because model_maker() copies the whole state on the network thread.
+  // Check the limit first, because model_builder() copies the whole state on the network thread.
   if (export_jobs_.use_count() > kMaxPendingExports) return completion(std::unexpected(kTooManyRequests));
   auto build = model_builder();
   if (!build) return completion(std::unexpected(kNoModel));
@@ -163,8 +163,8 @@ void NodeBackend::export_model(http::ModelFormat format,
                             : format == kBinary
                                 ? sgd::to_binary(model)
                                 : sgd::to_weights_csv(model, make_feature_notes(model, info));
-        // The place is given back with the bytes: clients that are slow to take them cannot pile up
-        // models.
+        // The token lives as long as the response body, so slow clients cannot make models pile up
+        // in memory.
         const auto held =
             std::make_shared<std::pair<std::string, JobToken>>(std::move(bytes), std::move(token));
         completion(http::SharedBytes(held, &held->first));
@@ -177,7 +177,7 @@ std::string NodeBackend::model_tag() const {
     return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
   }
   const bool uses_best_model = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
-  // Sigmoids are fitted to a state when it turns out to be the last one.
+  // The final model gains its calibration without a change of the digest, so the tag marks it.
   return hex(uses_best_model ? run.final_record()->best_digest : run.replica()->digest()) +
          (final_sigmoids(run).empty() ? "" : "-p");
 }
@@ -199,7 +199,7 @@ void NodeBackend::predict(http::PredictionQuery query,
        completion = std::move(completion)]() mutable { completion(cached->predict(query)); });
 }
 
-// ── What happens ──
+// ── Server-sent events ──
 
 void NodeBackend::publish_member(const membership::MemberEvent& event, std::string_view name) {
   constexpr std::string_view kPrefix = "member_";
@@ -217,7 +217,7 @@ void NodeBackend::publish_member(const membership::MemberEvent& event, std::stri
 
 void NodeBackend::publish_evaluations() {
   const auto& history = context_.run().history();
-  if (history.size() < published_points_) published_points_ = 0;  // that of another run
+  if (history.size() < published_points_) published_points_ = 0;  // The run was replaced.
   for (; published_points_ < history.size(); ++published_points_) {
     server_.publish("evaluation", format_json(to_history_row(history[published_points_])));
   }
@@ -237,7 +237,7 @@ void NodeBackend::publish_leaders() {
   server_.publish("coordinator", format_json(http::LeaderEvent{now.coordinator, now.evaluator}));
 }
 
-// ── What is done ──
+// ── Actions ──
 
 http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   const sgd::Run& run = context_.run();

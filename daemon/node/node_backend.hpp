@@ -1,5 +1,18 @@
 #pragma once
 
+// daemon/node/api/ implements the node's side of the HTTP API. http/ parses the requests and
+// formats the responses, and knows a node only through the http::Backend interface. NodeBackend
+// implements that interface on top of the node's context and services.
+//
+//   backend.cpp  the server's setup, the actions (stop, leave, join), model downloads, and events
+//   status.cpp   converts the core's state to the response types in http/api/types.hpp
+//   metrics.cpp  the Prometheus metrics
+//   predictions  POST /v1/predict (CachedModel)
+//
+// Requests are handled on the network thread and must not block. To build a model, the backend
+// copies the state, and continues on the background thread. Node calls the publish_...() functions
+// to send server-sent events. Nothing in this folder depends on Node.
+
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -26,7 +39,7 @@
 
 namespace hogwild::daemon {
 
-/// Counts that are indexed by `Reason`, with the names of the reasons.
+/// Pairs each count with the name of its reason. `counts` is indexed by the enum `Reason`.
 template <typename Reason>
 [[nodiscard]] http::LabeledCounts label_by_reason(std::span<const std::uint64_t> counts) {
   http::LabeledCounts labelled;
@@ -38,8 +51,10 @@ template <typename Reason>
 
 struct CachedModel;
 
-/// What the status endpoint shows of a node and may do to it: translates the cores' values into
-/// those of http/. Threads: network thread only. The node outlives it.
+/// Serves a node's HTTP API. It owns the HTTP server, converts the node's state to response types,
+/// and applies actions such as stop and leave.
+///
+/// Thread safety: network thread only.
 class NodeBackend final : public http::Backend {
  public:
   /// All arguments must outlive the backend.
@@ -47,29 +62,35 @@ class NodeBackend final : public http::Backend {
               const WaitMonitor& wait_monitor, const Trainer& trainer, const Checkpointer& checkpointer,
               const RunResults& results);
 
-  /// Binds to --http. Throws as NodePorts::open().
+  /// Binds the server to --http. Throws PortInUse if the port is taken, and otherwise
+  /// std::runtime_error with a message for the user.
   void listen();
-  /// Applies the options for hosts and token, and makes a token if there is none. Throws if the
-  /// token file cannot be used.
+  /// Configures the allowed Host names and the bearer token. Without --http-token-file, generates a
+  /// token. Throws std::runtime_error if the token file cannot be read.
   void configure_access();
-  /// Finishes open requests, then stops the node's event loop.
+  /// Deletes a generated token file, lets open requests finish for 1 s, and stops the event loop.
   void close();
   [[nodiscard]] http::Server& server() { return server_; }
-  /// Empty unless this node made the token.
+  /// Returns the path of the token file that this node generated, or an empty path.
   [[nodiscard]] const std::filesystem::path& generated_token_file() const { return generated_token_file_; }
 
-  // What happens, for /v1/events
-  /// `name` is the event's name in the log.
+  /// Sends a `member` event to the clients of /v1/events, and records the change for /v1/members.
+  /// `name` is the name of the log event, such as "member_joined".
   void publish_member(const membership::MemberEvent& event, std::string_view name);
+  /// Sends an `evaluation` event to the clients of /v1/events for each new point of the history.
   void publish_evaluations();
-  /// Publishes the result: as `uploading` before the upload, and as `finished` with all files.
+  /// Sends the run's result to the clients of /v1/events: as an `uploading` event while files are
+  /// outstanding, and as a `finished` event once all files are complete.
   void publish_result();
-  /// Publishes an event if another member coordinates or evaluates now. Cheap if not.
+  /// Sends a `coordinator` event to the clients of /v1/events if the leader or coordinator changed.
   void publish_leaders();
 
+  /// Adds the duration of a synchronous round to its Prometheus histogram.
   void observe_round_duration(double seconds) { round_duration_.observe(seconds); }
+  /// Adds the duration of an evaluation to its Prometheus histogram.
   void observe_evaluation_duration(double seconds) { evaluation_duration_.observe(seconds); }
 
+  // Implementation of http::Backend, which documents these functions.
   [[nodiscard]] http::NodeStatus status() const override;
   [[nodiscard]] http::MemberList members() const override;
   [[nodiscard]] http::History history() const override;
@@ -92,8 +113,8 @@ class NodeBackend final : public http::Backend {
   http::ApiResult<void> remove_member(std::string_view id) override;
 
  private:
-  /// Makes the model of the run or, before there is one, gives that of --init; null without both.
-  /// Called on the background thread.
+  /// Copies the run's state, and returns a function that builds the model from it on the background
+  /// thread. Without a run, the function returns the model from --init. Null if there is neither.
   [[nodiscard]] std::function<sgd::LinearModel()> model_builder() const;
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
@@ -106,7 +127,7 @@ class NodeBackend final : public http::Backend {
   void add_training_metrics(http::MetricsWriter& out) const;
   void add_delta_metrics(http::MetricsWriter& out) const;
   void add_peer_metrics(http::MetricsWriter& out) const;
-  /// Longest time since a live peer's newest datagram, in seconds.
+  /// Returns the longest time since the last datagram from any live peer, in seconds.
   [[nodiscard]] double max_staleness_s() const;
   [[nodiscard]] http::HistoryRow to_history_row(const sgd::HistoryPoint& point) const;
   [[nodiscard]] http::MemberStatus to_member_status(const membership::Member& member) const;
@@ -119,19 +140,20 @@ class NodeBackend final : public http::Backend {
   const Trainer& trainer_;
   const Checkpointer& checkpointer_;
   const RunResults& results_;
+  /// A change of a member's state, such as "failed", and the evidence for it.
   struct Transition {
     std::string name;
     std::string evidence;
   };
-  std::map<std::uint64_t, Transition> last_transitions_;  ///< by short id: the last one of a member's state
-  /// By short id: whose datagrams a member's are, kept after its death.
+  std::map<std::uint64_t, Transition> last_transitions_;  ///< Keyed by the member's short id.
+  /// Maps a member's short id to the origin of its deltas. Entries outlive the member.
   mutable std::map<std::uint64_t, sgd::OriginId> origins_;
-  /// Of the test rows with this fingerprint: what status() shows of them.
+  /// Caches the fingerprint of the test set and the share of its largest class.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
-  std::size_t published_points_ = 0;                       ///< of the history
-  std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< evaluator, coordinator
-  std::shared_ptr<CachedModel> cached_model_;                ///< what predictions are made with
-  /// Each job holds a copy, so use_count() is one more than the number of jobs.
+  std::size_t published_points_ = 0;  ///< History points already sent.
+  std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< The leader and the coordinator.
+  std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.
+  /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();
   JobToken prediction_jobs_ = std::make_shared<std::monostate>();

@@ -13,7 +13,7 @@ namespace {
 
 using membership::Swim;
 
-/// The same on every node and in every run (FNV-1a, and a mix of its bits).
+/// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.
 std::uint64_t hash_member_name(std::string_view name) {
   std::uint64_t hash = 0xcbf29ce484222325U;
   for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
@@ -25,21 +25,22 @@ sgd::RunOptions with_name_key(sgd::RunOptions run, std::string_view name) {
   return run;
 }
 
-/// The time for one piece of a transfer. After it, another donor may be quicker.
+/// Timeout for one chunk of a transfer. After this time, another donor may be faster.
 constexpr std::chrono::seconds kChunkTimeout{10};
-/// Replies hold such a piece, or the claims about all members.
+/// The largest responses hold one chunk of a transfer, or the updates about all members.
 constexpr std::uint32_t kMaxTcpResponseBytes = 2U << 20U;
-/// Peers whose traffic is remembered; those that are gone make room.
+/// At this number of peers, the traffic statistics of peers that are no longer live are evicted.
 constexpr std::size_t kMaxTrackedPeers = 2048;
 constexpr double kMaxHintsPerSecond = 20;
 constexpr std::size_t kMaxRefusedByEntries = 16;
 constexpr std::chrono::minutes kRefusalReportInterval{1};
-constexpr std::chrono::minutes kRefusedByLifetime{1};  // since the last hint
+constexpr std::chrono::minutes kRefusedByLifetime{1};  // Counted from the last hint.
 
-/// What follows the run's message in a datagram for one peer alone.
+/// Delivery counters for congestion control. They follow the payload of each replication datagram
+/// that is addressed to a single peer.
 struct UnicastTrailer {
-  std::uint32_t sent = 0;  ///< datagrams to this peer, this one included
-  DeliveryReceipt receipt;         ///< of its datagrams
+  std::uint32_t sent = 0;  ///< Datagrams sent to the recipient, including this datagram.
+  DeliveryReceipt receipt;  ///< The receipt for the recipient's datagrams.
 };
 static_assert(sizeof(UnicastTrailer) == 12);
 
@@ -47,7 +48,7 @@ Endpoint data_endpoint(const membership::Member& member) {
   return {member.profile.gossip.address, decode_data_port(member.profile.meta)};
 }
 
-/// Requests for lost deltas and their answers may be dropped, because they are repeated.
+/// Returns true for a nack or a retransmitted delta. Both may be dropped, because nacks repeat.
 bool is_repair(const sgd::PeerDatagram& datagram) {
   const auto type = static_cast<sgd::MessageType>(datagram.bytes.front());
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
@@ -70,7 +71,7 @@ void NodeCore::call_swim(Instant now, NodeOutbox& out, auto step, auto&&... argu
   route(actions, now, out);
 }
 
-// ── In ──
+// ── Input ──
 
 void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now,
                            NodeOutbox& out) {
@@ -158,7 +159,8 @@ void NodeCore::on_tcp_response(
 
 void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out) {
   ++traffic_.refused_total[static_cast<std::size_t>(reason)];
-  if (reason == RefusalReason::kOtherProcess) return;  // as after each restart at the same address
+  // Normal after a restart at the same address.
+  if (reason == RefusalReason::kOtherProcess) return;
   report_refusal({.reason = reason, .from = from}, now, out);
 }
 
@@ -169,7 +171,8 @@ void NodeCore::report_refusal(const RefusalEvent& event, Instant now, NodeOutbox
   out.refusals.push_back(event);
 }
 
-// Hints go only over TCP, which proves the sender's address, and are never longer than the request.
+// Hints cannot amplify an attack: TCP verifies the requester's address, and a hint is never longer
+// than the request.
 Bytes NodeCore::encode_hint(std::span<const std::byte> request, RefusalReason reason, Instant now) {
   const auto hint = make_hint(request, reason);
   if (!hint || !hint_limiter_.try_spend_one(now)) return {};
@@ -177,7 +180,7 @@ Bytes NodeCore::encode_hint(std::span<const std::byte> request, RefusalReason re
   return {bytes.begin(), bytes.end()};
 }
 
-// Hints can be forged, so they are only counted and shown.
+// Hints can be forged, so they are only counted and reported.
 void NodeCore::on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out) {
   ++traffic_.hints_total[static_cast<std::size_t>(hint.reason)];
   forget_refusal(from);
@@ -192,7 +195,7 @@ void NodeCore::forget_refusal(Endpoint at) {
 }
 
 void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out) {
-  // Deltas go out all the time, so the data port is usually the first to be reported.
+  // Deltas are sent continuously, so the data port usually causes the first ICMP error.
   for (const membership::Member& member : swim_.members().all()) {
     if (member.is_self || !member.is_live()) continue;
     if (endpoint != member.profile.gossip && endpoint != data_endpoint(member)) continue;
@@ -212,7 +215,7 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
     adapt_rate(now);
     swim_.set_queueing_delay(run_.timeouts().queueing_delay());
   }
-  // The run first: what was published must be in other hands before this member goes.
+  // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
   if (is_leaving_ && run_.has_left(now)) {
     call_swim(now, out, &Swim::leave);
   }
@@ -249,7 +252,7 @@ void NodeCore::leave(Instant now, NodeOutbox& out) {
   call_run(now, out, &sgd::Run::leave);
 }
 
-// ── Out ──
+// ── Output ──
 
 void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) {
   for (const membership::Datagram& datagram : actions.datagrams) {
@@ -263,7 +266,7 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
   }
   if (actions.events.empty()) return;
   for (membership::MemberEvent& event : actions.events) {
-    // It accepts messages again, after it had refused them.
+    // A member that is alive again no longer refuses this node's messages.
     if (event.member.state == membership::MemberState::kAlive) {
       forget_refusal(event.member.profile.gossip);
     }
@@ -280,11 +283,11 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
 }
 
 void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
-  // Deltas go first. A message that mentions them would make its receiver ask for them.
-  // What goes to many is sealed once: the same bytes to each.
+  // Send deltas first, because a heartbeat that overtook them would make its receiver request them.
+  // Broadcasts are encrypted once, and all peers get the same bytes.
   if (!actions.broadcast_to.empty()) {
-    // Each flush begins with another peer, so that a full socket does not always delay the same
-    // one.
+    // Start each flush with a different peer, so that a full socket buffer does not always delay
+    // the same peer.
     std::ranges::rotate(actions.broadcast_to,
                         actions.broadcast_to.begin() +
                             static_cast<std::ptrdiff_t>(++flushes_ % actions.broadcast_to.size()));
@@ -296,10 +299,11 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
       }
     }
   }
-  std::size_t repair_budget = congestion_.repair_budget(now) / 2;  // another peer may ask, too
+  // Use only half of the budget, because another peer may also request retransmissions.
+  std::size_t repair_budget = congestion_.repair_budget(now) / 2;
   for (sgd::PeerDatagram& datagram : actions.datagrams) {
     if (is_repair(datagram)) {
-      if (datagram.bytes.size() > repair_budget) continue;  // it will be asked for again
+      if (datagram.bytes.size() > repair_budget) continue;  // The nack will be repeated.
       repair_budget -= datagram.bytes.size();
       congestion_.on_repair_sent(datagram.bytes.size());
     }
@@ -316,7 +320,7 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
   }
   for (const sgd::PeerRequest& request : actions.requests) {
     const membership::Member* member = swim_.members().find(request.to.bits);
-    // Without an address, the request fails like one without an answer.
+    // Without an address, the request fails in the same way as a request without a response.
     const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
     send_tcp_request(to, request.to.bits, Channel::kReplication, request.token, request.bytes,
                 kChunkTimeout, out);
@@ -383,7 +387,7 @@ bool NodeCore::can_send(Instant now) {
   const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
   const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->lag();
   const double unacked_bytes = static_cast<double>(lag * sgd::kMaxPayloadBytes) * others;
-  // The time of two or three statuses, which report what arrived.
+  // Acks travel in heartbeats, so allow for two to three heartbeat intervals.
   const std::chrono::duration<double> ack_delay =
       run_.timeouts().leader_heartbeat_interval() * 5 / 2;
   return congestion_.can_send(now, unacked_bytes, ack_delay.count());
@@ -411,7 +415,7 @@ void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel ch
                            std::uint64_t token, std::span<const std::byte> request,
                            std::chrono::nanoseconds timeout, NodeOutbox& out) {
   Bytes message;
-  // An empty message makes the receiver close the stream, which then fails like any other.
+  // On failure the message is empty. The receiver closes the connection, and the request fails.
   if (!channel_.encrypt_request(channel, recipient, request, message)) ++traffic_.encrypt_failures_total;
   pending_tcp_[++last_token_] = {channel, token, to, SecureChannel::request_header(message)};
   out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes});

@@ -1,4 +1,4 @@
-// What the cores report: log lines, workers, evaluations.
+// Handles the events of the core: logs them, and starts training, evaluation and export.
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -15,7 +15,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Whether no member that is alive started before this one.
+/// Returns true if no alive member started before this node.
 bool is_oldest(const membership::MemberTable& members) {
   return std::ranges::none_of(members.all(), [&](const membership::Member& other) {
     return other.state == membership::MemberState::kAlive &&
@@ -29,7 +29,7 @@ void Node::on_member_event(const membership::MemberEvent& event) {
   using Type = membership::MemberEventType;
   const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
-  // At the default level, the cluster logs one line per join and death.
+  // At the default log level, only the oldest member logs a join or failure, so it appears once.
   const bool is_join_or_failure =
       event.type == Type::kJoined || event.type == Type::kFailed || event.type == Type::kReturned;
   const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
@@ -89,7 +89,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       on_run_joined();
       break;
     case Type::kDataMissing:
-      if (event.detail.empty() && wait_monitor_.is_joining()) break;  // join_fails has the reason
+      if (event.detail.empty() && wait_monitor_.is_joining()) break;  // join_fails logs the cause.
       log.warning(
           "data_missing",
           {{"reason", event.detail.empty() ? "no member has training data"
@@ -132,7 +132,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
       log.event(LogLevel::kMembership, "links_known");
       break;
     case Type::kRefused:
-      // --class-weight has names of classes.
+      // The reason may quote class names from --class-weight, which are user data.
       log.log_sensitive(
           LogLevel::kMinimal, "refused_by_run", "reason",
           event.detail + "; start it with what the run has, or with another --cluster or --state");
@@ -210,7 +210,7 @@ void Node::evaluate(sgd::EvaluationRequest request) {
       [request = std::move(request), info = run.spec, rule = context_.rule,
        data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
        all_threads = context_.options.learn.threads] {
-        // An evaluation may wait, unlike training and gossip. This affects one thread, on Linux.
+        // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;

@@ -1,4 +1,4 @@
-// The metrics of a node, as Prometheus reads them.
+// The Prometheus metrics of a node.
 
 #include "daemon/host/version.hpp"
 #include "daemon/node/node_backend.hpp"
@@ -50,7 +50,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
       .sample(traffic.encrypt_failures_total);
 }
 
-// All are 0 without rounds, so that queries need not know the mode.
+// An asynchronous run reports these metrics as 0, so that queries work in both modes.
 void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
   const sgd::Rounds* rounds = run.rounds();

@@ -14,17 +14,17 @@ namespace {
 namespace asio = boost::asio;
 namespace ip = asio::ip;
 
-/// Holds 2,900 datagrams: what 32 nodes send while this one is busy for a turn.
+/// Holds about 2,900 datagrams, which is what 32 nodes send while this node is busy for a turn.
 constexpr int kReceiveBufferBytes = 8 << 20;
-// A line about traffic costs 10 us. A user who watches wants detail, but all_logs.txt alone must
-// not slow down twenty nodes on one machine.
+// Logging a traffic line takes 10 µs. A user who watches the console wants detail, but writing only
+// all_logs.txt must not slow down twenty nodes on one machine.
 constexpr std::chrono::milliseconds kConsoleTrafficLogInterval{1};
 constexpr std::chrono::milliseconds kFileTrafficLogInterval{20};
 
 }  // namespace
 
-// TCP and UDP at one port. A port that the system chose for the one may be taken for the other:
-// then another is tried.
+// TCP and UDP share one port number. If the system picks a free TCP port whose UDP twin is in use,
+// another port is tried.
 void Transport::open() {
   HostPort& address = context_.options.gossip;
   const ip::address bind = resolve(address, "gossip");
@@ -32,9 +32,9 @@ void Transport::open() {
     try {
       tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
       gossip_socket_.emplace(context_.io, ip::udp::endpoint(bind, tcp_->port()),
-                           kReceiveBufferBytes / 8, /*coalesces=*/false);
+                           kReceiveBufferBytes / 8, /*use_gro=*/false);
       data_socket_.emplace(context_.io, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
-                         /*coalesces=*/true);
+                         /*use_gro=*/true);
       break;
     } catch (const boost::system::system_error& error) {
       if (attempts_left > 1) continue;
@@ -48,8 +48,8 @@ void Transport::open() {
   find_advertised_address();
 }
 
-// A node that is bound to every interface takes the one that leads to a seed. The names of seeds
-// are looked up later, so that nothing waits here.
+// A node that is bound to all interfaces advertises the interface that routes to a seed. Seeds that
+// are host names are resolved later, so that startup never waits for DNS.
 void Transport::find_advertised_address() {
   const NodeOptions& options = context_.options;
   const bool is_v6 = gossip_socket_->is_v6();
@@ -69,8 +69,8 @@ void Transport::find_advertised_address() {
 }
 
 Bytes Transport::member_meta(const KeyRing& keys) const {
-  // Behind a router that maps the gossip port to another one, no other port can be reached. Deltas
-  // then come to the gossip socket.
+  // If NAT maps the gossip port to a different port, the data port is not reachable. Deltas are
+  // then sent to the gossip socket.
   const bool is_mapped = address_.port != tcp_->port();
   MemberMeta meta{is_mapped ? address_.port : data_socket_->port(), context_.options.http.text(),
                   std::string(version())};
@@ -88,7 +88,7 @@ void Transport::start() {
   };
   gossip_socket_->start(context_.options.fault, receive, unreachable);
   FaultSpec data_fault = context_.options.fault;
-  data_fault.seed ^= 0x9e3779b9U;  // another sequence of draws
+  data_fault.seed ^= 0x9e3779b9U;  // Gives this socket its own random sequence.
   data_socket_->start(data_fault, receive, unreachable);
   tcp_->start([this](const Endpoint& from, std::span<const std::byte> request) {
     return context_.core->on_tcp_request(from, request, NodeContext::Clock::now(), context_.outbox);
@@ -137,7 +137,7 @@ void Transport::log_traffic(Instant now) {
   }
 }
 
-// A mounted secret changes without a signal.
+// Polls, because a mounted Kubernetes secret changes without a signal.
 void Transport::watch_key_file() {
   std::error_code error;
   const auto time = last_write_time(context_.options.key_file, error);
@@ -151,7 +151,7 @@ void Transport::reload_keys() {
   if (file.empty()) return;
   std::error_code error;
   key_file_mtime_ = last_write_time(file, error);
-  // Waiting for a pipe would stop the node.
+  // Reading a pipe could block the network thread.
   const auto keys =
       is_fifo(file, error)
           ? std::unexpected("--key-file is a pipe now, which is read at the start alone")

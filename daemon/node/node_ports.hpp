@@ -11,48 +11,58 @@
 
 namespace hogwild::daemon {
 
+/// The maximum number of ports that a node tries when it searches for a free one.
 inline constexpr int kMaxPortAttempts = 1000;
 
-/// Another process has a port that this node should listen at.
+/// The exception thrown when a listening port is already bound by another process.
 struct PortInUse : std::runtime_error {
   PortInUse(std::string_view option_name, const std::string& text)
       : std::runtime_error(text), option(option_name) {}
-  std::string_view option;
+  std::string_view option;  ///< The option that sets the port: "gossip" or "http".
 };
 
-/// How other nodes reach this one: its sockets, its address and its keys.
-/// Threads: network thread only.
+/// Owns the sockets that connect this node to other nodes, and moves bytes between them and the
+/// protocol core. It also finds the address to advertise, and reloads the cluster keys.
+///
+/// Gossip (UDP) and requests (TCP) share the --gossip port. Deltas use a separate UDP socket.
+/// Thread safety: network thread only.
 class Transport {
  public:
   explicit Transport(NodeContext& context) : context_(context) {}
 
-  /// Binds to --gossip. Throws PortInUse, or another exception with a sentence for the user.
+  /// Binds the sockets to --gossip. Throws PortInUse if the port is taken, and otherwise
+  /// std::runtime_error with a message for the user.
   void open();
-  /// Passes all that arrives to the core from now on, and watches --key-file.
+  /// Starts to pass incoming messages to the core, and to watch --key-file for changes.
   void start();
-  /// Asks the node at `seed` for its members.
+  /// Sends a join request to the node at `seed`. Does nothing if this node is leaving.
   void join(const Endpoint& seed);
+  /// Sends the datagrams and TCP requests in `outbox`. The caller clears `outbox` afterwards.
   void send(NodeOutbox& outbox);
-  /// Logs what was sent and received, unless that has just been done.
+  /// Logs the datagram totals since the previous such log line. The output is rate-limited.
   void log_traffic(Instant now);
-  /// Reads --key-file again. If it is unusable, the keys stay: a typo must not cut a node off.
+  /// Reloads --key-file. If the file is invalid, logs a warning and keeps the current keys, so that
+  /// a typo cannot disconnect the node.
   void reload_keys();
+  /// Closes all sockets.
   void close();
 
-  /// The address for other nodes, as far as open() could find it.
+  /// Returns the gossip address that open() chose to advertise. join() may advertise a better one.
   [[nodiscard]] const Endpoint& address() const { return address_; }
-  /// The MemberMeta of this node with these keys.
+  /// Returns this node's encoded MemberMeta: its data port, HTTP address, version and key ids.
   [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
+  /// Returns the UDP socket for membership gossip. REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& gossip_socket() const { return *gossip_socket_; }
+  /// Returns the UDP socket for deltas and other run traffic. REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& data_socket() const { return *data_socket_; }
 
  private:
-  /// The datagrams of one direction since the last line of the log. A line for each one would cost
-  /// more than the datagram.
+  /// Counts the datagrams in one direction since the last log line. Logging each datagram would
+  /// cost more than sending it.
   struct TrafficTotals {
     std::uint64_t datagrams = 0;
     std::uint64_t bytes = 0;
-    std::optional<Endpoint> peer;  ///< Empty if there were several.
+    std::optional<Endpoint> peer;  ///< Empty if the datagrams involved several peers.
 
     void add(const Endpoint& endpoint, std::size_t count, std::size_t size) {
       peer = datagrams == 0 || peer == endpoint ? std::optional(endpoint) : std::nullopt;
@@ -68,7 +78,7 @@ class Transport {
   std::optional<UdpSocket> gossip_socket_;
   std::optional<UdpSocket> data_socket_;
   Endpoint address_;
-  bool is_address_guessed_ = false;  ///< until there is a route to a seed
+  bool is_address_guessed_ = false;  ///< True until a route to a seed reveals the right interface.
   std::filesystem::file_time_type key_file_mtime_;
   TrafficTotals sent_;
   TrafficTotals received_;

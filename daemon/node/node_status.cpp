@@ -1,4 +1,4 @@
-// The state of a node, its members and its traffic, as the HTTP API shows them.
+// Converts the state of a node, its members and its traffic to the response types of the HTTP API.
 
 #include <algorithm>
 #include <cmath>
@@ -18,14 +18,16 @@ namespace {
 using sgd::hex;
 using std::chrono::duration;
 
-/// Larger models are only computed in the background, when they are downloaded.
+/// The summary omits the norm of larger models, because computing it would block the network
+/// thread.
 constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
+/// Returns `value`, or std::nullopt if it is NaN or infinite.
 std::optional<double> if_finite(double value) {
   return std::isfinite(value) ? std::optional(value) : std::nullopt;
 }
 
-/// The nonzeros of so many average training rows. Nothing if this node has no rows.
+/// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
 std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
   const auto data = loader.run_data();
   if (!data || !data->train) return std::nullopt;
@@ -54,7 +56,7 @@ void fill_result_metrics(const sgd::Metrics& measures, const sgd::RunSpec& run,
   result.roc_auc = if_finite(measures.roc_auc);
 }
 
-/// Until the first of the run's limits is reached as the cluster goes now; infinite without one.
+/// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
 double estimate_remaining_s(const sgd::Run& run, Instant now) {
   const sgd::RunSettings& settings = run.spec()->settings;
   const auto done = static_cast<double>(run.replica()->sums().updates());
@@ -99,7 +101,7 @@ http::NodeState NodeBackend::state() const {
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
 
-// Counted once: the rows stay the same, and the network thread has other things to do.
+// The result is cached, because computing it scans the test labels on the network thread.
 std::optional<double> NodeBackend::majority_accuracy() const {
   const auto data = loader_.run_data();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
@@ -137,7 +139,7 @@ http::TrainingInfo NodeBackend::training() const {
     training.best_test_loss =
         std::min(training.best_test_loss.value_or(point.test_loss), point.test_loss);
   }
-  if (run.phase() >= sgd::Phase::kConfirmed) {  // of the model that is exported
+  if (run.phase() >= sgd::Phase::kConfirmed) {  // Report the metrics of the exported model.
     const sgd::RunResult& result = run.final_record()->result;
     if (if_finite(result.test_loss)) training.test_loss = result.test_loss;
     if (if_finite(result.test_accuracy)) training.test_accuracy = result.test_accuracy;
@@ -162,7 +164,7 @@ http::ClusterInfo NodeBackend::cluster() const {
                                                          : "async";
   const membership::MemberCounts counts = context_.members().counts();
   cluster.members = {counts.alive, counts.suspect, counts.dead, counts.left};
-  // A member that came back under its name, as a new process, is not missed.
+  // A dead member is not counted if a new process has rejoined under the same name.
   std::set<std::string_view> live;
   for (const membership::Member& member : context_.members().all()) {
     if (member.is_live()) live.insert(member.profile.name);
@@ -184,7 +186,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   return cluster;
 }
 
-// How the rounds of a synchronous run go.
+// Returns std::nullopt unless the run is synchronous.
 std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   const NodeCore& core = *context_.core;
   const sgd::Rounds* rounds = core.run().rounds();
@@ -204,7 +206,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   return info;
 }
 
-// REQUIRES: this node has a run.
+// REQUIRES: the node has joined a run.
 http::RunOverview NodeBackend::run_overview() const {
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& info = *run.spec();
@@ -285,7 +287,7 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   row.id = membership::to_string(member.profile.id);
   row.name = member.profile.name;
   static_assert(std::size(http::kMemberStates) == 1 + std::size_t(membership::MemberState::kLeft));
-  row.state = static_cast<http::MemberState>(member.state);  // They have the same order.
+  row.state = static_cast<http::MemberState>(member.state);  // Both enums have the same order.
   row.gossip = membership::to_string(member.profile.gossip);
   if (const auto meta = decode_meta(member.profile.meta)) {
     row.http = meta->http;
@@ -418,7 +420,7 @@ http::Health NodeBackend::health() const {
   });
   const bool is_alone = !run.spec() && !context_.options.join.empty() && context_.is_alone();
   return {.live = {{"not_failed", context_.has_failed ? "this node found itself faulty" : ""}},
-          // A rolling update continues with the next node when this one is ready.
+          // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
                     {"joined", is_alone    ? "no other member was found"
                                : awaits_run ? "the state of the run has not come yet"

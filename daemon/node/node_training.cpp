@@ -9,11 +9,11 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The interval at which a limited rate releases rows.
+/// The interval at which the queue is refilled under a rate limit (--rate).
 constexpr milliseconds kRateLimitedFeedInterval{20};
-/// The seconds over which the share of waiting is measured, and the share above which it is
-/// reported.
+/// The time constant of the moving average in waiting_ratio(), in seconds.
 constexpr double kWaitingTimeConstantS = 3;
+/// The waiting ratio above which the node logs that the network is saturated.
 constexpr double kWaitingRatioThreshold = 0.2;
 
 }  // namespace
@@ -53,7 +53,7 @@ void Trainer::start(const sgd::TrainingRows& rows) {
 void Trainer::stop() {
   if (!session_ || session_->is_stopping) return;
   session_->is_stopping = true;
-  session_->pool.stop();  // the last worker wakes this thread
+  session_->pool.stop();  // The last worker to exit wakes this thread.
 }
 
 bool Trainer::can_publish() const {
@@ -75,7 +75,7 @@ void Trainer::step(Instant now) {
   is_waiting_ = is_throttled_ && (awaits_acks || !can_publish());
 }
 
-// Workers wait for the network if they get no rows until their work is sent or acknowledged.
+// Workers count as waiting while they get no rows until their updates are sent or acknowledged.
 void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = std::chrono::duration<double>(now - stepped_at_).count();
   stepped_at_ = now;
@@ -91,8 +91,8 @@ Instant Trainer::next_deadline() const {
   return std::min(next_flush_, next_feed_);
 }
 
-// Workers ask for more when they have taken half of a full queue, because fast ones empty it
-// several times between two flushes. With a rate limit, the queue is filled every kShortSupply.
+// Workers request more rows when a full queue is half empty, because fast workers drain it several
+// times between two flushes. Under a rate limit, a timer refills the queue instead.
 void Trainer::feed(Instant now) {
   session_->control.wants_rows.store(false, std::memory_order_relaxed);
   const sgd::FeedResult supply = context_.run().feed(session_->queue, now);
@@ -105,7 +105,7 @@ void Trainer::feed(Instant now) {
                                  std::memory_order_relaxed);
 }
 
-// Relaxed: see Pace.
+// Relaxed stores suffice, because workers tolerate stale values (see WorkerControl).
 void Trainer::update_worker_control(Instant now) {
   session_->control.lookahead.store(static_cast<float>(context_.core->lookahead(now)),
                                  std::memory_order_relaxed);
@@ -113,7 +113,7 @@ void Trainer::update_worker_control(Instant now) {
                                   std::memory_order_relaxed);
 }
 
-// The look-ahead of a round is fixed before its workers begin.
+// The look-ahead changes only between rounds, so it is constant while the workers run.
 void Trainer::step_round(Instant now) {
   sgd::RoundBarrier& barrier = *session_->barrier;
   if (!barrier.is_running() && !context_.run().round_driver().is_waiting_for_commit()) update_worker_control(now);
@@ -130,7 +130,7 @@ void Trainer::flush(Instant now) {
   const bool should_publish = is_due && can_publish();
   context_.core->with_run(now, context_.outbox, [&](sgd::Run& run, sgd::RunOutbox& outbox) {
     if (should_publish) run.flush(session_->pending, now, outbox);
-    feed(now);  // before the deltas are sealed, so that the workers go on meanwhile
+    feed(now);  // Feed first, so that the workers keep running while the deltas are encrypted.
   });
   update_worker_control(now);
 }
@@ -141,10 +141,10 @@ void Trainer::on_workers_exited() {
   past_nonzeros_ += session_->pool.nonzeros();
   past_updates_ += session_->pending.merged_updates();
   context_.log.event(LogLevel::kMembership, "training_stopped", {{"node_updates", past_updates_}});
-  // The session ends with the call: what its workers left is published in it.
+  // The session must outlive this call, which publishes the workers' remaining updates.
   const auto session = std::move(session_);
   context_.call_run(&sgd::Run::on_workers_stopped, &session->pending);
-  // After an overflow nothing more is published, and this node leaves.
+  // After an overflow, nothing more is published and the node leaves.
   if (has_overflowed) {
     context_.fail("training left the range of its numbers: values of the rows are too large");
   }

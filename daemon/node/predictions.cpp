@@ -10,14 +10,14 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Of one request. Rows may be two bytes long, and each has a score per class.
+/// Bounds the response size: a row of two bytes can produce one score per class.
 constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
 
 std::unexpected<http::ApiError> bad_request(std::string reason) {
   return std::unexpected(http::ApiError{http::ApiError::kInvalid, std::move(reason)});
 }
 
-/// `recipe` is for raw rows; null: they are svmlight text.
+/// Parses `rows` with `recipe`, or as svmlight text if `recipe` is null, and predicts each row.
 http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {

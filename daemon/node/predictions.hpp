@@ -13,17 +13,22 @@
 
 namespace hogwild::daemon {
 
-/// The model of the newest state, made on the background thread when it is first asked for.
+/// Caches a model and its predictors across POST /v1/predict requests. The model is built lazily,
+/// by the first call of predict().
+///
+/// Thread safety: `tag` and `created_at` never change, so any thread may read them. Everything else
+/// belongs to the background thread.
 struct CachedModel {
-  std::string tag;
+  std::string tag;  ///< Identifies the state that the model is built from; see model_tag().
   std::chrono::steady_clock::time_point created_at;
-  std::function<sgd::LinearModel()> build;
-  // Background thread only.
+  std::function<sgd::LinearModel()> build;  ///< Builds the model. Cleared after the first call.
   std::optional<sgd::LinearModel> model{};
-  std::optional<sgd::Recipe> recipe{};  ///< once raw rows have come
-  /// Of scores and of probabilities; then the same for raw rows, which get names of classes.
+  std::optional<sgd::Recipe> recipe{};  ///< Parsed for the first CSV or text request.
+  /// The predictors, indexed by 2 × (the input is CSV or text) + (probabilities are requested).
   std::array<std::optional<sgd::Predictor>, 4> predictors{};
 
+  /// Parses the rows in `query`, and returns one line of predictions per row. Returns a 400 error
+  /// if the rows are malformed or too many, or if the model does not support the query.
   [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query);
 };
 

@@ -17,7 +17,7 @@ namespace {
 
 using std::chrono::seconds;
 
-/// Between lines about data that take long to load.
+/// The interval between log lines about a slow load.
 constexpr seconds kProgressLogInterval{3};
 constexpr std::uint32_t kMaxBadDownloads = 5;
 constexpr std::array kSplits = {sgd::DataSplit::kTrain, sgd::DataSplit::kTest};
@@ -26,7 +26,7 @@ std::string_view split_name(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? "train" : "test";
 }
 
-/// Adds a note if this node has read all rows in spite of --split.
+/// Adds a note that explains why this node had to read all rows despite --split.
 void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
                         TrainingData& data) {
   if (learn.holdout_fraction()) {
@@ -43,7 +43,7 @@ void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
 void DataLoader::load(const sgd::RunSettings& settings) {
   LearnOptions learn = context_.options.learn;
   if (learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
-    // Test data alone is laid out once the run's feature order is known.
+    // Test data without training data are loaded later, once the run's feature order is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
   start_loading([learn = std::move(learn), initial_model = initial_model_,
@@ -85,7 +85,7 @@ void DataLoader::start_loading(LoadJob job) {
   });
 }
 
-/// Logs how far loading is, every few seconds until it has ended.
+// Logs the progress periodically, until the load that began at `start` has ended.
 void DataLoader::log_progress(Instant start) {
   context_.schedule(kProgressLogInterval, [this, start] {
     if (loading_since_ != start) return;
@@ -111,14 +111,14 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
     if (!retry_download()) reject_data(loaded.error().message, loaded.error().exit_code);
     return;
   }
-  // Test data without training data are read after this node was admitted to the run.
+  // Data that are loaded after the node has joined a run must still be checked against that run.
   if (const sgd::RunSpec* run = context_.run().spec(); run != nullptr) {
     const auto valid = sgd::validate_test_data(loaded->test_fingerprint, *run);
     if (!valid) return reject_data(valid.error(), kRefused);
   }
   for (const SensitiveText& note : loaded->notes) {
     if (context_.options.log.is_watched) {
-      print_to(stdout, "\r\x1b[K{}\n", note.text);  // over the run's live line
+      print_to(stdout, "\r\x1b[K{}\n", note.text);  // Overwrites the live status line.
     } else {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
     }
@@ -149,10 +149,10 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
   context_.call_run(&sgd::Run::on_data_loaded, std::move(data));
   offer_data();
-  // Two islands may have met while a part was laid out for the run of one.
+  // Two separate runs may have merged while the shard was being laid out for one of them.
   const sgd::RunSpec* info = context_.run().spec();
   if (info != nullptr && info->is_built_from_summaries()) lay_out_shard(*info);
-  run_statistics_pass();  // the members may have changed meanwhile
+  run_statistics_pass();  // This node's share may have changed during the load.
 }
 
 void DataLoader::run_statistics_pass() {
@@ -165,7 +165,7 @@ void DataLoader::run_statistics_pass() {
   });
 }
 
-/// What the run has to know of the rows.
+// Describes the loaded data to the run.
 sgd::LocalData DataLoader::to_local_data(const TrainingData& loaded) {
   sgd::LocalData data{.has_train = loaded.train || !loaded.segments.empty(),
                       .has_test = loaded.test_fingerprint != 0,
@@ -187,7 +187,7 @@ sgd::LocalData DataLoader::to_local_data(const TrainingData& loaded) {
   return data;
 }
 
-// ── From members of the run ──
+// ── Data exchange with peers ──
 
 void DataLoader::on_run_joined() {
   fetch_missing_data();
@@ -220,8 +220,8 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& info) const {
   return learn;
 }
 
-// Each member has its own rows, and gives none away. A member without rows holds the state, and may
-// measure it.
+// Each member keeps its own rows and never sends them. A member without training rows only
+// replicates the state, and can evaluate it if it has test data.
 void DataLoader::lay_out_shard(const sgd::RunSpec& info) {
   if (is_loading() || laid_out_for_run_ == info.id) return;
   if (data_ && !data_->segments.empty()) {
@@ -258,7 +258,7 @@ void DataLoader::start_download(sgd::DataSplit split) {
       split == sgd::DataSplit::kTrain ? constants.train_fingerprint : constants.test_fingerprint;
   SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace();
   std::string name;
-  if (!context_.options.state.empty()) {  // to be found by the next process
+  if (!context_.options.state.empty()) {  // A restarted node can reuse a file in --state.
     name = fmt::format("{}-{:016x}.hwd", split_name(split), fingerprint);
     if (std::filesystem::exists(context_.options.state / name)) {
       download.path = (context_.options.state / name).string();
@@ -287,7 +287,7 @@ void DataLoader::store_chunk(sgd::FetchResult chunk) {
       [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
       [this, split, end, is_last, file = download->file](const auto& stored) {
         auto& current = downloads_[static_cast<std::size_t>(split)];
-        if (!current || current->file != file) return;  // of another run
+        if (!current || current->file != file) return;  // The download was restarted.
         if (!stored) return context_.fail(stored.error());
         if (!is_last) return;
         context_.log.event(LogLevel::kMembership, "data_fetched",
@@ -302,7 +302,7 @@ void DataLoader::load_downloads() {
   for (const sgd::DataSplit split : kSplits) {
     const auto& download = downloads_[static_cast<std::size_t>(split)];
     if (!download) continue;
-    if (download->path.empty()) return;  // more is to come
+    if (download->path.empty()) return;  // This split is still incomplete.
     (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
   }
   start_loading([fetched, learn = run_learn_options_, info = *context_.run().spec()](sgd::LoadProgress* progress) {
@@ -310,8 +310,7 @@ void DataLoader::load_downloads() {
   });
 }
 
-// What lies in --state may be damaged, and what members gave may be no data: it is then fetched
-// again.
+// A file in --state may be corrupt, and a peer may have sent invalid data.
 bool DataLoader::retry_download() {
   const auto is_stored = [](const auto& split) { return split && !split->file; };
   const auto is_downloaded = [](const auto& split) { return split && split->file; };
@@ -339,7 +338,7 @@ std::shared_ptr<const TrainingData> DataLoader::run_data() const {
   return data_ && data_->standardized && is_changed ? data_->standardized : data_;
 }
 
-// Data that every node can generate are not offered.
+// Synthetic data are not offered, because every node can generate them.
 void DataLoader::offer_data() {
   const sgd::RunSpec* info = context_.run().spec();
   if (info == nullptr || !data_ || offered_for_run_ == info->id || info->is_built_from_summaries()) return;

@@ -36,7 +36,7 @@ sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& 
   settings.is_split = options.split;
   settings.seed = learn.seed.value_or(seed);
   for (const auto& [name, value] : settings.items()) {
-    // `idle` is a role of this node, which contradicts no run.
+    // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
     const bool is_role = name == "mode" && options.mode == NodeMode::kIdle;
     if (options.given.contains(name) && !is_role) run.explicit_settings[name] = value;
   }

@@ -23,10 +23,10 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Changes of members that report.json lists; a longer run has the rest in its logs.
+/// The maximum number of membership changes in report.json. Later changes are only in the logs.
 constexpr std::size_t kMaxMemberChanges = 10'000;
 
-/// The command that sends the files of this node later.
+/// Returns the command with which the user can upload this node's files later.
 std::string format_upload_command(const NodeOptions& options) {
   return fmt::format("hogwild report {} --upload {}{}{}", options.out.string(), options.upload,
                      options.upload_model ? " --upload-model" : "",
@@ -71,12 +71,12 @@ NodeReport RunResults::build_report(std::string state, std::optional<sgd::Upload
   return report;
 }
 
-/// report.html beside a report.json of that content.
+// Renders report.html from the same content as report.json.
 std::string RunResults::render_report_html(const NodeReport& report) const {
   const auto& history = context_.run().history();
   auto files = list_run_files(*out_);
   for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
-    // They get their names when the node ends; in a directory that is used again they have them.
+    // The logs have temporary names until the node exits, but the page must already link to them.
     if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
   }
   return render_html_report(report, format_val_stats_csv(history), format_train_stats_csv(history), files);
@@ -85,7 +85,7 @@ std::string RunResults::render_report_html(const NodeReport& report) const {
 std::expected<void, std::string> RunResults::open() {
   if (out_) return {};
   const std::filesystem::path& directory = context_.options.out;
-  std::error_code error;  // --state is claimed already
+  std::error_code error;  // If --out is the --state directory, it is already locked.
   if (!std::filesystem::equivalent(directory, context_.options.state, error)) {
     if (const auto lock = lock_directory(directory); !lock) {
       return std::unexpected(lock.error().message);
@@ -117,7 +117,7 @@ void RunResults::export_model() {
     has_diverged_ = true;
     if (context_.exit_code == kDone) context_.exit_code = kFailed;
   }
-  if (!out_) {  // an idle member creates nothing
+  if (!out_) {  // An idle member writes no files.
     is_exported_ = true;
     return checkpointer_.discard();
   }
@@ -145,13 +145,13 @@ void RunResults::export_model() {
 
 void RunResults::step(Instant now) {
   if (is_reported_ || !is_exported_) return;
-  if (upload_status() && !is_printed_) {  // the result does not wait for the upload
+  if (upload_status() && !is_printed_) {  // Show the result without waiting for the upload.
     write_report("finished");
     print_result();
     on_result_();
   }
   upload_if_requested();
-  // Links that never came are null in the report.
+  // Wait for the upload links. If they never arrive, they are null in the report.
   const sgd::Run& run = context_.run();
   if (!run.links() && !run.can_exit(now)) return;
   is_reported_ = true;
@@ -161,7 +161,7 @@ void RunResults::step(Instant now) {
   finish_logs();
 }
 
-// A node that goes on serving has all files of the run as soon as one that ends.
+// A node that keeps serving finishes its log files now. Other nodes do so when they exit.
 void RunResults::finish_logs() {
   const auto finished = [this](const std::expected<void, std::string>& written) {
     if (!written) context_.log.warning("log_files_unfinished", {{"reason", written.error()}});
@@ -177,7 +177,7 @@ void RunResults::close() {
   if (is_reported_) return;
   write_report(is_exported_ ? "finished" : context_.has_failed ? "failed" : "left");
   if (!is_exported_) return;
-  print_result();  // A signal has cut the end of the run short.
+  print_result();  // A signal interrupted the end of the run.
   print_links();
 }
 
@@ -201,8 +201,8 @@ void RunResults::upload_if_requested() {
   start_upload();
 }
 
-// Files are sent as they lie in --out; the logs go on until the node ends, so they have their
-// temporary names and are sent as they are now.
+// Files are uploaded from --out. The logs are still being written, so they are read under their
+// temporary names, with their current content.
 void RunResults::start_upload() {
   auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
                                       context_.members().self().short_id());
@@ -211,7 +211,7 @@ void RunResults::start_upload() {
     upload_errors_ = outcome_so_far.errors;
     return build_report("finished", outcome_so_far.links);
   };
-  context_.log.drain();  // the uploaded log has all lines up to here
+  context_.log.drain();  // The uploaded log must include all lines so far.
   auto [files, bytes] = plan_upload(
       *out_, ".partial", context_.options.upload_model,
       [this, report_with](const auto& outcome_so_far) { return render_report_html(report_with(outcome_so_far)); },
@@ -234,12 +234,13 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
       context_.log.event(LogLevel::kMembership, "file_not_uploaded",
                       {{"file", name}, {"reason", reason}});
     }
-    const std::string retry_command = format_upload_command(context_.options);  // fields only refer to their texts
+    // LogField does not own its text.
+    const std::string retry_command = format_upload_command(context_.options);
     const std::initializer_list<LogField> fields{{"to", context_.options.upload},
                                                  {"reason", outcome.first_error},
                                                  {"files", context_.options.out.native()},
                                                  {"again", retry_command}};
-    if (context_.options.log.has_viewer) {  // the viewer reports it, after the result
+    if (context_.options.log.has_viewer) {  // The viewer prints the failure after the result.
       context_.log.event(LogLevel::kMinimal, "upload_failed", fields);
     } else {
       context_.log.warning("upload_failed", fields);
@@ -247,14 +248,14 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
       write_with_timeout(STDOUT_FILENO, format_evaluation_table(context_.run()));
     }
     upload_failure_ = outcome.links.empty() && !outcome.errors.empty()
-                          ? outcome.errors.begin()->second  // the file's name adds nothing
+                          ? outcome.errors.begin()->second  // All failed, so omit the name.
                           : outcome.first_error;
   }
   upload_errors_ = std::move(outcome.errors);
   context_.call_run(&sgd::Run::set_links, std::move(outcome.links));
 }
 
-// ── What stays ──
+// ── Reports ──
 
 void RunResults::write_report(std::string_view state) {
   if (!out_) return;
@@ -264,7 +265,7 @@ void RunResults::write_report(std::string_view state) {
       if (context_.exit_code == kDone && state == "finished") context_.exit_code = kFailed;
     }
   };
-  if (state != "finished") {  // the statistics so far, and no model
+  if (state != "finished") {  // No model was exported, so write the statistics so far.
     write("val_stats.csv", format_val_stats_csv(context_.run().history()));
     write("train_stats.csv", format_train_stats_csv(context_.run().history()));
   }
@@ -298,7 +299,7 @@ void RunResults::print_result() {
     context_.log.event(LogLevel::kEvaluations, "advice",
                     {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
   }
-  if (has_diverged_ && !context_.options.log.has_viewer) {  // a viewer shows it with the result
+  if (has_diverged_ && !context_.options.log.has_viewer) {  // A viewer prints it with the result.
     context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
   } else if (const auto advice = final_advice(*run.spec(), record)) {
     context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
@@ -312,7 +313,7 @@ void RunResults::print_result() {
     std::vector<LogField> fields{{"majority_accuracy", measures.majority_accuracy()},
                                  {"balanced_accuracy", measures.balanced_accuracy()},
                                  {"macro_f1", measures.macro_f1()}};
-    // Not every model has scores that rank, or that are probabilities.
+    // These two metrics are not defined for every model.
     if (std::isfinite(measures.roc_auc)) fields.push_back({"roc_auc", measures.roc_auc});
     if (std::isfinite(measures.log_loss)) fields.push_back({"log_loss", measures.log_loss});
     context_.log.event(LogLevel::kMinimal, "result_measures", fields);
@@ -325,7 +326,7 @@ void RunResults::print_result() {
 
 void RunResults::print_links() {
   const sgd::UploadLinks links = context_.run().links().value_or(sgd::UploadLinks());
-  // The node that ended the run had no --upload, or it failed there.
+  // The leader had no --upload, or its upload failed.
   if (links.empty() && !uploader_ && out_ && !context_.options.upload.empty()) {
     context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", format_upload_command(context_.options)}});
   }

@@ -16,18 +16,18 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// A node that is alone asks less and less often. With peers, membership itself keeps asking the
-// addresses that were found, but a name may get new ones.
+// A node that is alone retries with exponential backoff. Once it has peers, the membership protocol
+// retries the known addresses itself, but a host name may still gain new addresses.
 constexpr milliseconds kInitialRetryDelay{250};
 constexpr milliseconds kMaxRetryDelay{2000};
 constexpr milliseconds kRetryDelayWithPeers{10'000};
 constexpr std::size_t kMaxSeeds = 64;
-/// About ten seconds: the names of pods that start together appear one by one.
+/// These lookups take about 10 s, enough for pods that start together to appear in DNS.
 constexpr int kMinSelfLookups = 8;
-/// Longer than the system asks name servers that do not answer.
+/// Exceeds the time after which the system resolver gives up on unresponsive name servers.
 constexpr std::chrono::minutes kSeedLookupTimeout{5};
 
-/// Reads the lines `HOST:PORT NAME` that save_members() wrote. There are none without a file.
+/// Reads the `HOST:PORT NAME` lines that save_members() wrote. A missing file has no members.
 std::expected<std::vector<HostPort>, std::string> read_saved_members(
     const std::filesystem::path& state) {
   const auto path = state / "peers";
@@ -121,7 +121,7 @@ bool SeedJoiner::is_first_node() const {
           std::ranges::none_of(seeds_, &Seed::may_resolve_to_others));
 }
 
-// Dead members are saved, too: they may only be unreachable. Members that left are not.
+// Dead members are saved too, because they may only be unreachable. Members that left are not.
 void SeedJoiner::save_members() {
   if (context_.options.state.empty() || context_.is_closed) return;
   should_save_again_ = is_saving_;
@@ -131,7 +131,7 @@ void SeedJoiner::save_members() {
     if (member.is_self || member.state == membership::MemberState::kLeft) continue;
     lines += membership::to_string(member.profile.gossip) + ' ' + member.profile.name + '\n';
   }
-  if (lines.empty()) return;  // The last known members are better than none.
+  if (lines.empty()) return;  // Keep the last known members rather than an empty list.
   is_saving_ = true;
   context_.run_in_background(
       [lines = std::move(lines), path = context_.options.state / "peers"] {

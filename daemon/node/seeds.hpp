@@ -10,39 +10,46 @@
 
 namespace hogwild::daemon {
 
-/// The addresses that a node joins through: those of --join, of /v1/join, and of the members that
-/// an earlier process saved in --state.
+/// Joins the cluster through seed addresses, and keeps retrying them. Seeds come from --join, from
+/// POST /v1/join, and from the member list that a previous process saved in --state.
 ///
-/// A name stands for all its addresses, and is resolved anew each time: in Kubernetes the pods of a
-/// starting set appear one by one, and two that met do not know of two others that did.
-/// Threads: network thread only. Invariant: at most one lookup per seed is under way, so that a
-/// silent name server is not asked faster than it fails.
+/// A host name stands for all of its addresses, and is resolved again on each retry. In Kubernetes,
+/// the pods of a set appear in DNS one by one, so separate groups could otherwise form.
+///
+/// Thread safety: network thread only.
+/// Invariant: each seed has at most one lookup in flight, so lookups do not pile up if the name
+/// server is down.
 class SeedJoiner {
  public:
   SeedJoiner(NodeContext& context, Transport& transport) : context_(context), transport_(transport) {}
 
-  /// Asks the seeds of --join and --state: often while the node is alone, and rarely after that.
+  /// Contacts the seeds from --join and --state. Retries them with backoff while the node is alone,
+  /// and afterwards resolves the host names again every 10 s.
   void start();
-  /// Asks one more. Returns false if there are too many already.
+  /// Adds a seed and contacts it. Returns false if the list of seeds is full.
   bool add(const HostPort& address);
-  /// Writes the addresses of the members to --state, in the background.
+  /// Writes the members' addresses to the file `peers` in --state, on the background thread, so
+  /// that a restarted node can rejoin. Does nothing without --state.
   void save_members();
 
-  /// Whether this node is the first of its cluster: a seed names it, and no seed leads to another
-  /// one. If the first seed is a name for several nodes, it must lead to this node alone for a
-  /// while. Of nodes with the same list, only one can begin alone.
+  /// Returns true if the seeds lead only to this node, which may therefore start the cluster alone.
+  ///
+  /// That is the case if one seed is this node's own address or host name and no seed resolves to
+  /// another node, or if the first seed has resolved only to this node for about 10 s. Among nodes
+  /// with the same list of seeds, at most one qualifies.
   [[nodiscard]] bool is_first_node() const;
-  /// Why the last lookup failed. Empty if it did not.
+  /// Returns the error of the most recent DNS lookup, or an empty string if it succeeded.
   [[nodiscard]] const std::string& lookup_error() const { return lookup_error_; }
 
  private:
   struct Seed {
     HostPort address;
-    bool is_resolving = false;
+    bool is_resolving = false;  ///< True while a lookup is in flight.
     bool may_resolve_to_others = true;
-    int self_resolutions = 0;  ///< times in a row, and to no other node
+    int self_resolutions = 0;  ///< The number of consecutive lookups that found only this node.
   };
 
+  /// Registers `address` as a seed, resolves it, and joins the nodes that are not yet known.
   void contact(const HostPort& address);
   void schedule_retry(std::chrono::milliseconds delay);
   void on_resolved(Seed& seed, const http::ResolveResult& found);
@@ -50,10 +57,10 @@ class SeedJoiner {
 
   NodeContext& context_;
   Transport& transport_;
-  std::vector<Seed> seeds_;  ///< only grows
+  std::vector<Seed> seeds_;  ///< Never shrinks, so indices stay valid during lookups.
   std::string lookup_error_;
   bool is_saving_ = false;
-  bool should_save_again_ = false;  ///< Members changed meanwhile.
+  bool should_save_again_ = false;  ///< True if the members changed during a write.
 };
 
 }  // namespace hogwild::daemon

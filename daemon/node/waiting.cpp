@@ -14,7 +14,7 @@ namespace {
 
 using std::chrono::seconds;
 
-/// What is over sooner is not worth a line.
+/// Waits that are shorter than this interval are not logged.
 constexpr seconds kPollInterval{1};
 constexpr seconds kWaitLogInterval{30};
 constexpr std::string_view kNodeWithData = "a node with training data, see --train";
@@ -113,7 +113,7 @@ void WaitMonitor::poll() {
   }
   const auto wait = status();
   const std::string waiting_for = wait ? wait->text : "";
-  // How much is read changes all the time, and has lines of its own.
+  // The loading percentage changes constantly, and DataLoader logs it separately.
   const bool has_changed = waiting_for != logged_text_ && !loader_.is_loading();
   const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
                                 now - started_at_ < context_.options.join_warning_delay;

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kWidth = 90;
 constexpr std::size_t kIndent = 28;
 
-/// `text` in lines of at most kWidth, each after the first begun with kIndent spaces.
+/// Wraps `text` to kWidth columns. Assumes that it starts at column kIndent, and indents to match.
 std::string wrap_text(std::string_view text) {
   std::string lines;
   std::size_t column = kIndent;
@@ -31,7 +31,7 @@ std::string wrap_text(std::string_view text) {
   return lines;
 }
 
-/// `  HEAD        text`, the text on lines of its own if the head is too long.
+/// Formats a two-column help entry. If `head` is too long, `text` starts on the next line.
 std::string format_entry(std::string_view head, std::string_view text) {
   const auto left = fmt::format("  {}", head);
   if (left.size() + 2 > kIndent)
@@ -39,14 +39,14 @@ std::string format_entry(std::string_view head, std::string_view text) {
   return fmt::format("{:{}}{}\n", left, kIndent, wrap_text(text));
 }
 
-/// Groups of options, by the first of each.
+/// The option groups in --help: the name of each group's first option, and the group's heading.
 constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"train", "Data"},           {"from", "Raw data"},
     {"loss", "Learning"},        {"epochs", "End of training"},
     {"name", "Cluster"},         {"on-finish", "Results"},
     {"http-token-file", "HTTP"}, {"log-level", "Log"},
     {"fault", "Other"}};
-/// Fewer options need no groups.
+/// A command with at most this many options lists them without group headings.
 constexpr int kMaxUngroupedOptions = 15;
 
 std::string format_usage_line(const CommandSpec& command) {

@@ -20,16 +20,17 @@
 #include "http/url.hpp"
 #include "sgd/learn/rule.hpp"
 
-/// Readers that turn the text of an option into a value. The type of the member chooses the reader,
-/// unless the option names its own. Errors name what was expected.
+/// Parsers that convert the text of an option to a value, and helpers that bind a parser to a
+/// member of Options. The member's type selects the parser, unless the option table names one.
 namespace hogwild::daemon {
 
 using http::parse_finite_double;
 
+/// A parsed value, or an error message that says what was expected.
 template <typename T>
 using ParseResult = std::expected<T, std::string>;
 
-/// The words for the values of an enumeration, in their order.
+/// The command-line names of an enum's values, indexed by value. Empty for other types.
 template <typename Enum>
 inline constexpr std::array<std::string_view, 0> kEnumNames{};
 template <>
@@ -51,11 +52,12 @@ inline constexpr std::array kEnumNames<sgd::TermWeight> = sgd::kTermWeightNames;
 template <>
 inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;
 
-/// What a range bounds: a number, or the seconds of a time.
+/// Converts a value to the unit of ValueRange: the number itself, or seconds for a duration.
 inline double to_range_units(auto number) { return static_cast<double>(number); }
 inline double to_range_units(Duration time) { return std::chrono::duration<double>(time).count(); }
 
-/// `value`, unless it is missing or lies outside the range of `option`. `form` describes a value.
+/// Returns `value` if it is within the range of `option`. If it is nullopt (parsing failed),
+/// returns the error "expected `description`".
 template <typename T>
 ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value, const std::string& description) {
   if (!value) return std::unexpected("expected " + description);
@@ -67,16 +69,17 @@ ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value, con
   return std::unexpected("out of range, expected " + format_range(option));
 }
 
+/// Parses an unsigned decimal integer. Returns nullopt if it is malformed or exceeds 64 bits.
 inline std::optional<std::uint64_t> parse_count(std::string_view text) {
   return http::parse_integer<std::uint64_t>(text, 0, UINT64_MAX);
 }
 
-/// `text` if it `is_right`. `form` describes a right one.
+/// Returns `text` if `is_valid`, otherwise the error "expected `description`".
 inline ParseResult<std::string> accept_if(bool is_valid, std::string_view text, const std::string& description) {
   return is_valid ? ParseResult<std::string>(text) : std::unexpected("expected " + description);
 }
 
-/// `1000i` (updates) or a duration.
+/// Parses a number of updates (`1000i`) or a duration (`1s`). Durations become at least 1 ms.
 inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::string_view text) {
   if (text.ends_with('i')) {
     const auto updates = parse_count(text.substr(0, text.size() - 1));
@@ -90,7 +93,7 @@ inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::
   return sgd::Interval{.amount = std::max<std::uint64_t>(1, milliseconds)};
 }
 
-/// `drop=.1,dup=.05,reorder=.1,seed=7`, or some of these parts in any order.
+/// Parses `drop=.1,dup=.05,reorder=.1,seed=7`, or any subset of these fields in any order.
 inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view text) {
   FaultSpec fault;
   for (bool has_more = true; has_more;) {
@@ -115,7 +118,7 @@ inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view te
   return fault;
 }
 
-/// The reader of all values of one type.
+/// Parses `text` with the default parser for type T, and checks the option's range.
 template <typename T>
 ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
   if constexpr (std::same_as<T, sgd::Loss>) {
@@ -133,7 +136,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     const auto count =
         check_range(option, parse_count(text), "a whole number, written with digits only");
     if (!count) return std::unexpected(count.error());
-    return static_cast<T>(*count);  // the range fits the type
+    return static_cast<T>(*count);  // The range guarantees that it fits.
   } else if constexpr (std::floating_point<T>) {
     return check_range(option, parse_finite_double(text), "a number such as 0.5 or 1e-4");
   } else if constexpr (std::same_as<T, Duration>) {
@@ -149,13 +152,14 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
   }
 }
 
+/// True if a Value can be appended to a List with push_back().
 template <typename List, typename Value>
 concept ListOf = requires(List list, Value value) {
   list.push_back(value);
 };
 
-/// Reads the text with kRead. Stores the value in the member to which kPath leads, or appends it if
-/// that member is a list.
+/// Parses `text` with kParse and stores the result in the member of `values` that the chain of
+/// member pointers kPath selects. Appends the result if that member is a list.
 template <auto kParse, auto... kPath>
 ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
   auto value = kParse(option, text);
@@ -169,7 +173,7 @@ ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Op
   return {};
 }
 
-/// The opposite of a reader: a value as JSON. Times and rates keep their units.
+/// Converts an option's value to JSON for /v1/config. Durations and bandwidths keep their units.
 template <typename T>
 boost::json::value option_to_json(const OptionSpec& option, const T& value) {
   using boost::json::string;
@@ -196,24 +200,26 @@ boost::json::value option_to_json(const OptionSpec& option, const T& value) {
   }
 }
 
+/// The type of the member of Options that the chain of member pointers kPath selects.
 template <auto... kPath>
 using MemberAt = std::remove_cvref_t<decltype((std::declval<Options&>().*....*kPath))>;
 
-/// For decltype: the type itself, or the one in an optional.
+/// Yields T for both T and std::optional<T>. Only for use in decltype.
 template <typename T>
 T unwrap_optional(T);
 template <typename T>
 T unwrap_optional(std::optional<T>);
 
-/// The target of an option that /v1/config leaves out, with the reader kRead: a member, or a list
-/// of such values.
+/// Returns a target that parses with kParse and stores into the member at kPath. /v1/config omits
+/// the option.
 template <auto kParse, auto... kPath>
 constexpr OptionTarget hidden_target() {
   using Value = std::remove_cvref_t<decltype(*kParse({}, {}))>;
   return {.set = set_option<kParse, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
 }
 
-/// The same for an option that is shown, if nodes have it.
+/// Returns a target that parses with kParse and stores into the member at kPath. /v1/config reports
+/// the option if that member belongs to NodeOptions.
 template <auto kParse, auto... kPath>
 constexpr OptionTarget parsed_target() {
   OptionTarget target = hidden_target<kParse, kPath...>();
@@ -225,7 +231,7 @@ constexpr OptionTarget parsed_target() {
   return target;
 }
 
-/// The target of an option whose reader follows from the type of the member.
+/// Returns a target that stores into the member at kPath, with the default parser for its type.
 template <auto... kPath>
 constexpr OptionTarget member_target() {
   using Value = decltype(unwrap_optional(std::declval<MemberAt<kPath...>>()));
@@ -234,9 +240,9 @@ constexpr OptionTarget member_target() {
   return target;
 }
 
-// Readers of options whose type is not enough.
+// Parsers for options that need more than the default parser of their type.
 
-/// DATA, or a share of the training rows.
+/// Parses --test: a data source, or a percentage of the training rows.
 inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::string_view text) {
   const auto percent =
       text.ends_with('%') ? parse_finite_double(text.substr(0, text.size() - 1)) : std::nullopt;
@@ -249,7 +255,7 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
   return parse_value<std::string>(option, text);
 }
 
-/// One value; or several to choose from.
+/// Parses --lambda: one value, or a comma-separated list of distinct values to search.
 inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option, std::string_view text) {
   constexpr std::size_t kMaxLambdas = 1000;
   std::vector<double> lambdas;
@@ -266,11 +272,13 @@ inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option, 
   return std::unexpected(fmt::format("expected {} values at most", kMaxLambdas));
 }
 
+/// Parses one value of --class-weight and adds it to `values`.
 inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {
   return values.learn.class_weight.add(text);
 }
 
-/// Numbers; or names of classes, which raw data numbers from 1 in their order.
+/// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
+/// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   std::vector<float>& labels = values.learn.shape.labels;
   if (auto numbers = sgd::DeclaredSchema::parse_labels(text); numbers && !numbers->empty()) {
@@ -293,6 +301,7 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
   return {};
 }
 
+/// Parses --instructions. Fails if this CPU does not support the instruction set.
 inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&, std::string_view text) {
   if (text == "auto") return sgd::best_instruction_set();
   const auto path = sgd::parse_instruction_set(text);
@@ -302,15 +311,16 @@ inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&, st
                          std::string(to_string(sgd::best_instruction_set())));
 }
 
-/// Of a node or a cluster.
+/// Validates the name of a node or a cluster.
 inline ParseResult<std::string> parse_name(const OptionSpec&, std::string_view text) {
   return accept_if(
       !text.empty() && text.size() <= 63 && std::ranges::all_of(text, http::is_name_char), text,
       "1 to 63 of the characters a-z A-Z 0-9 . _ -");
 }
 
+/// Parses --advertise. The port is 0 if omitted. Rejects wildcard addresses such as 0.0.0.0.
 inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::string_view text) {
-  // Kubernetes names the address of a pod without brackets.
+  // Kubernetes gives a pod's IPv6 address without brackets.
   HostPort bare{std::string(text), 0};
   if (bare.is_address() && !bare.is_any_address()) return bare;
   auto address = parse_host_port(text, 0);
@@ -319,20 +329,23 @@ inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::st
       "expected an address that other nodes can reach, not that of every interface");
 }
 
+/// Parses `HOST[:PORT]` for --join. The port defaults to kDefaultGossipPort.
 inline ParseResult<HostPort> parse_peer_address(const OptionSpec&, std::string_view text) {
   return http::parse_destination(text, kDefaultGossipPort);
 }
 
+/// Validates a host name without a port, for --http-host.
 inline ParseResult<std::string> parse_host_name(const OptionSpec&, std::string_view text) {
   const bool is_name = !text.empty() && std::ranges::all_of(text, http::is_name_char);
   return accept_if(is_name, text, "a host name without a port");
 }
 
+/// Parses a bandwidth such as `200Mbit` into bits per second, and checks the option's range.
 inline ParseResult<std::uint64_t> parse_bandwidth_option(const OptionSpec& option, std::string_view text) {
   return check_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
 }
 
-/// Empty for `none`.
+/// Validates the URL of --upload and strips trailing slashes. Returns "" for `none`.
 inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_view text) {
   if (text == "none") return std::string();
   if (const auto url = http::parse_url(text); !url) {
@@ -341,7 +354,7 @@ inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_
   return std::string(text.substr(0, text.find_last_not_of('/') + 1));
 }
 
-/// NAME=KIND; a name may have an equals sign.
+/// Parses `NAME=KIND` for --columns. NAME may itself contain `=`.
 inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(const OptionSpec& option,
                                                                  std::string_view text) {
   const std::size_t equals = text.rfind('=');
@@ -353,12 +366,14 @@ inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(co
       "expected NAME=numeric, date, categorical, text, ignored or weight, and commas");
 }
 
+/// Parses --delimiter: `tab`, or one printable ASCII character other than a double quote.
 inline ParseResult<char> parse_delimiter(const OptionSpec&, std::string_view text) {
   if (text == "tab") return '\t';
   if (text.size() == 1 && text[0] >= ' ' && text[0] < 0x7f && text[0] != '"') return text[0];
   return std::unexpected("expected one character such as ; or |, or tab");
 }
 
+/// Validates --reason: one line of at most 200 bytes of UTF-8.
 inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string_view text) {
   return accept_if(http::is_valid_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
@@ -370,7 +385,8 @@ inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option, std
   return *is_json ? OutputFormat::kJson : OutputFormat::kText;
 }
 
-/// The HTTP endpoint of a node, as its log shows it, or without scheme or port.
+/// Parses a node's HTTP endpoint, `[http[s]://]HOST[:PORT]`, and appends it to `values.nodes`.
+/// Sets `values.is_tls` from the scheme.
 inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
   const http::UrlParts url(text);
   const bool is_plain = (url.is_http() || url.scheme.empty()) && url.rest.size() <= 1;
@@ -381,16 +397,19 @@ inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Opti
   return {};
 }
 
+/// Parses the MODE argument of `local` and `demo`, which cannot be `idle`.
 inline ParseResult<NodeMode> parse_training_mode(const OptionSpec&, std::string_view text) {
   if (text == "async") return NodeMode::kAsync;
   if (text == "sync") return NodeMode::kSync;
   return std::unexpected("expected async or sync");
 }
 
+/// Validates that the source for `data synth` begins with `synth:`.
 inline ParseResult<std::string> parse_synthetic_source(const OptionSpec&, std::string_view text) {
   return accept_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
 }
 
+/// Validates that the output file of `data convert` has a supported extension.
 inline ParseResult<std::string> parse_convert_output(const OptionSpec&, std::string_view text) {
   return accept_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
                  text, "a name that ends in .hwd, .svm or .svm.gz");

@@ -16,7 +16,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Adds `text`, or for a repeatable option each part of a list with commas.
+/// Appends `text` to the values. For a repeatable option, splits it at commas first.
 void add_value(std::string_view text, RawOption& given) {
   const bool is_list = given.option->target.repeatable;
   do {
@@ -24,7 +24,8 @@ void add_value(std::string_view text, RawOption& given) {
   } while (is_list && !text.empty());
 }
 
-/// The value of a TOML key as it would be typed. Nothing for a table, a date and the like.
+/// Converts a TOML value to its command-line form. Returns nullopt for values that have none, such
+/// as tables and dates.
 std::optional<std::string> toml_to_string(const toml::node& node) {
   if (const auto* text = node.as_string()) return text->get();
   if (const auto* number = node.as_integer()) return fmt::to_string(number->get());
@@ -32,7 +33,7 @@ std::optional<std::string> toml_to_string(const toml::node& node) {
   if (const auto* boolean = node.as_boolean()) return boolean->get() ? "true" : "false";
   const auto* list = node.as_array();
   if (list == nullptr || list->empty()) return std::nullopt;
-  std::string numbers;  // such as the values of --lambda
+  std::string numbers;  // A comma-separated list, as for --lambda.
   for (const toml::node& element : *list) {
     if (!element.is_number()) return std::nullopt;
     numbers += (numbers.empty() ? "" : ",") + *toml_to_string(element);
@@ -40,7 +41,7 @@ std::optional<std::string> toml_to_string(const toml::node& node) {
   return numbers;
 }
 
-/// Adds the value of a TOML key. False if the option takes no such value.
+/// Appends a TOML value to the values. Returns false if the option cannot take its type.
 bool add_toml_value(const toml::node& node, RawOption& given) {
   if (const auto* list = node.as_array(); list != nullptr && given.option->target.repeatable) {
     return std::all_of(list->begin(), list->end(), [&](const toml::node& element) {
@@ -52,15 +53,16 @@ bool add_toml_value(const toml::node& node, RawOption& given) {
   return text.has_value();
 }
 
-/// Reads the sources by falling priority: an option that an earlier one has stays as it is.
+/// Reads the sources from highest to lowest priority. The first source to set an option wins.
 struct OptionCollector {
   const CommandSpec& command;
   UsageErrors& errors;
   std::map<std::string_view, RawOption> options{};
   std::vector<std::string> positionals{};
-  bool has_unknown_flag = false;  ///< Then a word may be that flag's value.
+  bool has_unknown_flag = false;  ///< If true, a positional may really be that flag's value.
 
-  /// The option `name`, or null after a violation. `source` names the place.
+  /// Returns the command's option `name`. If there is none, adds an error that mentions `source`
+  /// and suggests a similar name, and returns null.
   const OptionSpec* find(std::string_view name, std::string_view source) {
     if (const OptionSpec* const option = find_option(name)) {
       if (option->belongs_to(command.command)) return option;
@@ -70,7 +72,7 @@ struct OptionCollector {
     std::pair<std::size_t, std::string_view> nearest{3, {}};
     for (const OptionSpec& option : option_table()) {
       const std::size_t distance = sgd::edit_distance(name.substr(0, 64), option.name);
-      // A name as short as the distance has nothing in common with it.
+      // If the distance reaches the length of either name, the names have nothing in common.
       const bool is_nearer = distance < std::min({nearest.first, name.size(), option.name.size()});
       if (is_nearer && option.belongs_to(command.command)) nearest = {distance, option.name};
     }
@@ -119,7 +121,7 @@ struct OptionCollector {
     }
   }
 
-  /// `hogwild train DATA` is `hogwild train --train DATA`, and so on.
+  /// Treats `hogwild train DATA` as `hogwild train --train DATA`, and likewise for `predict`.
   void take_data_argument() {
     const OptionSpec* const option = find_option(command.data_option);
     if (option == nullptr || positionals.empty() || options.contains(option->name)) return;
@@ -127,7 +129,8 @@ struct OptionCollector {
     positionals.erase(positionals.begin());
   }
 
-  /// The options that later sources cannot set. --scores and --probabilities are one choice.
+  /// Returns the options that lower-priority sources can no longer set. --scores and
+  /// --probabilities exclude each other, so setting either one blocks both.
   [[nodiscard]] std::set<std::string_view> overriding_options() const {
     std::set<std::string_view> overridden;
     for (const auto& [name, given] : options) overridden.insert(name);
@@ -140,11 +143,12 @@ struct OptionCollector {
 
   void read_environment(std::span<const std::string> environment) {
     auto overridden = overriding_options();
-    // The file of a node must not change `hogwild status` or `report` in the node's environment.
+    // HOGWILD_CONFIG is meant for the node. It must not affect `hogwild status` or `report` when
+    // they run in the node's environment.
     if (!find_option("model")->belongs_to(command.command)) overridden.insert("config");
     for (std::string_view value : environment) {
       const std::string key(http::take_until(value, '='));
-      // Compose and systemd pass on an empty variable for one that is not set.
+      // Compose and systemd pass unset variables as empty ones.
       if (!key.starts_with("HOGWILD_") || value.empty()) continue;
       const auto option = std::ranges::find(
           option_table(), key, [](const OptionSpec& each) { return environment_variable_name(each.name); });
@@ -191,7 +195,7 @@ struct OptionCollector {
     }
   }
 
-  /// The options by name, and then the words.
+  /// Returns the options sorted by name, then the positionals. Reports missing or extra ones.
   std::vector<RawOption> finish() {
     std::vector<RawOption> given;
     for (const auto& [name, each] : options) given.push_back(each);

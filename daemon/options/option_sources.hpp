@@ -12,35 +12,41 @@
 
 namespace hogwild::daemon {
 
-/// All that is wrong with a command, a line each.
+/// Accumulates the usage errors of a command line, one message per element.
 struct UsageErrors : std::vector<std::string> {
+  /// Appends a formatted message.
   template <typename... Values>
   void add(fmt::format_string<Values...> text, Values&&... values) {
     push_back(fmt::format(text, std::forward<Values>(values)...));
   }
+  /// Appends a formatted message if `condition` is true.
   template <typename... Values>
   void add_if(bool condition, fmt::format_string<Values...> text, Values&&... values) {
     if (condition) add(text, std::forward<Values>(values)...);
   }
 };
 
-/// The texts that one source has for an option, or for a word without a flag.
+/// The unparsed values of one option or positional argument, and the place where they were set.
 struct RawOption {
   const OptionSpec* option = nullptr;
+  /// The place, for error messages: `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml:3` or `OUT`.
   std::string
-      source;  ///< For messages: `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml:3`, `OUT`.
+      source;
   std::vector<std::string> values{};
 };
 
-/// Collects the options of `command` by name, and then its words. An option comes from `arguments`,
-/// else from HOGWILD_* in `environment`, else from the file of --config. Empty variables and those
-/// of other commands do not count. Values are not checked here.
+/// Returns the unparsed options of `command`, sorted by name, followed by its positional arguments.
+///
+/// `arguments` override HOGWILD_* variables in `environment`, which override the --config file.
+/// Empty variables and variables for other commands are ignored. Adds unknown options and syntax
+/// errors to `errors`, but does not validate values.
 [[nodiscard]] std::vector<RawOption> collect_options(const CommandSpec& command,
                                                std::span<const std::string> arguments,
                                                std::span<const std::string> environment,
                                                UsageErrors& errors);
 
-/// `text` for a message: control characters become '?', and long text is cut.
+/// Makes user input safe to print in an error message: replaces control characters with '?', and
+/// truncates the text after 200 bytes.
 [[nodiscard]] std::string sanitize_for_message(std::string_view text);
 
 }  // namespace hogwild::daemon

@@ -16,7 +16,7 @@ constexpr CommandMask kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
 constexpr CommandMask kLearning = kNodes | kTrainCommand;
 constexpr CommandMask kClients = kStatusCommand | kMembersCommand | kStopCommand | kLeaveCommand;
 constexpr CommandMask kData = kDataInfoCommand | kDataConvertCommand | kDataSynthCommand;
-constexpr CommandMask kRecipeFitting = kLearning | kDataInfoCommand | kDataConvertCommand;  // of recipes
+constexpr CommandMask kRecipeFitting = kLearning | kDataInfoCommand | kDataConvertCommand;
 constexpr CommandMask kThreaded = kLearning | kPredictCommand | kData;
 
 constexpr double kSecondsPerYear = 365.0 * 24 * 3600;
@@ -30,10 +30,11 @@ constexpr ValueSpec kTimeValue{"TIME", ValueKind::kDuration};
 constexpr ValueSpec kIntervalValue{"INTERVAL", ValueKind::kDuration};
 
 // clang-format off
-/// Name, value, commands, default as it is typed or else in words; meaning; where it goes, its
-/// range, and the commands that need it. Options of recipes are hidden: strangers may read /v1/config.
+/// Columns: name, value, commands, default value, default description, help, target, range, and the
+/// commands that require the option. Recipe options are hidden from /v1/config, because they may
+/// name columns of the user's data and unauthenticated clients can read that endpoint.
 constexpr OptionSpec kOptions[] = {
-    // What is learned, from what.
+    // Data.
     {"train", kDataValue, kLearning, {}, "none",
      "The rows to learn from: a file (CSV with --label, svmlight text, a cache, or rows "
      "as CSR; plain or packed), several ('part-*.gz' or a directory), - for standard input, "
@@ -79,7 +80,7 @@ constexpr OptionSpec kOptions[] = {
     {"delimiter", "C", kRecipeFitting, {}, "detected in the first line: , or ; or | or tab",
      "The character between two fields of CSV, or tab.",
      hidden_target<parse_delimiter, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
-    // How it learns.
+    // Learning.
     {"loss", "LOSS", kLearning, "hinge", {},
      "The loss function. hinge: a linear SVM. squared-hinge: the same, but outliers count more. "
      "logistic: logistic regression, which gives probabilities, but takes longer. squared: "
@@ -145,7 +146,7 @@ constexpr OptionSpec kOptions[] = {
      "one thread on one node, and in sync mode with a --broadcast-interval in updates. Options "
      "that use the clock, such as --rate, can prevent that. Ids and keys never depend on it.",
      member_target<&Options::learn, &LearnOptions::seed>()},
-    // When it ends.
+    // Stopping.
     {"epochs", "E", kLearning,
      {}, "5, or up to 1,000 for small data; no limit with another stop rule",
      "Stop after E passes over the rows, counted over all nodes.",
@@ -165,7 +166,7 @@ constexpr OptionSpec kOptions[] = {
      "its value. The best weights are kept. 0 never stops early. If small data get more than 5 "
      "epochs, the default grows by the same factor.",
      member_target<&Options::stop, &StopOptions::early_stopping>(), ValueRange{0, 1e9}},
-    // The cluster.
+    // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host's name, and -PORT if the port is not 7420",
      "The name of this node. Each node of a cluster needs its own.",
      parsed_target<parse_name, &Options::name>()},
@@ -233,7 +234,7 @@ constexpr OptionSpec kOptions[] = {
      "by itself. Lower it to leave room for other traffic.",
      parsed_target<parse_bandwidth_option, &Options::bandwidth_bits_per_second>(),
      ValueRange{1e5, 1e12}},
-    // What remains of it.
+    // Results.
     {"on-finish", "WHAT", kNodes, "exit", {},
      "exit: the node ends after the run. serve: it continues to answer HTTP requests.",
      member_target<&Options::on_finish>()},
@@ -350,7 +351,7 @@ constexpr OptionSpec kOptions[] = {
 };
 // clang-format on
 
-/// A word without a flag.
+/// Returns the OptionSpec for a positional argument.
 constexpr OptionSpec positional(ValueSpec value, std::string_view help, OptionTarget target,
                           CommandMask required_by = 0, std::optional<ValueRange> range = {}) {
   return {{}, value, 0, {}, {}, help, target, range, required_by};

@@ -12,7 +12,8 @@
 
 namespace hogwild::daemon {
 
-/// Bounds of a number, both ends included unless `above_least`; of a duration in seconds.
+/// The valid range of a numeric option, in seconds for a duration. Both bounds are inclusive unless
+/// `is_min_exclusive` is set.
 struct ValueRange {
   double min = 0;
   double max = 0;
@@ -40,67 +41,78 @@ struct ValueSpec {
 };
 
 struct OptionSpec;
-/// Stores `text` as the value of the option. The error names what was expected.
+/// Parses `text` and stores the value in Options. On failure, returns what was expected instead.
 using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std::string_view text,
                                                           Options&);
 
-/// Where the value of an option goes, and what it can be: see daemon/options/option_readers.hpp.
+/// Binds an option to its member of Options: how to parse and store a value, and how to report it.
+/// The helpers in daemon/options/option_readers.hpp create targets.
 struct OptionTarget {
-  OptionSetter set = nullptr;                      ///< never null in the tables
-  std::span<const std::string_view> choices = {};  ///< empty: any text that `set` takes
-  bool repeatable = false;
-  /// The value for /v1/config. Null: the option is not shown.
+  OptionSetter set = nullptr;  ///< Never null in the option table.
+  std::span<const std::string_view> choices = {};  ///< The valid values of an enum option.
+  bool repeatable = false;  ///< True if the option may be given more than once.
+  /// Returns the option's value for GET /v1/config. Null if that endpoint omits the option.
   boost::json::value (*to_json)(const OptionSpec&, const NodeOptions&) = nullptr;
 };
 
-/// One option: all that --help prints, that values are checked against, and where they go.
+/// Declares one option or positional argument: its help text, its valid values and its target.
 struct OptionSpec {
-  std::string_view name;       ///< without dashes; the key of the config file; empty: a word
+  /// The flag without leading dashes, which is also the config file key. Empty for a positional.
+  std::string_view name;
   ValueSpec value;
-  CommandMask commands = 0;       ///< those that take it
-  std::string_view default_value;   ///< the default, as it would be typed
-  std::string_view default_description;  ///< without a default text: what happens without the option
-  std::string_view help;    ///< its effect, then when to change it
+  CommandMask commands = 0;  ///< The commands that accept the option.
+  /// The default as the user would type it. It is parsed like any other value.
+  std::string_view default_value;
+  /// Describes the behaviour without the option, for --help. Used if `default_value` is empty.
+  std::string_view default_description;
+  /// The help text. Its first clause also appears in "is missing" errors and in zsh completions.
+  std::string_view help;
   OptionTarget target;
   std::optional<ValueRange> range = {};
-  CommandMask required_by = 0;  ///< those that need it
+  CommandMask required_by = 0;  ///< The commands that require the option.
 
+  /// Returns true if the option is a boolean flag, which needs no value.
   [[nodiscard]] bool is_switch() const { return value.placeholder.empty(); }
+  /// Returns true if `command` accepts the option.
   [[nodiscard]] bool belongs_to(Command command) const { return (commands & command) != 0; }
   [[nodiscard]] bool is_required_by(Command command) const { return (required_by & command) != 0; }
 };
 
+/// Declares one subcommand: its name, its help text and its positional arguments.
 struct CommandSpec {
   Command command;
-  std::string_view name;  ///< `data info`
+  std::string_view name;  ///< The name as typed, such as `data info`.
   std::string_view summary;
-  std::span<const OptionSpec> positionals = {};  ///< words without a flag, in order
-  std::string_view examples = {};                ///< for --help, a line each
-  std::string_view data_option = {};             ///< whose value may stand without the flag
+  std::span<const OptionSpec> positionals = {};  ///< The positional arguments, in order.
+  std::string_view examples = {};  ///< Example commands for --help, one per line.
+  /// The option whose value may also be given as a positional argument; may be empty.
+  std::string_view data_option = {};
 };
 
-/// Every option, in the order of --help.
+/// Returns all options of all commands, in the order in which --help lists them.
 [[nodiscard]] std::span<const OptionSpec> option_table();
+/// Returns all subcommands, in the order in which --help lists them.
 [[nodiscard]] std::span<const CommandSpec> command_table();
-/// `data info`
+/// Returns the name of `command` as typed, such as `data info`. REQUIRES: not kPrintCommand.
 [[nodiscard]] std::string_view command_name(Command command);
-/// The option of that name, or nullptr.
+/// Returns the option called `name` (without leading dashes), or null if there is none.
 [[nodiscard]] const OptionSpec* find_option(std::string_view name);
-/// `HOGWILD_MAX_TIME` of `max-time`.
+/// Returns the environment variable that sets an option: `HOGWILD_MAX_TIME` for `max-time`.
 [[nodiscard]] std::string environment_variable_name(std::string_view option_name);
-/// The options of a node that is running, and after them the settings of its run. Those have the
-/// source "cluster" if `has_run`; else they are what the node would bring to a run.
+/// Builds the response to GET /v1/config: the node's options, then `run_settings`, each with its
+/// source. If `has_run`, the run settings have the source "cluster". Otherwise they are the
+/// settings that this node would start a run with, and have their local source.
 [[nodiscard]] http::Config make_config_response(const NodeOptions& options, const boost::json::object& run_settings,
                                      bool has_run);
-/// `0 to 1000`, `1ms to 1h`: the range as in --help and errors. Empty without one.
+/// Formats the option's range for help and errors, such as `1ms to 1h`. Returns "" if it has none.
 [[nodiscard]] std::string format_range(const OptionSpec& option);
-/// `async or idle`; empty if any text may be given.
+/// Formats the option's valid values, such as `text or json`. Returns "" if it is not an enum.
 [[nodiscard]] std::string format_choices(const OptionSpec& option);
-/// The meaning of `option`, with its default and bounds: `... [default: 1e-4; 0 to 1000]`.
+/// Returns the option's help text with its default and range: `... [default: 1e-4; 0 to 1000]`.
 [[nodiscard]] std::string format_option_help(const OptionSpec& option, Command command);
-/// The text of `hogwild --help`.
+/// Returns the text of `hogwild --help`.
 [[nodiscard]] std::string format_general_help();
-/// The text of `hogwild COMMAND --help`.
+/// Returns the text of `hogwild COMMAND --help`.
 [[nodiscard]] std::string format_command_help(const CommandSpec& command);
 
 }  // namespace hogwild::daemon

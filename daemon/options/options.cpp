@@ -23,7 +23,8 @@ namespace {
 
 bool is_help(std::string_view argument) { return argument == "--help" || argument == "-h"; }
 
-/// Removes the words of a command from the front of `arguments`. Null if they are no command.
+/// Removes the command name from the front of `arguments` and returns the command. Returns null,
+/// and removes nothing, if the command is unknown.
 const CommandSpec* take_command(std::span<const std::string>& arguments) {
   const std::size_t count = arguments.size() > 1 && arguments[0] == "data" ? 2 : 1;
   const std::string words = count == 2 ? "data " + arguments[1] : arguments[0];
@@ -50,7 +51,7 @@ std::string describe_unknown_command(std::string_view word) {
                      distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.name) : "");
 }
 
-/// A value for messages. A URL is shown without user, password and query, which may be secret.
+/// Formats a value for an error message. Redacts a URL's credentials and query.
 std::string format_value_for_error(const OptionSpec& option, std::string_view text) {
   std::string value(text);
   if (option.value.kind != ValueKind::kUrl) return sanitize_for_message(value);
@@ -63,7 +64,8 @@ std::string format_value_for_error(const OptionSpec& option, std::string_view te
   return sanitize_for_message(value);
 }
 
-/// False for devices and pipes: they can take several outputs.
+/// Returns true if both paths refer to the same regular file, or would once it is created. Returns
+/// false for devices and pipes, which several outputs can share.
 bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b) {
   std::error_code error;
   if (std::filesystem::exists(a, error)) {
@@ -75,7 +77,7 @@ bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b
   return resolve(a) == resolve(b);
 }
 
-/// Whether two inputs are one pipe, which can be read only once.
+/// Returns true if two inputs are the same pipe, which can be read only once.
 bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b) {
   const auto stat_path = [](const std::filesystem::path& path, struct stat& info) {
     return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
@@ -89,15 +91,16 @@ bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b
 /// A file that a command reads or writes.
 struct FileArgument {
   std::string_view source;
-  std::string_view option;  ///< empty for a word
+  std::string_view option;  ///< Empty for a positional argument.
   std::filesystem::path path;
   bool is_written = false;
 };
 
+/// Returns true if using one of the files would overwrite or consume the other.
 bool is_conflict(const FileArgument& a, const FileArgument& b) {
   if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
-  // A model may replace the one that it continues.
+  // The new model may overwrite the model that it was initialized from.
   if (a.option == "init" && b.option == "model") return false;
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
@@ -108,7 +111,7 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
   });
 }
 
-/// No output may destroy an input or another output, and a pipe can be read once.
+/// Checks that no output overwrites an input or another output, and that no pipe is read twice.
 void validate_files(const std::vector<RawOption>& given, Command command, UsageErrors& errors) {
   const auto is_in = [](std::string_view word, std::initializer_list<std::string_view> words) {
     return std::ranges::count(words, word) > 0;
@@ -135,7 +138,7 @@ void validate_files(const std::vector<RawOption>& given, Command command, UsageE
   }
 }
 
-/// Whether other machines could join without a key, and the user has not allowed that.
+/// Returns true if other machines could join without a key, and --insecure was not given.
 bool is_exposed(const Options& options) {
   return options.key_file.empty() && !options.insecure && !options.gossip.is_loopback();
 }
@@ -145,14 +148,14 @@ bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
   return source && source->format;
 }
 
-/// Refuses options for a new recipe if none is made for `data`.
+/// Rejects options for fitting a recipe if no recipe will be fitted to `data`.
 void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
-  // Reading a file of a foreign form gives a better message.
+  // For an unsupported file format, the loader gives a more helpful error.
   if (!sgd::describe_unsupported_format(sgd::read_file_prefix(data, 512)).empty()) return;
   for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
-    // A variable may be meant for an earlier command, such as the one that made these data.
+    // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
                       learn.recipe.empty()
@@ -239,7 +242,8 @@ void validate_shard(const Options& options, UsageErrors& errors) {
                     options.option_source("shard"));
 }
 
-/// Several nodes may replace one file, but they cannot share a stream.
+/// Checks that a node's model outputs are regular files. Several nodes can each replace the same
+/// file, but they cannot share a stream.
 void validate_model_files(const Options& options, UsageErrors& errors) {
   for (const auto& [flag, path] :
        {std::pair("--model", options.model), {"--weights-csv", options.weights}}) {
@@ -252,7 +256,7 @@ void validate_model_files(const Options& options, UsageErrors& errors) {
   }
 }
 
-/// Refuses runs that could never end.
+/// Rejects runs that could never end.
 void validate_termination(const Options& options, UsageErrors& errors) {
   const StopOptions& stop = options.stop;
   const bool has_no_test_data = !options.learn.train.empty() && options.learn.test.empty() &&
@@ -263,7 +267,7 @@ void validate_termination(const Options& options, UsageErrors& errors) {
                     "--mode idle: no node would train; expected async or sync");
 }
 
-/// Finds options that contradict each other.
+/// Rejects options that contradict each other.
 void validate_combinations(const Options& options, UsageErrors& errors) {
   if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
     validate_learning(options, errors);
@@ -294,7 +298,7 @@ void apply_dependent_defaults(Options& options) {
     options.notices.emplace_back(
         "only nodes on this machine can join (127.0.0.1); --key-file allows others");
   }
-  // Which node ends must not depend on which others are there.
+  // `leave` does not search for a node: which node exits must not depend on which others are up.
   if (options.command == kLeaveCommand && options.nodes.empty()) {
     options.nodes = {{"127.0.0.1", kDefaultHttpPort}};
   }
@@ -315,7 +319,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   for (const auto& [option, source, values] : given) {
     for (const std::string& text : values) {
       const NodeMode mode_before = options.mode;
-      // After an invalid value the default stays, and must not cause further violations.
+      // An invalid value leaves the default in place, which must not cause further errors.
       if (const auto set = option->target.set(*option, text, options); !set) {
         errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
       } else if (!option->name.empty()) {

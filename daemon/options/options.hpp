@@ -1,5 +1,22 @@
 #pragma once
 
+// daemon/options/ turns the command line, the environment and a TOML file into an Options struct.
+//
+// Each option is declared once, as an OptionSpec in option_table.cpp: its name, default, help text,
+// range, and the member of Options that it sets. Parsing, --help, the manual page, the shell
+// completions and GET /v1/config are all generated from that table.
+//
+// parse_options() is the entry point. It works in four steps:
+//
+//   1. collect_options() (option_sources.hpp) gathers the unparsed values. A flag overrides a
+//      HOGWILD_* variable, which overrides the --config file.
+//   2. Each option's parser (option_readers.hpp) converts the value and stores it in Options.
+//   3. Defaults that depend on the command or on other options are filled in.
+//   4. Combinations are validated, for example that no output file overwrites an input.
+//
+// Errors are accumulated, so the user sees all of them at once. To add an option, add a member to a
+// struct below and a row to the table.
+
 #include <cstdint>
 #include <expected>
 #include <filesystem>
@@ -29,10 +46,11 @@ using http::Duration;
 using http::HostPort;
 using http::parse_host_port;
 
-/// Commands as bits: an option names the set it belongs to.
+/// A set of commands, as the bitwise OR of Command values.
 using CommandMask = std::uint32_t;
+/// A subcommand of the program. Each has its own bit, so commands combine into a CommandMask.
 enum Command : CommandMask {
-  kPrintCommand = 0,  ///< --help and --version
+  kPrintCommand = 0,  ///< Only prints Options::text, for --help and --version.
   kNodeCommand = 1U << 0U,
   kTrainCommand = 1U << 1U,
   kPredictCommand = 1U << 2U,
@@ -50,156 +68,175 @@ enum Command : CommandMask {
   kDemoCommand = 1U << 14U,
 };
 
-/// The sources of the given options, by name without dashes: `--lambda`, `HOGWILD_LAMBDA` or
-/// `lambda in FILE`.
+/// Maps each option that the user set (`lambda`) to the place where it was set: `--lambda`,
+/// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
 using GivenOptions = std::map<std::string, std::string, std::less<>>;
 
-/// How --fault harms incoming datagrams: shares from 0 to below 1, and the seed of the draws.
+/// Fault injection for tests (--fault): the probabilities, in [0, 1), that an incoming datagram is
+/// dropped, duplicated or reordered, and the seed of the random generator.
 struct FaultSpec {
   double drop = 0;
   double duplicate = 0;
   double reorder = 0;
   std::uint64_t seed = 1;
 
+  /// Returns true if any fault has a nonzero probability.
   [[nodiscard]] bool is_enabled() const { return drop > 0 || duplicate > 0 || reorder > 0; }
   bool operator==(const FaultSpec&) const = default;
 };
 
-/// What is learned and from what; of `node` and `train` alike.
+/// The data and learning options that `node` and `train` share.
 struct LearnOptions {
-  std::string train;  ///< DATA, empty if none was named
-  std::string test;   ///< DATA, or a share of the training rows (`10%`); empty: neither
-  /// What labels are read as.
+  std::string train;  ///< The source of the training data; empty if not given.
+  /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
+  std::string test;
+  /// Returns how labels are interpreted: as numbers for a regression loss, otherwise as classes.
   [[nodiscard]] sgd::LabelKind label_kind() const {
     return sgd::is_regression(loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
   }
-  /// Of the training rows, if `test` is one, above 0 and below 1.
+  /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
+  /// unless `test` is a percentage.
   [[nodiscard]] std::optional<double> holdout_fraction() const;
-  std::optional<sgd::InputFormat> from{};  ///< of files, whatever their names end in
-  sgd::RecipeOptions raw{};            ///< how a recipe is learned from raw data
+  /// The input format (--from), which overrides detection by file extension.
+  std::optional<sgd::InputFormat> from{};
+  /// The options for fitting a recipe, which turns CSV or text input into features.
+  sgd::RecipeOptions raw{};
   sgd::Loss loss = sgd::Loss::kHinge;
-  bool is_loss_given = false;
-  std::vector<double> lambda{};  ///< one at least once parsed; several are to choose from
-  double l1 = 0;
+  bool is_loss_given = false;  ///< True if the user set --loss.
+  /// The L2 regularization strength. Never empty after parsing; `train` searches several values.
+  std::vector<double> lambda{};
+  double l1 = 0;  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
-  sgd::DeclaredSchema shape{};
-  std::filesystem::path init;             ///< a model to start from; empty: zeros
-  std::optional<std::uint64_t> forget{};  ///< most rows that it stands for
+  sgd::DeclaredSchema shape{};  ///< The values of --features and --labels.
+  std::filesystem::path init;  ///< The model to warm-start from; may be empty.
+  /// The maximum number of training rows that the `init` model counts as (--forget).
+  std::optional<std::uint64_t> forget{};
+  /// True if the model file also stores the gradient sums, so that --init can continue from them.
   bool keep_state = false;
-  std::vector<std::uint32_t> extra_features{};  ///< that it has, once it has been read
-  bool bias = true;
-  bool probabilities = false;      ///< the model's scores are to become probabilities
-  std::filesystem::path recipe{};  ///< that the rows were made by, or are; empty: none
-  std::string recipe_text{};       ///< its content, once it was read
+  /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
+  std::vector<std::uint32_t> extra_features{};
+  bool bias = true;  ///< True to learn an intercept.
+  bool probabilities = false;  ///< True to calibrate or to predict probabilities.
+  /// The recipe file to apply to the input, or that produced it (--recipe); may be empty.
+  std::filesystem::path recipe{};
+  /// The serialized recipe, once it has been loaded from `recipe` or from the `init` model.
+  std::string recipe_text{};
   bool exits_with_parent = false;
-  unsigned threads = 0;  ///< 1 or more once parsed
+  unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;
   sgd::InstructionSet instructions = sgd::best_instruction_set();
   std::optional<std::uint64_t> seed;
 };
 
-/// When training ends at the latest: the first of those that are set.
+/// The limits that end training. Training stops at the first limit that it reaches.
 struct StopOptions {
   std::optional<double> epochs;
   std::optional<std::uint64_t> updates;
-  std::optional<Duration> max_time;
+  std::optional<Duration> max_time;  ///< The target for the validation loss.
   std::optional<double> min_loss;
-  /// Epochs without improvement; 0: never. Unset: 3, or never if another limit is set.
+  /// The number of epochs without improvement before training stops; 0 disables early stopping.
+  /// If unset, it is 3, or 0 if another limit is set.
   std::optional<std::uint64_t> early_stopping;
 };
 
+/// How a node trains (--mode): without waiting for its peers, in synchronous rounds, or not at all.
 enum class NodeMode { kAsync, kSync, kIdle };
 enum class OnFinish { kExit, kServe };
 
+/// The configuration of a node. Most members hold the flag of the same name; see option_table.cpp.
 struct NodeOptions {
   LearnOptions learn;
   StopOptions stop;
   LogOptions log;
-  std::string name;  ///< empty: default_node_name() once the port is known
-  HostPort gossip;
-  std::optional<HostPort> advertise;  ///< port 0: the one that gossip is bound to
+  std::string name;  ///< If empty, default_node_name() is used once the port is known.
+  HostPort gossip;  ///< The listen address for other nodes, TCP and UDP.
+  std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
   HostPort http;
-  std::vector<HostPort> join;
+  std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
   std::string cluster;
-  std::filesystem::path key_file;  ///< empty: nothing between nodes is sealed
+  std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
   bool insecure = false;
   NodeMode mode = NodeMode::kAsync;
   sgd::Interval loss_interval;
   sgd::Interval broadcast_interval;
-  bool shard = false;
-  bool split = false;
-  unsigned expect = 1;
-  std::optional<double> rate;  ///< updates per second
+  bool shard = false;  ///< True if the training data is this node's private shard.
+  bool split = false;  ///< True if each node loads only its share of the same files.
+  unsigned expect = 1;  ///< The number of members to wait for before training starts.
+  std::optional<double> rate;  ///< The limit on this node's updates per second.
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
-  /// How long the seeds may be silent before the node warns that it cannot join.
+  /// How long the node waits for a response from a seed before it warns that it cannot join.
   std::chrono::seconds join_warning_delay{1};
   OnFinish on_finish = OnFinish::kExit;
-  std::filesystem::path out;      ///< empty: ./hogwild-out/NAME
-  std::filesystem::path model;    ///< empty: written only to `out`
-  std::filesystem::path weights;  ///< the same
-  std::filesystem::path state;    ///< empty: nothing is remembered
+  std::filesystem::path out;  ///< The output directory; ./hogwild-out/NAME if empty.
+  std::filesystem::path model;  ///< An extra path for the model, besides `out`; may be empty.
+  std::filesystem::path weights;  ///< The path of --weights-csv; may be empty.
+  std::filesystem::path state;  ///< The checkpoint directory; nothing is saved if empty.
   Duration checkpoint_interval{};
-  std::string upload;         ///< http:// or https:// URL without a slash at its end; empty: none
-  bool upload_model = false;  ///< besides statistics and logs
+  /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
+  std::string upload;
+  bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
   std::filesystem::path ca_file;
   std::filesystem::path http_token_file;
-  std::vector<std::string> http_hosts;
-  std::filesystem::path http_cert;  ///< empty: HTTP is not encrypted
+  std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
+  std::filesystem::path http_cert;  ///< If empty, the HTTP server does not use TLS.
   std::filesystem::path http_key;
-  /// Where the node answers.
+  /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
   [[nodiscard]] std::string http_url() const {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
   }
   bool metrics_per_peer = false;
   FaultSpec fault;
-  /// A joiner is checked against its run on these alone.
+  /// The options that the user set explicitly. Only these must match a run that the node joins.
   GivenOptions given;
-  /// The flag, variable or line that set an option. Empty if none did.
+  /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
   [[nodiscard]] std::string option_source(std::string_view option) const {
     return given.contains(option) ? given.find(option)->second : "";
   }
-  /// Sentences about automatic decisions, to log at the start.
+  /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
-  /// Called when the node listens, with the ports and the name that it has.
+  /// Called once the node is listening, with its actual name and ports filled in.
   std::function<void(const NodeOptions&)> on_start{};
 };
 
+/// The output format of the client commands (--format) and of `data info` (--json).
 enum class OutputFormat { kText, kJson };
 
-/// The options of any command. Those of other commands have their defaults.
+/// The parsed options of any command. Members that the command does not use keep their defaults.
 struct Options : NodeOptions {
   Command command = kPrintCommand;
-  std::string text;  ///< to print for --help and --version
+  std::string text;  ///< The text that kPrintCommand prints.
   std::filesystem::path config;
   // train, predict, data, report
-  std::string data;
-  std::filesystem::path output;  ///< empty: standard output
-  std::filesystem::path report;  ///< empty: not written
-  std::filesystem::path fit;     ///< the file for a new recipe; empty: not written
-  unsigned folds = 0;            ///< of a cross-validation; 0: none
+  std::string data;  ///< The source of the input data.
+  std::filesystem::path output;  ///< Standard output if empty.
+  std::filesystem::path report;  ///< The JSON report to write; may be empty.
+  std::filesystem::path fit;  ///< The file to write the fitted recipe to; may be empty.
+  unsigned folds = 0;  ///< The number of cross-validation folds; 0 disables it.
   bool scores = false;
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
-  std::vector<HostPort> nodes;  ///< HTTP endpoints; none: see find_node()
-  bool is_tls = false;
-  std::string reason;  ///< to stop the run; empty: the node's default
+  std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
+  bool is_tls = false;  ///< True if the endpoints use HTTPS.
+  std::string reason;  ///< The stop reason. If empty, the node uses its default.
   // local, demo
   unsigned node_count = 4;
-  // keygen: the steps of a change of keys; empty: not this step
+  // keygen: the key file for each step of a key rotation. At most one may be set.
   std::filesystem::path add_to;
   std::filesystem::path promote_in;
   std::filesystem::path retire_in;
 };
 
-/// Reads the options of a command, see given_options(). `arguments` are without the program's name,
-/// and `environment` has `KEY=VALUE`. `cpus` is the default of --threads. The error is the whole
-/// text for standard error, with all violations.
+/// Parses and validates a command line, together with HOGWILD_* variables and the --config file.
+///
+/// `arguments` excludes the program name, `environment` holds `KEY=VALUE` entries, and `cpus` is
+/// the default for --threads. On failure, returns the text for standard error, with all errors.
 [[nodiscard]] std::expected<Options, std::string> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment,
     unsigned cpus);
 
-/// The host's name as a valid name of a node, with `-PORT` unless the port is the default one.
+/// Returns `host_name` as a valid node name: truncated, and with invalid characters replaced by
+/// `-`. Appends `-PORT` unless `gossip_port` is the default port.
 [[nodiscard]] std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port);
 
 inline constexpr std::uint16_t kDefaultGossipPort = 7420;

@@ -1,5 +1,5 @@
-// Writes the manual page and the completions of shells from the table of options, so that they are
-// never older than the program: manual man|bash|zsh.
+// Generates the manual page and the shell completions from the option table, so that they always
+// match the program. Usage: manual man|bash|zsh
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -24,7 +24,7 @@ std::vector<const OptionSpec*> command_options(const CommandSpec& command) {
   return options;
 }
 
-/// Text of a manual page: nothing in it is a command of roff.
+/// Escapes `text` so that roff interprets none of it as a command.
 std::string escape_roff(std::string_view text) {
   std::string result(text);
   boost::replace_all(result, "\\", "\\e");
@@ -77,7 +77,7 @@ std::string render_man_page() {
   return page;
 }
 
-/// Words of commands with one word first: `data` has `info`, `convert` and `synth` behind it.
+/// Returns the distinct first words of the commands: `data` stands for all its subcommands.
 std::vector<std::string> top_level_commands() {
   std::vector<std::string> words;
   for (const CommandSpec& command : command_table()) {
@@ -134,7 +134,7 @@ complete -o filenames -F _hogwild hogwild
       fmt::join(top_level_commands(), " "), data_subcommands, choices, cases);
 }
 
-/// Text between the brackets of an argument's specification.
+/// Escapes `text` for use inside a single-quoted spec for zsh's _arguments or _describe.
 std::string escape_zsh(std::string_view text) {
   std::string result;
   for (const char c : text) {
@@ -150,7 +150,7 @@ std::string escape_zsh(std::string_view text) {
 
 std::string render_zsh_completion() {
   std::string commands = "    'data:look at, convert or make data sets'\n";
-  std::string data_commands;  // the second word of `data ...`
+  std::string data_commands;  // The subcommands of `data`.
   std::string cases;
   for (const CommandSpec& command : command_table()) {
     const std::string_view words = command.name;

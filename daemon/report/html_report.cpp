@@ -26,7 +26,7 @@ using http::format_percent;
 using http::format_display;
 using http::to_display;
 
-constexpr std::size_t kMaxTableRows = 500;  // of a table; the other files have them all
+constexpr std::size_t kMaxTableRows = 500;  // report.json has the remaining rows.
 
 constexpr std::string_view kStyle = R"(
 :root { color-scheme: light dark; --back: #f6f7f9; --card: #fff; --text: #15191e; --soft: #56606c;
@@ -64,13 +64,13 @@ td, th { text-align: left; padding: .2rem 1.2rem .2rem 0; border-bottom: 1px sol
 summary { cursor: pointer; font-weight: 600; margin-top: 1.2rem; } a { color: var(--s1); }
 )";
 
-/// Columns of val_stats.csv and train_stats.csv, which have a row for each evaluation.
+/// The columns of val_stats.csv and train_stats.csv, which have one row per evaluation.
 enum StatsColumn : std::size_t { kSeconds, kUpdates, kLoss, kAccuracy, kRmse, kColumnCount };
 constexpr std::array<std::string_view, kColumnCount> kColumnNames{"t_seconds", "updates", "loss",
                                                               "accuracy", "rmse"};
 using StatsRows = std::vector<std::array<double, kColumnCount>>;
 
-/// NaN if the file lacks a column, or a field is not a number.
+/// Parses a statistics file. Missing columns and invalid numbers become NaN.
 StatsRows parse_stats_csv(std::string_view text) {
   StatsRows rows;
   const std::string_view header = http::take_until(text, '\n');
@@ -94,11 +94,11 @@ std::string render_card(std::string_view name, std::string_view value, std::stri
       escape_html(value), escape_html(note));
 }
 
-/// The first part of the page: the quality of the model, its time and its nodes.
+/// Renders the cards at the top of the page: model quality, speed and node count.
 std::string render_summary_cards(const NodeReport& report, const StatsRows& test) {
   const ReportedResult& result = report.result;
   const auto measures = result.measures.value_or(MetricsReport());
-  // A node that left before the end has no result, but what was measured until then.
+  // A node that left early has no final result, so its last evaluation is shown instead.
   const bool left_early = !result.elapsed_seconds && !test.empty();
   std::string text = "<div class=\"tiles\">\n";
   if (!report.has_test_data()) {
@@ -141,7 +141,7 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
   return text + "</div>\n";
 }
 
-/// Joins and deaths, in the words of the page.
+/// Converts the joins, leaves and failures during the run to chart markers.
 std::vector<ChartEvent> to_chart_events(const NodeReport& report) {
   std::vector<ChartEvent> events;
   for (const MemberChange& change : report.members) {
@@ -158,13 +158,13 @@ std::vector<ChartEvent> to_chart_events(const NodeReport& report) {
 }
 
 std::string render_charts(const NodeReport& report, const StatsRows& test, StatsRows train) {
-  if (report.setting("loss") == "squared") {  // which is half the mean square
+  if (report.setting("loss") == "squared") {  // The squared loss is half the mean squared error.
     for (auto& row : train) row[kRmse] = std::sqrt(2 * row[kLoss]);
   }
   const auto curves = [&](StatsColumn y, double factor) {
     std::vector<Series> series = {{"train", {}}, {"test", {}}, {"saved", {}}};
     double previous_s = 0;
-    for (const auto& row : train) {  // since the last one: figures of a short time are noise
+    for (const auto& row : train) {  // Skip short intervals, whose averages are noisy.
       const double seconds = row[kSeconds] - std::exchange(previous_s, row[kSeconds]);
       if (seconds * 4 * static_cast<double>(train.size()) < train.back()[kSeconds]) continue;
       series[0].points.emplace_back(row[kSeconds], factor * row[y]);
@@ -187,12 +187,12 @@ std::string render_charts(const NodeReport& report, const StatsRows& test, Stats
 
 std::string render_cell(std::string_view text) { return "<td>" + escape_html(text) + "</td>"; }
 
-/// `scope` is "row" or "col".
+/// Renders a `<th>` element. `scope` is "row" or "col".
 std::string render_header_cell(std::string_view scope, std::string_view text) {
   return fmt::format("<th scope=\"{}\">{}</th>", scope, escape_html(text));
 }
 
-/// `head` and each of `rows` are cells.
+/// Renders a table. `head` and each element of `rows` hold the HTML cells of one row.
 std::string render_table(const std::string& head, const std::vector<std::string>& rows) {
   std::string text = "<div class=\"table\"><table>";
   text += head.empty() ? "<tbody>\n" : "<thead><tr>" + head + "</tr></thead><tbody>\n";
@@ -200,7 +200,7 @@ std::string render_table(const std::string& head, const std::vector<std::string>
   return text + "</tbody></table></div>\n";
 }
 
-/// A table with a column for each member of `Row`, except the one named `hidden`.
+/// Renders a table with one column per field of `Row`, except for the field named `hidden`.
 template <typename Row>
 std::string render_struct_table(const std::vector<Row>& items, std::string_view hidden = "") {
   std::string head;
@@ -216,7 +216,7 @@ std::string render_struct_table(const std::vector<Row>& items, std::string_view 
                     : fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", omitted));
 }
 
-/// A table of the members of an object that are single values, by name.
+/// Renders the scalar fields of a JSON object as a table of names and values.
 std::string render_key_values(std::string_view title, const json::value& object) {
   if (!object.is_object()) return {};
   std::vector<std::string> rows;
@@ -226,7 +226,7 @@ std::string render_key_values(std::string_view title, const json::value& object)
   return fmt::format("<h2>{}</h2>\n{}", title, render_table("", rows));
 }
 
-/// Each label's measures and the confusions on the test rows.
+/// Renders the test metrics of each label, and the confusion matrix.
 std::string render_label_metrics(const MetricsReport& measures) {
   if (!measures.labels || measures.labels->empty()) return {};
   const std::vector<LabelReport>& labels = *measures.labels;
@@ -252,11 +252,11 @@ std::string render_details(const NodeReport& report) {
          "<h2>Changes of the nodes</h2>\n" + render_struct_table(report.members, "t_seconds") + "</details>\n";
 }
 
-/// The files beside this one, and where they were uploaded to.
+/// Renders links to the other output files, and to their uploaded copies.
 std::string render_file_list(const NodeReport& report, std::span<const http::ReportFile> files) {
   std::string text = "<h2>Files</h2>\n<ul>\n";
   for (const std::string& name : files | std::views::transform(&http::ReportFile::name)) {
-    if (name == "report.html") continue;  // this one
+    if (name == "report.html") continue;  // Do not link the page to itself.
     text += fmt::format("<li><a href=\"{0}\">{0}</a>", escape_html(name));
     const std::string link = find_link(report.links, name).value_or("");
     if (http::UrlParts(link).is_http())

@@ -10,14 +10,14 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Classes whose tables are printed; more do not fit a screen.
+/// The maximum number of labels in the text tables. More would not fit on a screen.
 constexpr std::size_t kMaxPrintedLabels = 12;
-/// Labels that are listed one by one in JSON.
+/// The maximum number of labels whose metrics are listed in JSON.
 constexpr std::size_t kMaxJsonLabels = 1000;
-/// Fewest letters of a label in a table.
+/// The minimum width of a label column, in characters.
 constexpr std::size_t kMinLabelWidth = 9;
 
-/// The label of each entry of Measures::labels: first the model's, then labels only the rows have.
+/// Returns the label of each entry in `metrics.labels`: the model's labels, then unseen labels.
 std::vector<float> all_labels(const sgd::Metrics& metrics, std::span<const float> model_labels) {
   std::vector<float> labels(model_labels.begin(), model_labels.end());
   labels.insert(labels.end(), metrics.unseen.begin(), metrics.unseen.end());
@@ -49,7 +49,7 @@ std::string format_label_table(const sgd::Metrics& metrics, std::span<const std:
   return text;
 }
 
-/// Rows are the true labels, columns the predicted ones.
+/// Formats the confusion matrix, with true labels as rows and predicted labels as columns.
 std::string format_confusion_matrix(const sgd::Metrics& metrics, std::span<const std::string> labels) {
   const std::size_t width = label_column_width(labels);
   std::string text = fmt::format("{:>{}}", "true/pred", width);

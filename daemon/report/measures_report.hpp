@@ -11,43 +11,54 @@
 
 namespace hogwild::daemon {
 
-/// A line of the table that train, node and watch print, below the heading if it `is_first`.
+/// Formats one line of the progress table that `train`, `node` and `watch` print. If `is_first` is
+/// true, the header line precedes it. The last column is the RMSE for a regression, `micro_f1` if
+/// that is given, and otherwise the accuracy.
 [[nodiscard]] std::string format_evaluation_row(const http::HistoryRow& row, bool is_regression,
                                           bool is_first, std::optional<double> micro_f1 = {});
 
+/// Holds the test metrics of one class or label, as they appear in JSON reports.
 struct LabelReport {
   double label = 0;
-  std::uint64_t rows = 0;
-  std::uint64_t predicted = 0;
+  std::uint64_t rows = 0;  ///< The number of test rows that have this label (the support).
+  std::uint64_t predicted = 0;  ///< The number of test rows for which this label was predicted.
   double precision = 0;
   double recall = 0;
   double f1 = 0;
 };
 BOOST_DESCRIBE_STRUCT(LabelReport, (), (label, rows, predicted, precision, recall, f1))
 
-/// Measures as reports have them.
+/// Holds a model's test metrics, as they appear in JSON reports. Metrics that do not apply to the
+/// task are omitted from the JSON.
 struct MetricsReport {
   using Metric = http::Omissible<double>;
 
-  std::uint64_t rows = 0;
-  Metric rmse, mae, r2, mean_rmse;              ///< If labels are numbers. The others need classes.
-  Metric majority_accuracy, balanced_accuracy;  ///< With one label per row.
-  Metric positive, precision, recall, f1, roc_auc;  ///< With two classes.
+  std::uint64_t rows = 0;  ///< The number of evaluated rows.
+  /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
+  Metric rmse, mae, r2, mean_rmse;
+  /// Present with one class per row. `majority_accuracy` is the share of the largest class.
+  Metric majority_accuracy, balanced_accuracy;
+  /// Present only with two classes. `positive` is the label of the positive class.
+  Metric positive, precision, recall, f1, roc_auc;
+  /// Present for every classification.
   Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
-  http::Omissible<std::vector<LabelReport>> labels;
-  http::Omissible<std::vector<std::vector<std::uint64_t>>> confusion;  ///< A row per true label.
+  http::Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
+  /// Indexed by [true][predicted].
+  http::Omissible<std::vector<std::vector<std::uint64_t>>> confusion;
 };
 BOOST_DESCRIBE_STRUCT(MetricsReport, (),
                       (rows, rmse, mae, r2, mean_rmse, majority_accuracy, balanced_accuracy,
                        positive, precision, recall, f1, roc_auc, log_loss, macro_precision,
                        macro_recall, macro_f1, micro_f1, labels, confusion))
 
-/// Nothing without rows. `of_model` are the model's labels, ascending.
+/// Converts `metrics` to their JSON form, or returns std::nullopt if no rows were evaluated.
+/// `model_labels` are the model's labels in ascending order.
 [[nodiscard]] std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
                                                             std::span<const float> model_labels);
 
-/// The same as lines of text, without the tables if there are many classes. Empty without rows.
-/// `names` are the names of labels 1, 2, …, if there are any.
+/// Formats `metrics` as text for a terminal, with a table of labels and a confusion matrix if there
+/// are at most 12 classes. Returns an empty string if no rows were evaluated. `model_labels` are
+/// the model's labels in ascending order. `names`, if given, are the names of the labels 1, 2, ….
 [[nodiscard]] std::string format_metrics(const sgd::Metrics& metrics,
                                         std::span<const float> model_labels,
                                         std::span<const std::string> names = {});

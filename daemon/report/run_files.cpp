@@ -132,7 +132,8 @@ std::vector<std::string> write_result_files(const NodeOptions& options,
     const auto file = OutputFile::open(path);
     check(file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error()));
   };
-  check(write_file(options.out / "model.bin", sgd::to_binary(model)));  // makes --out again
+  // Recreates --out if needed.
+  check(write_file(options.out / "model.bin", sgd::to_binary(model)));
   if (sgd::validate_liblinear_size(model.feature_count, model.output_count())) {
     save_model(options.out / "model.liblinear");
   }

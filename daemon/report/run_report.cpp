@@ -15,15 +15,17 @@ namespace {
 
 namespace json = boost::json;
 
-/// Settings for which 0 means "none".
+/// The settings for which 0 means "not set".
 constexpr std::array<std::string_view, 5> kOptionalSettings{"epochs", "max-time", "updates", "min-loss",
                                                     "features"};
 
+/// Converts the text of a setting to the JSON type that fits it.
 json::value setting_to_json(std::string_view name, const std::string& text) {
   if (text.empty()) return {};
   if (text == "true" || text == "false") return text == "true";
   const json::string_view string = text;
-  if (name == "seed" || name == "init" || name == "recipe") return string;  // 64 bits, and digests
+  // They only look numeric.
+  if (name == "seed" || name == "init" || name == "recipe") return string;
   if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end()) return {};
   if (const auto time = http::parse_duration(text)) return json::string(http::format_duration(*time));
   const auto number = http::parse_finite_double(text);
@@ -32,7 +34,7 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
     return json::string(
         http::format_duration(duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
   }
-  // A count without a fraction is one in JSON, too.
+  // Keep whole numbers as JSON integers.
   if (const auto count = http::parse_integer<std::int64_t>(text, 0, INT64_MAX)) return *count;
   return *number;
 }
@@ -134,7 +136,7 @@ NodeReport make_node_report(const sgd::Run& run) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }
-  // Reports may be uploaded: classes have their numbers there, and no names.
+  // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
   sgd::RunSettings settings = info.settings;
   settings.class_weight = settings.class_weight.with_numeric_labels(sgd::parse_class_names(info.recipe));
   report.settings = settings_to_json(settings);

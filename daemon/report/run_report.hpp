@@ -1,5 +1,21 @@
 #pragma once
 
+// daemon/report/ turns the outcome of a run into files and text for users. Its functions take plain
+// values, and use no sockets or threads.
+//
+//   run_report       NodeReport, the content of report.json
+//   measures_report  test metrics as JSON and as text tables
+//   html_report      report.html, a self-contained page
+//   svg_chart        the line charts of that page
+//   run_files        the output directory: locking, models, CSV statistics, and the upload list
+//
+// make_node_report() copies the facts of a run into a NodeReport, and the node adds its members and
+// upload links. The page is rendered only from that struct and the two CSV files, so that
+// `hogwild report` can render it again from a directory.
+//
+// The field names of the described structs are the JSON keys (see http/util/json.hpp). Empty
+// optionals and numbers that are not finite become null.
+
 #include <boost/describe/class.hpp>
 #include <cstdint>
 #include <map>
@@ -11,117 +27,122 @@
 #include "sgd/replica/records.hpp"
 #include "sgd/replica/run.hpp"
 
-/// The content of report.json, described as the status is (http/status.hpp). A figure that is not
-/// finite is unknown.
 namespace hogwild::daemon {
 
-/// Returns advice on the model of a finished run: divergence, missing rows, or sgd::advice_of().
+/// Returns a warning about the final model of a run, such as divergence, missing rows or a poor
+/// fit, with a suggested remedy. Returns std::nullopt if there is no problem.
 [[nodiscard]] std::optional<std::string> final_advice(const sgd::RunSpec& run,
                                                     const sgd::FinalRecord& record);
 
-/// Nothing if parts are private.
+/// Returns how many blocks of rows the finished epochs missed or repeated. Returns std::nullopt if
+/// the run does not count blocks, as with --shard.
 [[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
 
-/// The settings of a run, by the names of their flags. Times have their unit, and a setting that is
-/// not set is null. The seed is text, because it may have more digits than JSON readers keep.
+/// Converts a run's settings to a JSON object that is keyed by flag name. Durations include their
+/// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
 [[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
 
-/// The order of nodes in all lists: "node-2" comes before "node-10".
+/// Compares node names in natural order, in which "node-2" comes before "node-10".
 [[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
 
-/// Nothing if the file `name` was not uploaded.
+/// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.
 [[nodiscard]] std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links,
                                                  std::string_view name);
 
-/// A member as report.json lists it.
+/// A cluster member, as listed under `nodes` in report.json.
 struct ReportedNode {
   std::string id;
   std::string name;
-  std::string state;
-  std::string gossip;
+  std::string state;  ///< "alive", "suspect", "dead" or "left".
+  std::string gossip;  ///< The member's gossip address, as HOST:PORT.
 };
 BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip))
 
-/// A change of the membership: RFC 3339 time, name, what happened, why.
+/// A membership event, such as a join or a failure, as listed under `members` in report.json.
 struct MemberChange {
-  std::string time;
-  std::string name;
-  std::string event;
-  std::string evidence;
-  double t_seconds = sgd::kUnknown;  ///< as in val_stats.csv; unknown before the run
+  std::string time;  ///< The wall-clock time, in RFC 3339 format.
+  std::string name;  ///< The name of the member.
+  std::string event;  ///< The name of the log event, such as "member_failed".
+  std::string evidence;  ///< A human-readable reason for the change.
+  double t_seconds = sgd::kUnknown;  ///< Seconds since the run started; NaN before the run.
 };
 BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
 
+/// Identifies a run and describes its data. This is the `run` object of report.json.
 struct ReportedRun {
   std::string id;
-  std::uint64_t rows = 0;
+  std::uint64_t rows = 0;  ///< The number of training rows.
   std::uint64_t features = 0;
-  std::uint64_t labels = 0;
-  bool multilabel = false;
-  std::string train_fingerprint;
+  std::uint64_t labels = 0;  ///< The number of distinct labels.
+  bool multilabel = false;  ///< True if a row may have several labels.
+  std::string train_fingerprint;  ///< A hash of the training data, in hex.
   std::optional<std::string> test_fingerprint;  ///< Empty without test data.
-  double row_scale = 0;
-  std::optional<std::string> resumed_from{};
-  std::optional<std::uint64_t> resumed_updates{};
+  double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
+  std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
+  std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
 };
 BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                       (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
                        row_scale, resumed_from, resumed_updates))
 
 struct ReportedResult {
-  std::optional<std::string> state_digest;
-  std::optional<std::uint64_t> updates;
+  std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
+  std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
   double epochs = sgd::kUnknown;
   double test_accuracy = sgd::kUnknown;
   double test_loss = sgd::kUnknown;
-  http::Omissible<double> micro_f1, macro_f1;  ///< With several labels per row.
-  std::optional<MetricsReport> measures;
-  double objective = sgd::kUnknown;
+  http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
+  std::optional<MetricsReport> measures;  ///< Detailed test metrics. Empty without test data.
+  double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
-  std::optional<std::uint64_t> best_row;  ///< The row of val_stats.csv that is the model.
-  std::optional<std::string> advice;
+  std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
+  std::optional<std::string> advice;  ///< A warning about the model; see final_advice().
   bool diverged = false;
   std::optional<http::SamplingInfo> sampling;
-  bool partial = false;
-  std::vector<std::string> unreached;
+  bool partial = false;  ///< True if some members did not confirm the final state.
+  std::vector<std::string> unreached;  ///< The names of those members.
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
                        measures, objective, nonzero_weights, elapsed_seconds, stop_reason, best_row,
                        advice, diverged, sampling, partial, unreached))
 
-/// The node that wrote the report.
+/// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {
   std::string name;
-  std::string state;  ///< finished, left, failed
+  std::string state;  ///< "finished", "left" or "failed".
 };
 BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state))
 
+/// Describes this node's upload of the output files. This is the `upload` object of report.json.
 struct ReportedUpload {
-  std::string to;
-  std::map<std::string, std::string> errors;  ///< By the name of the file.
+  std::string to;  ///< The URL from --upload.
+  std::map<std::string, std::string> errors;  ///< Error messages, keyed by file name.
 };
 BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
 
+/// The content of report.json: one node's account of a run, its result and its members.
 struct NodeReport {
   ReportingNode node;
-  std::string version;
-  std::optional<ReportedRun> run;  ///< Empty if there never was one.
-  boost::json::value settings;     ///< See run_settings().
+  std::string version;  ///< The version of hogwild.
+  std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
+  boost::json::value settings;  ///< The run's settings; see settings_to_json().
   ReportedResult result;
-  std::vector<ReportedNode> nodes;
-  std::vector<MemberChange> members;
-  std::optional<sgd::UploadLinks> links;
-  std::optional<ReportedUpload> upload;  ///< Empty if this node sent nothing.
+  std::vector<ReportedNode> nodes;  ///< All known members, sorted by name.
+  std::vector<MemberChange> members;  ///< The membership events, oldest first.
+  std::optional<sgd::UploadLinks> links;  ///< The URL of each uploaded file, by file name.
+  std::optional<ReportedUpload> upload;  ///< Empty unless this node tried to upload.
 
-  /// Keeps the order of is_listed_before().
+  /// Inserts `member` into `nodes`, which stays sorted by name in natural order.
   void add_node(ReportedNode member);
+  /// Returns the setting with the flag name `name` as display text, or "-" if it is unset.
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::to_display(http::get_member(settings, name));
   }
   [[nodiscard]] bool has_test_data() const { return (run && run->test_fingerprint) || result.measures; }
+  /// Returns the test RMSE, or std::nullopt unless the run is a regression with test data.
   [[nodiscard]] std::optional<double> rmse() const {
     return result.measures ? result.measures->rmse : std::nullopt;
   }
@@ -129,7 +150,8 @@ struct NodeReport {
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
                       (node, version, run, settings, result, nodes, members, links, upload))
 
-/// The parts of a report that `run` knows: all but the nodes, the files and the upload.
+/// Builds a report with the version, the run, its settings and its result. The caller fills in the
+/// node, the members, the links and the upload.
 [[nodiscard]] NodeReport make_node_report(const sgd::Run& run);
 
 }  // namespace hogwild::daemon

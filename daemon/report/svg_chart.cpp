@@ -15,7 +15,7 @@
 namespace hogwild::daemon {
 namespace {
 
-// Of the drawing's own units; the page scales it.
+// Sizes in SVG user units. The page scales the drawing.
 constexpr double kWidth = 520;
 constexpr double kHeight = 260;
 constexpr double kMarginLeft = 58;
@@ -23,12 +23,12 @@ constexpr double kMarginRight = 12;
 constexpr double kMarginTop = 26;
 constexpr double kMarginBottom = 40;
 
-constexpr std::size_t kMaxCurvePoints = 600;  // of a curve
-constexpr std::size_t kMaxMarkers = 60;    // a curve of more shows no single points
+constexpr std::size_t kMaxCurvePoints = 600;
+constexpr std::size_t kMaxMarkers = 60;  // Longer curves have no point markers.
 constexpr double kMaxMagnitude = 1e30;
-constexpr double kMinLogScaleRatio = 3;  // largest over smallest value from which it is clearer
+constexpr double kMinLogScaleRatio = 3;  // The ratio max / min from which a log scale is used.
 
-/// Values of data to places of the drawing, along one direction.
+/// Maps data values in [min, max] to drawing coordinates in [from, to].
 class Axis {
  public:
   Axis(double min, double max, double from, double to, bool is_logarithmic)
@@ -84,7 +84,7 @@ Series finite_points(const Series& series) {
   return kept;
 }
 
-/// Every n-th point, the last one always.
+/// Keeps every n-th point and the last point, so that about kMaxCurvePoints remain.
 Series downsample(Series series) {
   const std::size_t step = (series.points.size() + kMaxCurvePoints - 1) / kMaxCurvePoints;
   if (step < 2) return series;
@@ -112,7 +112,8 @@ std::string render_curve(const Series& series, std::size_t index, const Axis& x,
   return fmt::format("<path class=\"s{}\" d=\"{}\"/>{}\n", index, path, markers);
 }
 
-/// Texts go into the first of three lines that has room. The others remain as tool tips.
+/// Renders the event markers. Each label goes on the first of three text lines where it fits. A
+/// label that fits nowhere remains available as a tooltip.
 std::string render_events(const std::vector<ChartEvent>& events, const Axis& x) {
   std::string svg;
   std::array free_from{kMarginLeft, kMarginLeft, kMarginLeft};
@@ -123,7 +124,8 @@ std::string render_events(const std::vector<ChartEvent>& events, const Axis& x) 
         "<g class=\"event{0}\"><title>{1}</title>"
         "<line x1=\"{2:.1f}\" x2=\"{2:.1f}\" y1=\"{3}\" y2=\"{4}\"/>",
         event.is_failure ? " bad" : "", escape_html(event.text), position, kMarginTop, kHeight - kMarginBottom);
-    const double width = 9.5 * static_cast<double>(event.text.size());  // on a phone
+    // With the larger phone font.
+    const double width = 9.5 * static_cast<double>(event.text.size());
     const double start = std::min(position + 4, kWidth - kMarginRight - width);
     const auto line = std::ranges::find_if(free_from, [&](double from) { return start >= from; });
     if (line != free_from.end()) {
@@ -155,7 +157,7 @@ std::vector<double> compute_axis_ticks(double min, double max, int count) {
   const double step = power * (mantissa < 1.5 ? 1 : mantissa < 3.5 ? 2 : mantissa < 7.5 ? 5 : 10);
   std::vector<double> ticks;
   const double first = std::ceil(min / step - 1e-9);
-  // The count is limited, because a step below the precision of the values changes nothing.
+  // Bound the loop, because a step below the precision of the values would never reach `max`.
   for (int i = 0; i <= 2 * count && (first + i) * step <= max + 1e-9 * step; ++i) {
     ticks.push_back((first + i) * step);
   }
@@ -178,7 +180,7 @@ std::string render_svg_chart(const Chart& chart) {
   if (curves.empty() || x_range.min >= x_range.max) return {};
   const bool is_logarithmic =
       chart.allows_log_scale && y_range.min > 0 && y_range.max / y_range.min >= kMinLogScaleRatio;
-  // An axis of less than 5 % of the values would magnify noise.
+  // The y axis spans at least 5 % of the largest value, so that it does not magnify noise.
   const double span = y_range.max - y_range.min;
   const double margin = std::max({span * 0.05, (std::abs(y_range.max) * 0.05 - span) / 2, 1e-9});
   const Axis x(x_range.min, x_range.max, kMarginLeft, kWidth - kMarginRight, false);

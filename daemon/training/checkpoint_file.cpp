@@ -14,9 +14,9 @@ namespace hogwild::daemon {
 namespace {
 
 constexpr std::string_view kMagic = "hwckpt5\n";
-/// All versions of the format begin with it.
+/// The prefix of the magic number in all versions of the format.
 constexpr std::string_view kMagicPrefix = "hwckpt";
-constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< from this byte on
+constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< an offset in bytes
 constexpr std::size_t kHeaderBytes = 3 * sizeof(std::uint64_t);
 
 std::uint64_t read_word(std::string_view text, std::size_t at) {

@@ -11,25 +11,31 @@
 
 namespace hogwild::daemon {
 
-/// A run's state as it lies in --state, for the time when no member of it lives any more.
+/// The contents of the checkpoint file in the --state directory. A run resumes from this file after
+/// all of its members have stopped.
+///
+/// File format (little-endian):
 ///
 ///     8 bytes  "hwckpt5\n"
-///     u64      hash of all that follows (sgd/data/block_hash.hpp)
-///     u64      length of the cluster's name, then the name
-///     ...      content, as sgd::encode_snapshot() makes it
+///     u64      checksum of all following bytes (sgd/base/hash.hpp)
+///     u64      length of the cluster's name, followed by the name
+///     ...      content
 struct CheckpointFile {
-  std::string cluster;
-  std::vector<std::byte> content;
+  std::string cluster;  ///< the name of the cluster that wrote the file
+  std::vector<std::byte> content;  ///< a snapshot, as encoded by sgd::encode_snapshot()
 };
 
+/// Returns the path of the checkpoint file within the --state directory.
 [[nodiscard]] std::filesystem::path checkpoint_path(const std::filesystem::path& state_directory);
 
-/// Replaces the file; see write_file(). Not for the network thread. The number of bytes.
+/// Atomically replaces the checkpoint at `path`. Returns the file size in bytes, or an error
+/// message. Blocks on the disk, so do not call it on the network thread.
 [[nodiscard]] std::expected<std::size_t, std::string> write_checkpoint(
     const std::filesystem::path& path, std::string_view cluster,
     std::span<const std::byte> content);
 
-/// Returns nothing if there is no file. An error names the file and what is wrong with it.
+/// Reads and verifies the checkpoint at `path`. Returns nullopt if the file does not exist, and an
+/// error message if it is unreadable, corrupt or in another format version.
 [[nodiscard]] std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
     const std::filesystem::path& path);
 

@@ -20,7 +20,7 @@ constexpr std::uint64_t kMaxShortRunUpdates = 100'000;
 /// labels are equal, because the zero model is then exact.
 constexpr double kNegligibleObjective = 1e-6;
 
-/// The loss on an unrepresentative part of the rows counts as at least this share of the whole.
+/// The loss on an unrepresentative subset of the rows is weighted by at least this fraction.
 constexpr double kMinShardFraction = 0.1;
 
 /// Averages `mean_loss(rows, span)` over the training rows that this process holds.
@@ -46,7 +46,7 @@ TrainingLoss average_over_local_rows(const sgd::RunSpec& spec, const sgd::Traini
 /// Returns true if `updates` are too few to judge a model by. The first steps are the longest, so
 /// the objective of a healthy run may rise far above its start before it falls.
 bool is_short_run(std::uint64_t updates, const sgd::RunSpec& spec) {
-  // Within a tiny time limit, small data get any number of epochs, depending on the machine.
+  // With a tiny time limit, small data get any number of epochs, depending on the machine's speed.
   if (spec.settings.max_time_s > 0) return updates < kMaxShortRunUpdates;
   return updates < std::clamp(spec.trained_rows(), kMinShortRunUpdates, kMaxShortRunUpdates);
 }
@@ -54,7 +54,7 @@ bool is_short_run(std::uint64_t updates, const sgd::RunSpec& spec) {
 /// Returns true if the `local_rows` of this process are all rows of the run, or a fair sample.
 bool are_representative(std::uint64_t local_rows, const sgd::RunSpec& spec) {
   if (local_rows >= spec.trained_rows()) return true;
-  if (spec.constants.segments.empty()) return false;  // only split text has summaries of its parts
+  if (spec.constants.segments.empty()) return false;  // not text with --split
   const std::uint64_t members = (spec.trained_rows() + local_rows - 1) / local_rows;
   return diagnose_split(spec.constants.segments, members).empty();
 }
@@ -86,7 +86,7 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
                              kNegligibleObjective * rule.loss_scale);
   double loss = model.loss.mean;
   if (!are_representative(model.loss.rows, spec)) {
-    // A good model may fit one part badly, such as a part that holds only a rare class. So assume
+    // A good model may fit one shard badly, such as a shard that holds only a rare class. So assume
     // that the other rows have no loss, and that the zero model has a typical loss on them.
     loss *= std::max(kMinShardFraction, static_cast<double>(model.loss.rows) /
                                         static_cast<double>(spec.trained_rows()));

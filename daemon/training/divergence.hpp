@@ -14,27 +14,27 @@ namespace hogwild::daemon {
 /// The mean loss of a model on the training rows that this process holds.
 struct TrainingLoss {
   double mean = sgd::kUnknown;
-  std::uint64_t rows = 0;  ///< Fewer than the run has with --shard and --split; may be 0.
+  std::uint64_t rows = 0;  ///< the rows measured; with --shard or --split only a subset, maybe 0
 };
 
-/// Measures `weights` on `rows`, without the rows that are held back for calibration or that
-/// --split has not read. Takes one pass over the rows.
+/// Returns the mean loss of `weights` on the training rows, in one pass over them. Skips rows that
+/// are reserved for calibration, and segments that --split has not read on this node.
 [[nodiscard]] TrainingLoss measure_training_loss(const sgd::Weights& weights,
                                                  const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                                                  const sgd::TrainingRows& rows, unsigned threads);
 
-/// The model that a run writes.
+/// The model at the end of a run, with the facts that has_diverged() needs about it.
 struct FinalModel {
   const sgd::Weights& weights;
-  std::uint64_t updates = 0;  ///< The updates that made it, on all nodes together.
+  std::uint64_t updates = 0;  ///< the updates it was trained with, on all nodes together
   TrainingLoss loss{};
 };
 
-/// Returns true if the objective of `model` is not finite, or more than twice that of both the zero
-/// model and the model of --init. The second test is skipped for short runs, and if the loss was
+/// Returns true if the objective of `model` is not finite, or is more than twice that of both the
+/// zero model and the --init model. The second test is skipped for short runs, and if the loss was
 /// measured on no rows.
 ///
-/// Takes one pass over the labels. The model of --init is evaluated only if the comparison with the
+/// Takes one pass over the labels. The --init model is evaluated only if the comparison with the
 /// zero model fails.
 /// REQUIRES: if model.loss.rows > 0, `data` has the training rows that the loss was measured on.
 [[nodiscard]] bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec,

@@ -42,10 +42,11 @@ std::string format_labels(const std::vector<float>& labels) {
   return text + (labels.size() > kMaxShown ? ", …" : "");
 }
 
-/// How the columns of a run follow from those of a model.
+/// Maps the outputs of a run to the outputs of the --init model.
 struct OutputMap {
-  std::vector<std::size_t> source;  ///< of each column; empty if the labels differ
-  double sign = 1;
+  /// The model's output for each output of the run. Empty if their labels differ.
+  std::vector<std::size_t> source;
+  double sign = 1;  ///< −1 if a binary model has its classes the other way round
 
   OutputMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
     if (model.is_multilabel != labels.is_multilabel ||
@@ -53,7 +54,7 @@ struct OutputMap {
       return;
     }
     source.resize(labels.output_count());
-    // Scores above 0 are for the model's first label, and for the larger one here.
+    // A positive score means the first label in a model file, but the larger label in a run.
     if (labels.is_binary() && model.labels[0] != labels.positive()) sign = -1;
     for (std::size_t i = 0; source.size() > 1 && i < source.size(); ++i) {
       source[labels.find_output(model.labels[i])] = i;
@@ -61,7 +62,8 @@ struct OutputMap {
   }
 };
 
-/// Calls take(rank, place) for each feature of a run that has a place in `features`, which ascend.
+/// Calls `visit(index, position)` for each feature of the run whose id is in the sorted list
+/// `features`. `index` is the run's feature index, and `position` is the position in the list.
 template <class Visit>
 void for_each_common_feature(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
                     const Visit& visit) {
@@ -72,11 +74,12 @@ void for_each_common_feature(const sgd::RunConstants& constants, const std::vect
   }
 }
 
-/// New rows may move all scores by this much. Many rows can lie just inside the margin of a hinge,
-/// and their pull ends at once.
+/// The distance by which new rows may shift all scores without being resisted. Many rows can lie
+/// just inside the margin of the hinge loss, and their gradient vanishes after a small shift.
 constexpr double kHarmlessShift = 0.25;
 
-/// What the first new rows show at the initial weights.
+/// Statistics of the gradients of the first new rows at the initial weights. Each array has one
+/// element per output. A slope is −∂ℓ/∂s, the negative derivative of the loss by the score.
 struct GradientStats {
   explicit GradientStats(const sgd::Weights& weights)
       : mean_square(Eigen::ArrayXd::Zero(weights.output_count())),
@@ -87,17 +90,17 @@ struct GradientStats {
         predicted(mean_square),
         mean_row(weights.w.size() / weights.output_count()) {}
 
-  /// Of weight·ℓ′, with each column against the rest, scaled as in training.
+  /// The mean of (weight·ℓ′)² for the one-vs-rest loss, scaled as in training.
   Eigen::ArrayXd mean_square;
-  /// Of the slopes of the loss by the score of each column.
+  /// The sums of the absolute and of the squared slopes.
   Eigen::ArrayXd absolute_sum, square_sum;
-  /// Their sum in one direction that is left after the score has moved by kHarmlessShift.
+  /// The net pull up or down that remains after the scores have moved that way by kHarmlessShift.
   Eigen::ArrayXd upward, downward;
-  Eigen::ArrayXd predicted;  ///< the share of the rows that each column is predicted for
-  std::vector<double> mean_row;
+  Eigen::ArrayXd predicted;  ///< the fraction of rows for which each output is predicted
+  std::vector<double> mean_row;  ///< the mean value of each feature
 };
 
-/// −∂ℓ/∂s of each column against the rest, if all margins were larger by `shift`.
+/// Returns −∂ℓ/∂s of each output under the one-vs-rest loss, with all margins raised by `shift`.
 Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
                             double shift) {
   return sign * (sign * score + shift).unaryExpr([loss](double margin) {
@@ -105,7 +108,8 @@ Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score, c
   });
 }
 
-/// The same for the loss that several classes share.
+/// Returns −∂ℓ/∂s of each output under the joint multiclass loss, with the score of the true class
+/// raised by `shift`.
 Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
                                  double shift) {
   Eigen::ArrayXd slopes =
@@ -127,7 +131,8 @@ Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eig
   return slopes;
 }
 
-/// REQUIRES: the loss is one for classes.
+/// Measures the gradients at `weights` on the first kMaxProbeRows rows.
+/// REQUIRES: rule.loss is a classification loss.
 GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRule& rule,
                       const sgd::TrainingRows& rows, bool has_one_class_per_row) {
   const std::uint32_t outputs = weights.output_count();
@@ -177,28 +182,28 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
   return stats;
 }
 
-/// The √A with which old rows resist new rows that all pull the score of `column` in one direction,
-/// as rows of one class do. 0 if the new rows are balanced. See docs/algorithm.md, "Training that
-/// continues".
+/// Returns the initial √A (A is the squared-gradient sum) that is needed to resist new rows that
+/// all pull the score of `output` in one direction, as rows of a single class do. Returns 0 if the
+/// new rows are balanced. See docs/algorithm.md, "Training that continues".
 double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weights,
                           const sgd::UpdateRule& rule, std::uint32_t output) {
-  // Found by trial on text and tables (bench/days.py --one-class).
+  // Tuned by experiment on text and tabular data (bench/days.py --one-class).
   constexpr double kCurvature = 1;
-  constexpr double kNoiseStddevs = 3;  // standard deviations
+  constexpr double kNoiseStddevs = 3;
   constexpr double kMinClassFraction = 0.02;
   const double pull = std::max(stats.upward[output], stats.downward[output]) -
                       kNoiseStddevs * std::sqrt(stats.square_sum[output]);
   if (!(pull > 0)) return 0;
   const double one_sidedness = pull / stats.absolute_sum[output];
-  // Old rows resist only near the border between classes. They do not resist a class that they
+  // Prior rows resist a shift only near the decision boundary. They do not resist a class that they
   // lack.
   const double fraction = stats.predicted[output];
   const double curvature = kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
   double compliance = rule.has_bias ? 1 / sgd::kMaxBiasDamping : 0;
-  double limit = 0x1p26;  // A and the sums need room to grow
+  double limit = 0x1p26;  // leaves headroom for A and the sums to grow
   for (std::size_t j = 0; j < stats.mean_row.size(); ++j) {
     const double w = std::abs(weights.w[j * weights.output_count() + output]);
-    if (w == 0) continue;  // the old rows do not have this feature
+    if (w == 0) continue;  // the prior rows do not have this feature
     const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
     compliance += stats.mean_row[j] * stats.mean_row[j] / preconditioner;
     limit = std::min(limit, sgd::SharedSums::kMaxSum / 8 * sgd::kSumUnit / (w * preconditioner));
@@ -206,10 +211,11 @@ double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weig
   return std::min(limit, one_sidedness * curvature * rule.initial_updates * compliance);
 }
 
-/// See StartingPoint::squared_slope.
+/// Returns the mean squared gradient of each output at `weights`, raised where the weights need a
+/// stronger anchor. See StartingPoint::squared_slope.
 std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                    const sgd::TrainingRows& rows) {
-  // The curvature of a square does not depend on the residuals.
+  // The second derivative of the squared loss does not depend on the residuals.
   if (sgd::is_regression(spec.settings.loss)) return {1.0};
   const sgd::UpdateRule rule = spec.rule();
   const bool has_classes = weights.output_count() > 1 && !spec.constants.labels.is_multilabel;
@@ -222,7 +228,8 @@ std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sg
   return slopes;
 }
 
-/// Whether `weights` have more than twice the loss of a model that knows nothing.
+/// Returns true if `weights` have more than twice the loss of a constant prediction on the first
+/// 100 rows. Returns false if there are fewer rows.
 bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& rule,
                     const sgd::TrainingRows& rows) {
   constexpr std::uint64_t kSampleRows = 100;
@@ -235,7 +242,8 @@ bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& 
                       .bias = std::vector<double>(weights.output_count(), rule.target.centre)});
 }
 
-/// Puts the kept `state` into the run's order and units.
+/// Converts the `state` saved by --keep-state to the run's feature order and units, and stores it
+/// in `start`.
 void import_training_state(const sgd::TrainingState& state, const OutputMap& map,
                const sgd::RunConstants& constants, sgd::InitialWeights& start) {
   if (state.feature.empty()) return;
@@ -252,10 +260,11 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
   });
 }
 
-/// The option of `learn` that asks for another recipe than `text`, or nothing.
+/// Returns the name of an option in `learn` that contradicts the serialized recipe `text`, or an
+/// empty string if there is none.
 std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(text, "recipe");
-  if (!recipe) return {};  // reading the rows reports it
+  if (!recipe) return {};  // the error is reported when the rows are read
   if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
   const sgd::RecipeOptions& raw = learn.raw;
   const sgd::RecipeOptions unset;
@@ -289,7 +298,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
                                        : "it predicts classes; expected a --loss for classes");
   }
   if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
-  // The weights only fit rows that are scaled and numbered like the old ones.
+  // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (!model->recipe.empty()) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
       return init_failure(kUsage, path,

@@ -10,31 +10,34 @@
 
 namespace hogwild::daemon {
 
-/// The model that training starts from (--init), as its file has it.
+/// The model given with --init, from which training continues (a warm start).
 struct WarmStartModel {
   std::string path;
-  sgd::LinearModel model;
-  /// The value of RunSettings::init: a fingerprint of the model, equal for its text and its binary
-  /// form, then a colon and the number of rows that it stands for.
+  sgd::LinearModel model;  ///< in the feature ids and units of the input data
+  /// The value for RunSettings::init: `FINGERPRINT:ROWS`, or `FINGERPRINT` if the model's row count
+  /// is unknown. The text and binary formats of a model have the same fingerprint.
   std::string id;
 };
 
-/// Reads the model of --init, or returns null without --init. Its labels become those of the run,
-/// unless --labels is given. The new rows may lack some of its labels and features.
-/// The loss of a model of classes replaces the default one.
-/// Sets learn.recipe_text to the recipe of --recipe or of the model.
-/// Errors: an unusable file (exit code 3); options that contradict the model's recipe (2).
+/// Loads the --init model, or returns null if there is none. Also updates `learn` so that the new
+/// rows are read like the model's rows: it adopts the model's recipe and features, its labels
+/// unless --labels is given, and a classifier's loss unless --loss is given. Loads the --recipe
+/// file into learn.recipe_text even without --init.
+///
+/// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
+/// code 2 if an option contradicts the model's recipe.
 [[nodiscard]] DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     LearnOptions& learn);
 
-/// Adds to `data` what a run of these settings starts from: the weights of `initial`, and how large
-/// gradients are there, by 10,000 rows at most. sgd::image_of() makes a state of it.
+/// Sets data.initial, the starting point of a run that continues from the model `initial`. It
+/// consists of the weights in the run's order and units, and of the size of the gradients at these
+/// weights, measured on up to 10,000 rows. Only the creator of a run uses it; the other members
+/// receive the resulting sums.
 ///
-/// Sets data.column_warning if the model does not fit the rows at all.
-/// Only the run's creator uses it; the others get its bits.
-/// Errors: other labels, or weights that no sum can hold (exit 3); an intercept if `settings`
-/// has none (exit 2).
-/// REQUIRES: settings.init is set; data.train.
+/// Sets data.feature_warning if the model is much worse on these rows than a constant prediction.
+/// Fails with exit code 3 if the labels differ or the weights are too large for the sums, and with
+/// exit code 2 if the model has an intercept but `settings` has none.
+/// REQUIRES: settings.init and data.train are set.
 [[nodiscard]] DataResult<void> prepare_warm_start(const WarmStartModel& initial,
                                            const sgd::RunSettings& settings, TrainingData& data);
 

@@ -16,10 +16,10 @@ namespace hogwild::daemon {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-/// The interval at which interruptions are noticed.
+/// How often the calling thread checks for an interruption while the workers run.
 constexpr std::chrono::duration<double> kInterruptPollInterval(0.05);
 
-/// Of an epoch: one may be cut in two.
+/// Returns an upper bound on the queue entries per epoch. The excluded rows may split a block.
 std::size_t max_ranges_per_epoch(std::uint64_t rows) {
   return static_cast<std::size_t>(rows / sgd::BlockSampler::rows_per_block(rows) + 3);
 }
@@ -57,7 +57,8 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
       pool_(std::in_place,
             sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads}, nullptr,
             select_cpus_for_pinning(pinning, threads)) {
-  if (rule_.total_updates > 0) rule_.total_updates = static_cast<double>(max_updates_);  // of a fold
+  // The rule's update limit assumes all rows, but a cross-validation fold trains on fewer.
+  if (rule_.total_updates > 0) rule_.total_updates = static_cast<double>(max_updates_);
   if (initial != nullptr) sums_.install(*initial);
   sampler_.start(0, {});
 }
@@ -73,10 +74,9 @@ void LocalTrainer::fill_queue(std::uint64_t epoch) {
     push(range);
     pushed_updates_ += range.count;
   }
-  static_cast<void>(sampler_.take_finished(0));  // it need not remember them
+  static_cast<void>(sampler_.take_finished(0));  // lets the sampler forget these blocks
 }
 
-/// A range of the rows that are trained on, counted as if there were no others.
 void LocalTrainer::push(sgd::RowRange range) {
   const auto push_rows = [this](std::uint64_t first, std::uint64_t count) {
     if (count == 0) return;
@@ -156,7 +156,7 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
   }
   progress.has_overflowed = control_.has_overflowed.load();
   progress.is_done = is_done();
-  if (progress.is_done) pool_.reset();  // the model gets the memory of the replicas
+  if (progress.is_done) pool_.reset();  // frees the workers' memory for the model export
   return progress;
 }
 

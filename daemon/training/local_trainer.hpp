@@ -1,5 +1,19 @@
 #pragma once
 
+// daemon/training/ runs the worker threads, and trains a model on one machine without a cluster.
+//
+//   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
+//   TrainingSession   a node's pool for one run, with the state it shares with the network thread
+//   LocalTrainer      the training loop of `hogwild train`
+//   run_grid_search   cross-validation over values of lambda, with one LocalTrainer per model
+//   evaluate_state    computes the metrics of a state for a node, off the network thread
+//   has_diverged      the final check that keeps a diverged model from being reported as a success
+//
+// The rows come from daemon/load/. The owner of a pool pushes row ranges into a queue. Each worker
+// pops ranges, trains its local copy of the model, and adds its gradients to a pending delta. A
+// node broadcasts that delta to its peers, whereas LocalTrainer adds it straight to its own sums.
+// The weights are computed from a snapshot of the sums.
+
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -12,42 +26,49 @@
 
 namespace hogwild::daemon {
 
-/// When training on one machine ends: the first that is reached.
+/// The stopping limits for training on one machine. Training ends at the first limit that is
+/// reached. A limit of 0 is disabled.
 struct LocalLimits {
-  double epochs = 0;          ///< 0: none
-  std::uint64_t updates = 0;  ///< 0: none
-  double max_time_s = 0;      ///< of training; 0: none
-  /// Ends training when it becomes true. May be null.
+  double epochs = 0;  ///< passes over the training rows; may be fractional
+  std::uint64_t updates = 0;  ///< rows trained on, counting repeats
+  double max_time_s = 0;  ///< training time, excluding evaluations
+  /// If not null, training ends soon after this flag becomes true.
   const std::atomic<bool>* is_interrupted = nullptr;
 };
 
-/// What was done so far, and how the last call of train_on() went.
+/// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
-  double train_s = 0;  ///< training time so far, evaluations left out
-  std::uint64_t updates = 0;
-  std::uint64_t nonzeros = 0;
-  double train_loss = 0;  ///< mean loss of the call's examples before their own update
-  bool is_done = false;
-  bool has_overflowed = false;  ///< it ended early: numbers left their range
+  double train_s = 0;  ///< total training time, excluding evaluations
+  std::uint64_t updates = 0;  ///< total rows trained on
+  std::uint64_t nonzeros = 0;  ///< total nonzero values in those rows
+  /// The mean loss of the rows in the last call, each measured just before its update.
+  double train_loss = 0;
+  bool is_done = false;  ///< true if training has ended, for any reason
+  bool has_overflowed = false;  ///< true if training ended because the sums overflowed
 };
 
-/// Trains on one machine, with the workers of a node, but without a cluster.
+/// Trains a model on one machine, with the same worker threads as a node but without a cluster.
+/// Call train_to_next_evaluation() until it reports is_done, and evaluate snapshot() in between.
 ///
-/// No worker runs between two calls of train_on(), so the state is exact during an evaluation. With
-/// one thread and one instruction path, the same seed gives the same bits.
+/// No worker runs between two calls, so snapshots are exact. With one thread and the same
+/// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
 class LocalTrainer {
  public:
-  /// Rows of `left_out` are not trained on; an epoch is a pass over the others.
-  /// `initial`: the state to start from; null: zeros.
-  /// REQUIRES: one row at least that is not left out.
+  /// Prepares to train on `rows` except for the `excluded` range, such as a validation fold. An
+  /// epoch is one pass over the remaining rows. Training starts from the sums in `initial`, or from
+  /// zero if it is null. `rows` and `kernels` must outlive the trainer.
+  /// REQUIRES: at least one row is not excluded.
   LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded, sgd::UpdateRule rule,
                LocalLimits limits, std::uint64_t seed, const sgd::Kernels& kernels,
                unsigned threads, Pinning pinning, const sgd::SumsSnapshot* initial = nullptr);
 
-  /// Trains to the next epoch that is worth a look, or to the limit: through one epoch, or, of
-  /// small sets, which need hundreds, to the next sgd::next_mark(). REQUIRES: it is not over.
+  /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
+  /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
+  /// only at each sgd::next_milestone_epoch().
+  /// REQUIRES: no earlier call has reported is_done.
   LocalProgress train_to_next_evaluation();
-  /// The state now. REQUIRES: train_on() is not running.
+  /// Returns a copy of the current sums, from which the weights can be computed.
+  /// REQUIRES: train_to_next_evaluation() is not running.
   [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_.snapshot(); }
   [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
 
@@ -56,13 +77,14 @@ class LocalTrainer {
   void fill_queue(std::uint64_t epoch);
   void run_workers();
   [[nodiscard]] bool is_done() const;
-  /// Whether a clock or a user ends it.
+  /// Returns true if the time limit is reached or the user has interrupted training.
   [[nodiscard]] bool should_stop() const;
   [[nodiscard]] std::chrono::duration<double> seconds_left() const;
+  /// Queues `range`, whose row numbers count only the rows that are not excluded.
   void push(sgd::RowRange range);
 
   sgd::RowSpan excluded_;
-  std::uint64_t row_count_;  ///< that are trained on
+  std::uint64_t row_count_;  ///< rows per epoch
   bool is_small_;
   sgd::UpdateRule rule_;
   LocalLimits limits_;
@@ -74,7 +96,7 @@ class LocalTrainer {
   sgd::WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
   double train_s_ = 0;
-  std::optional<WorkerPool> pool_;  ///< until training is over
+  std::optional<WorkerPool> pool_;  ///< empty once training is done
 };
 
 }  // namespace hogwild::daemon

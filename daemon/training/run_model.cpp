@@ -13,7 +13,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// The intercepts for the data as they are: less what training took from columns.
+/// Returns the intercepts for the original data, by undoing the centring of the features.
 std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
                                        const sgd::RunConstants& constants) {
   std::vector<double> intercept = weights.bias;
@@ -28,6 +28,7 @@ std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
   return intercept;
 }
 
+/// Returns the state that --keep-state stores in a model, in the ids and units of the input data.
 sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                   const sgd::FeatureIndex& features) {
   const std::vector<double> squares = spec.mean_squares();
@@ -61,15 +62,15 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   const sgd::FeatureIndex& features = order == nullptr ? computed : *order;
   model.feature_count = features.id_count();
   constexpr std::size_t kChunks = 256;
-  // Rare features have one unit, so it is not looked up for each of millions.
+  // The rare features at the end all have the same scale, which saves millions of lookups.
   const auto& factors = constants.feature_scale;
   std::size_t first_uniform = factors.size();
   while (first_uniform > 0 && factors[first_uniform - 1] == factors.back()) --first_uniform;
   const double unit = constants.total_scale(first_uniform);
-  model.feature.reserve(features.size());  // pages that stay unused cost no memory
+  model.feature.reserve(features.size());  // untouched pages cost no memory
   model.weight.reserve(features.size() * outputs);
   const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, sgd::OrderedTicket& turn) {
-    constexpr std::size_t kPrefetchDistance = 32;  // features whose weights are on their way from memory
+    constexpr std::size_t kPrefetchDistance = 32;  // in features
     const auto indices = features.list_partition(chunk_index, kChunks);
     sgd::LinearModel chunk;
     chunk.feature.resize(indices.size());
@@ -86,7 +87,7 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
             (chunk.weight[count * outputs + c] = weights.w[index * outputs + c] * factor) != 0;
       }
       chunk.feature[count] = feature;
-      count += is_used ? 1U : 0U;  // no branch: weights are 0 at random
+      count += is_used ? 1U : 0U;  // branchless, because zero weights are unpredictable
     }
     chunk.feature.resize(count);
     chunk.weight.resize(count * outputs);
@@ -119,7 +120,7 @@ sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model, const sgd::Ru
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
     notes.spread.push_back(spread);
-    notes.frequency.push_back(mean != 0.0 ? mean : spread * spread);  // of zeros and ones
+    notes.frequency.push_back(mean != 0.0 ? mean : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
   }
   return notes;
 }

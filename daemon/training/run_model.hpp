@@ -9,14 +9,17 @@
 
 namespace hogwild::daemon {
 
-/// The model of a run in the user's numbering and units; `sigmoids` if some were fitted. The run's
-/// `order` saves sorting the features.
+/// Converts the trained `weights` of a run to a model that can be saved. Restores the feature ids
+/// and units of the input data, and omits features whose weights are all zero. `sigmoids` is the
+/// probability calibration, if one was fitted. `order` is optional; passing the run's feature order
+/// avoids rebuilding it.
 [[nodiscard]] sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                             const sgd::Sigmoids& sigmoids = {},
                                             const sgd::FeatureIndex* order = nullptr,
                                             unsigned threads = 1);
 
-/// How people read the weights of a run's model. `info` must outlive the notes.
+/// Returns the feature names, class names and feature spreads that make the weights of `model`
+/// human-readable. The result is empty if the model has no recipe. `spec` must outlive it.
 [[nodiscard]] sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model,
                                               const sgd::RunSpec& spec);
 

@@ -22,7 +22,7 @@ namespace {
 
 namespace json = boost::json;
 
-/// One figure of each fold of a setting.
+/// The values of one metric across the folds of one lambda, with their mean and spread.
 struct FoldScores {
   template <class Getter>
   FoldScores(const GridSearchResult& result, Getter get_score) {
@@ -34,15 +34,15 @@ struct FoldScores {
 
   std::vector<double> values;
   double mean;
-  double stddev;  ///< the standard deviation of a sample; NaN of one value
+  double stddev;  ///< the sample standard deviation; NaN for a single fold
 };
 
-/// All figures of a setting.
+/// All metrics for one lambda.
 struct FoldMetrics {
   const GridSearchResult& result;
   bool is_regression = result.folds.front().regression.has_value();
   FoldScores loss{result, &sgd::Evaluation::mean_loss};
-  /// The RMSE of numbers, or else the accuracy.
+  /// The RMSE for regression, or the accuracy for classification.
   FoldScores primary{result, [](const auto& fold) {
                  return fold.regression ? fold.regression->rmse : fold.accuracy();
                }};
@@ -59,7 +59,7 @@ sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
 std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
                                  const sgd::Kernels& kernels, const GridSearchPlan& plan) {
   const sgd::TrainingRows& rows = data.train->rows;
-  const unsigned models = std::max(1U, plan.folds);  // a setting
+  const unsigned models = std::max(1U, plan.folds);  // per lambda
   std::vector<GridSearchResult> results;
   for (const double lambda : plan.lambdas) {
     results.push_back({lambda, std::vector<sgd::Evaluation>(models)});

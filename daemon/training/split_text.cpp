@@ -28,22 +28,23 @@
 namespace hogwild::daemon {
 namespace {
 
-// ── The survey ──
+// ── The statistics pass ──
 
-/// How rows are scaled and centred for training.
+/// The scaling and centring that is applied to the rows of the text for training.
 struct TextScaling {
-  std::int32_t exponent = 0;
-  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< by feature
+  std::int32_t exponent = 0;  ///< see sgd::RunConstants::scale_exponent
+  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< keyed by feature id
   bool can_rescale_features = false;
 };
 
-/// Finds the scaling from a sample of the whole text, so all members find the same one.
+/// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
 sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& segments,
                                 const LearnOptions& learn, SensitiveText& warning) {
   auto rows = sgd::sample_segments(segments);
   if (!rows) return std::unexpected(rows.error());
   rows->name = learn.train;
-  std::ranges::fill(rows->label, 1.0F);  // the survey checks the labels, and knows their lines
+  // Ignore the labels here. The statistics pass checks them, and can report line numbers.
+  std::ranges::fill(rows->label, 1.0F);
   rows->extra_labels.clear();
   auto set = sgd::prepare_training(*rows, learn.threads);
   if (!set) return std::unexpected(set.error());
@@ -63,12 +64,13 @@ sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& s
   return scaling;
 }
 
-/// Counts the labels and features of segments. Threads: one.
+/// Accumulates label and feature statistics over segments of text. Each thread needs its own.
 class StatsCollector : public sgd::RowSink {
  public:
   explicit StatsCollector(sgd::LabelKind kind) : kind_(kind) {}
 
-  /// Errors: the first bad line.
+  /// Reads `segment`, adds it to the statistics and returns its summary. Fails at the first
+  /// malformed line.
   sgd::Result<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
     notes_.emplace();
     nonzeros_ = 0;
@@ -95,7 +97,7 @@ class StatsCollector : public sgd::RowSink {
     }
   }
 
-  /// Takes over what another thread has counted.
+  /// Moves the statistics of `other` into this collector.
   void merge(StatsCollector& other) {
     for (const auto& [feature, sums] : std::exchange(other.features_, {}))
       features_[feature] += sums;
@@ -105,7 +107,9 @@ class StatsCollector : public sgd::RowSink {
     if (!unlabelled_) unlabelled_ = other.unlabelled_;
   }
 
-  /// Fills in labels and features. REQUIRES: `part` has its rows. Errors: a row without a label.
+  /// Fills in the label and feature statistics of `summary`. Fails if a row has no label and the
+  /// data are not multilabel.
+  /// REQUIRES: summary.rows is set.
   sgd::Result<void> summarize(const TextScaling& scaling, sgd::DataSummary& summary) {
     if (unlabelled_ && !is_multilabel_) {
       return std::unexpected(sgd::locate_error(unlabelled_->first, unlabelled_->second));
@@ -138,7 +142,7 @@ class StatsCollector : public sgd::RowSink {
   sgd::Result<void> add_labels(const sgd::Dataset& label_rows, const sgd::TextSegment& segment) {
     const auto is_missing = [](float label) { return std::isnan(label); };
     if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
-      // Rows may lack a label if rows of another segment have several.
+      // A row without a label is valid in multilabel data, which another segment may reveal.
       const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses && label_rows.extra_labels.empty() &&
                                 std::ranges::any_of(label_rows.label, is_missing);
       if (!may_be_multilabel) return std::unexpected(sgd::locate_error(segment, labels.error()));
@@ -154,7 +158,7 @@ class StatsCollector : public sgd::RowSink {
   }
 
   void add_feature(std::uint32_t feature, const TextScaling& scaling, sgd::DataSummary& summary) const {
-    constexpr double kMaxScaledRms = 8;  // of scaled values; whole rows have a norm of about 1
+    constexpr double kMaxScaledRms = 8;  // a scaled row has a norm of about 1
     const Sums& sums = features_.at(feature);
     const auto known = scaling.scalings.find(feature);
     sgd::FeatureScaling entry =
@@ -163,7 +167,7 @@ class StatsCollector : public sgd::RowSink {
     const auto mean = static_cast<double>(entry.mean);
     const double squares =
         std::max(0.0, sums.squares - 2 * mean * sums.values + rows * mean * mean);
-    // A column may be huge in rows that the sample does not have.
+    // A feature may have huge values in rows that were not in the sample.
     const double entries = mean != 0.0 ? rows : std::max(1.0, static_cast<double>(sums.rows));
     const double rms = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
     if (scaling.can_rescale_features && rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
@@ -177,18 +181,19 @@ class StatsCollector : public sgd::RowSink {
   }
 
   sgd::LabelKind kind_;
-  // Of the segment that is being read.
+  // State for the current segment.
   std::optional<sgd::MetadataCollector> notes_;
   std::uint64_t nonzeros_ = 0;
-  // Of all segments.
+  // Totals over all segments.
   boost::unordered_flat_map<std::uint32_t, Sums> features_;
   std::set<float> classes_;
   std::vector<float> numbers_;
   bool is_multilabel_ = false;
-  std::optional<std::pair<sgd::TextSegment, sgd::DataError>> unlabelled_;  ///< the first such row
+  /// The location of the first row without a label, and the error to report for it.
+  std::optional<std::pair<sgd::TextSegment, sgd::DataError>> unlabelled_;
 };
 
-// ── Rows on demand ──
+// ── Reading segments on demand ──
 
 DataResult<void> check_disk_space(const LearnOptions& learn, std::uint64_t bytes) {
   const auto valid = validate_disk_space("this node's share of " + learn.train, bytes);
@@ -196,8 +201,9 @@ DataResult<void> check_disk_space(const LearnOptions& learn, std::uint64_t bytes
   return data_failure(kFailed, valid.error());
 }
 
-/// Shuffles the rows of a segment, which may be larger than the memory: first some thousand runs of
-/// rows, then the rows of neighbouring runs.
+/// Returns a pseudorandom order for the rows of a segment. It shuffles up to 4,096 runs of
+/// consecutive rows, then the rows within windows of kShuffleWindow. This keeps accesses local,
+/// because the segment may be larger than memory.
 std::vector<std::size_t> shuffled_order(std::size_t rows) {
   constexpr std::size_t kShuffleWindow = std::size_t{1} << 18U;
   const std::size_t runs = std::min<std::size_t>(rows, 4096);
@@ -212,13 +218,14 @@ std::vector<std::size_t> shuffled_order(std::size_t rows) {
   return order;
 }
 
-/// Reads a segment as the run trains on it. Threads: any.
+/// Reads one segment, verifies it against its summary, and converts it to the run's feature order
+/// and scale. Thread-safe.
 struct SegmentReader {
   std::vector<sgd::TextSegment> segments;
   std::vector<sgd::SegmentSummary> summaries;
-  sgd::TrainingSet layout;  ///< without rows
+  sgd::TrainingSet layout;  ///< has no rows; defines feature order, labels and scale
   sgd::Standardization standardization;
-  sgd::SpillPolicy spill;  ///< of one thread
+  sgd::SpillPolicy spill;  ///< the memory limit for one thread
 
   sgd::Result<sgd::TrainingRows> operator()(std::size_t index,
                                             const sgd::CancelCheck& is_cancelled) const {
@@ -272,8 +279,10 @@ std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments
     mean += segment.label_sum / rows;
     mean_square += segment.label_squares / rows;
   }
-  double variance_of_shares = 0;  // of their mean labels, if segments are dealt at random
-  double largest = 0;             // segment, in shares
+  // The variance of a member's mean label if segments are assigned at random.
+  double variance_of_shares = 0;
+  // The size of the largest segment, relative to one member's fair share of the rows.
+  double largest = 0;
   for (const sgd::SegmentSummary& segment : segments) {
     const auto size = static_cast<double>(segment.rows);
     variance_of_shares +=
@@ -313,7 +322,7 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
     progress->total_bytes += assigned.emplace_back(listed.segments[i]).bytes;
   }
-  // Each thread has fixed segments, so that equal runs add in the same order.
+  // Each thread has fixed segments, so that floating-point sums are reproducible.
   std::vector<std::optional<StatsCollector>> collectors(learn.threads);
   std::vector<sgd::Result<sgd::SegmentSummary>> found(assigned.size());
   std::atomic<bool> has_failed{false};

@@ -12,43 +12,56 @@
 #include "sgd/data/text_files.hpp"
 #include "sgd/replica/part.hpp"
 
-// With --split, no node reads all of a text. It is used in three steps:
+// With --split on svmlight text, no node reads all the data. Loading has three steps:
 //
-// 1. Each node lists the segments of the files.
-// 2. Before the run, the first nodes survey a share of the segments each: they count rows, labels
-//    and features, and keep no row. The constants of the run follow from their summaries.
-// 3. During the run, a node reads a segment when its workers first need a row of it. It checks the
-//    rows against the summary, and keeps them in a temporary file.
+// 1. Each node lists the segments (byte ranges) of the files.
+// 2. In a statistics pass before the run, each of the first nodes reads some of the segments. It
+//    counts rows, labels and features, but keeps no rows. The summaries are merged into the
+//    constants of the run.
+// 3. During the run, a node reads a segment when its workers first need one of its rows. It checks
+//    the rows against the segment's summary, and stores them in a temporary file.
 
 namespace hogwild::daemon {
 
-/// Why the training data cannot be read in segments; empty if they can.
+/// Checks that the training data can be read segment by segment with --split. The error says why
+/// they cannot, for example because they are not svmlight text or an option needs all rows.
 [[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                             const sgd::RunSettings& settings);
 
-/// Why the segments are bad to divide among so many members; mostly empty.
+/// Returns a warning if dividing `segments` among this many members would train badly, because the
+/// text is sorted by label or the segments are too few. Otherwise returns an empty string.
 [[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
                                              std::size_t members);
 
-/// A hash of the sizes of the segments, see sgd::RunConstants::text_id. 0 if there are none.
+/// Returns a nonzero hash of the segments' sizes, or 0 if there are no segments. Nodes compare it
+/// to check that they have the same files; see sgd::RunConstants::text_id.
 [[nodiscard]] std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments);
 
-/// Step 1: returns the segments and the fingerprint of the test data, and no rows.
-/// REQUIRES: no obstacle. Errors: no text, or test data that cannot be read (exit code 3); a
-/// temporary directory that cannot be written (exit code 1).
+/// Lists the segments of the training files for --split (step 1), without reading their rows. Also
+/// reads the test data, but keeps only their fingerprint.
+///
+/// Fails with exit code 3 if the files are empty or the test data are unreadable, and with exit
+/// code 1 if the temporary directory is not writable.
+/// REQUIRES: validate_split() succeeds.
 [[nodiscard]] DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress);
 
-/// Step 2: returns `listed` with the summary of a share. Errors: bad lines or labels (exit code 3).
-/// Cost: one pass over the share; about 50 bytes of memory per feature and thread.
+/// Reads the segments in `assignment` (step 2 of --split), and returns `listed`, the result of
+/// list_text_segments(), with its summary set. Needs about 50 bytes of memory per feature and
+/// thread.
+///
+/// Fails with exit code 3 on a malformed line or label.
+/// REQUIRES: `progress` is not null.
 [[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
                                                    const LearnOptions& learn,
                                                    sgd::LoadProgress* progress);
 
-/// Step 3: returns training rows that are read on demand, and the test rows. A segment that differs
-/// from its summary ends the process with code 3.
-/// Errors: too little memory for the model, or too little disk for the share of one of so many
-/// `members` (exit code 1); test data that cannot be read (exit code 3).
+/// Returns training data whose segments are read on first use (step 3 of --split), together with
+/// the test rows. If a segment later differs from its summary, the process exits with code 3.
+///
+/// Fails with exit code 1 if the model does not fit in memory, or if 1/`members` of the rows does
+/// not fit on disk. Fails with exit code 3 if the files differ from the run's, or the test data are
+/// unreadable.
 [[nodiscard]] DataResult<TrainingData> open_text_segments(const TrainingData& listed,
                                                     const LearnOptions& learn,
                                                     const sgd::RunConstants& constants,

@@ -42,7 +42,7 @@ sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
   }
   report.has_diverged = has_diverged(model, spec, rule, data, threads);
   if (data == nullptr) return report;
-  // Of private parts no node can measure the whole.
+  // With --shard, no node has all rows, so the objective is unknown.
   if (data->train && !spec.settings.is_sharded) {
     report.objective = sgd::objective(weights, rule, model.loss.mean);
     if (const sgd::RowSpan calibrating = calibration_rows(spec); calibrating.count() > 0) {

@@ -8,8 +8,11 @@
 
 namespace hogwild::daemon {
 
-/// Measures the state in `request` on the test rows, and on the training rows too if it is final.
-/// `data`: the run's rows that this node has, or null. Cost: a pass over them, on `threads`.
+/// Computes the metrics of the state in `request` on the test rows. For the final evaluation, also
+/// computes the training objective, checks for divergence and calibrates probabilities.
+///
+/// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
+/// Makes passes over the rows with `threads` threads, so do not call it on the network thread.
 [[nodiscard]] sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
                                                    const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                                                    const TrainingData* data, unsigned threads);

@@ -30,7 +30,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-/// Returns `data` with the time that has passed since `start`, unless loading it has failed.
+/// Returns the error in `done` if there is one. Otherwise returns `data` with load_s set.
 DataResult<TrainingData> finish_load(TrainingData data, const DataResult<void>& done,
                                   Clock::time_point start) {
   if (!done) return std::unexpected(done.error());
@@ -38,7 +38,7 @@ DataResult<TrainingData> finish_load(TrainingData data, const DataResult<void>& 
   return data;
 }
 
-/// A source, and how it is to be loaded.
+/// A parsed data source, with the options for loading it.
 struct OpenedSource {
   sgd::DataSource source;
   sgd::LoadOptions options;
@@ -48,8 +48,9 @@ struct OpenedSource {
   }
 };
 
-/// Gives `raw` the recipe of `learn`, unless it has one. Rows without a label teach nothing and
-/// test nothing, so they are left out.
+/// Parses the source of the training or test data, and prepares the options for loading it. Gives
+/// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
+/// training and testing, so they will be skipped.
 DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit split,
                                   sgd::LoadProgress* progress, sgd::RecipeContext& raw) {
   const bool is_train = split == sgd::DataSplit::kTrain;
@@ -74,7 +75,7 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn, sgd::L
   if (!test) return std::unexpected(test.error());
   auto rows = sgd::load_data(test->source, learn.threads, test->options);
   if (!rows) return test->failure(rows.error());
-  // Later, only the numbers of the classes are known.
+  // Check this here, because later stages know only the numbers of the classes, not their names.
   if (test->source.kind == sgd::DataSource::Kind::kCsvOrText && raw.recipe->classes.size() == 2) {
     const auto row =
         static_cast<std::uint64_t>(std::ranges::find(rows->label, 3.0F) - rows->label.begin());
@@ -87,7 +88,8 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn, sgd::L
   return std::move(*rows);
 }
 
-/// Whether classes look like numbers that were measured: names are numbered without gaps.
+/// Returns true if the class labels look like measurements: they are not integers, or are many
+/// integers with large gaps.
 bool look_like_regression_targets(const sgd::LabelEncoding& labels) {
   if (labels.is_multilabel || labels.labels.size() <= 2) return false;
   const auto is_integer = [](float label) { return label == std::nearbyint(label); };
@@ -96,7 +98,8 @@ bool look_like_regression_targets(const sgd::LabelEncoding& labels) {
          (labels.labels.size() > 20 && span > 2.0F * static_cast<float>(labels.labels.size()));
 }
 
-/// Gives `data` the `test` rows, laid out as those of `like` are.
+/// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
+/// in `data`.
 DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet& reference,
                           unsigned threads, TrainingData& data) {
   if (!test) return std::unexpected(test.error());
@@ -111,14 +114,14 @@ DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet&
   return {};
 }
 
-/// The same for the test data that `learn` names, if any, and the training rows of `data`.
+/// Reads the test data named in `learn`, if any, and converts them to match data.train.
 DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress* progress,
                                 TrainingData& data) {
   if (learn.test.empty()) return {};
   return add_test(read_test_data(learn, progress), *data.train, learn.threads, data);
 }
 
-/// As many values, all of them the mean.
+/// Returns a vector of the same size in which every element is the mean of `values`.
 std::vector<double> replace_by_mean(const std::vector<double>& values) {
   const double sum = std::accumulate(values.begin(), values.end(), 0.0);
   return std::vector<double>(values.size(), sum / static_cast<double>(values.size()));
@@ -135,14 +138,15 @@ sgd::SpillPolicy standardization_spill_policy() {
           .on_corruption = exit_on_read_error};
 }
 
-/// Whether test data of these labels are of a run with those: they may have more.
+/// Returns true if test data with the labels `test` can belong to a run with the labels `run`. The
+/// test data may have additional labels, unless the problem is binary or a regression.
 bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncoding& run) {
   if (run.output_count() == 1 || test.output_count() == 1) return test == run;
   return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
 }
 
-/// The test rows as a set, with all labels that they have as columns. It is made from what every
-/// node with these rows has, so that all give the same bytes.
+/// Wraps the test rows in a TrainingSet, with one output for each label that they have, so that
+/// they can be sent as a cache. Every node with these rows produces the same bytes.
 sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants& constants) {
   sgd::TrainingSet set = make_empty_set(constants);
   set.rows = *data.test;
@@ -156,7 +160,7 @@ sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants
   return set;
 }
 
-/// The inverse: gives `data` the test rows in a cache of such a set.
+/// Loads the test rows from a downloaded cache into `data`. This is the inverse of make_test_set().
 DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
                                   unsigned threads, sgd::LoadProgress* progress,
                                   TrainingData& data) {
@@ -174,7 +178,7 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
   return {};
 }
 
-/// Returns how the columns of `data` are to be changed, and sets data.column_warning.
+/// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
 sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
   const sgd::TrainingSet& train = *data.train;
   auto standardization = sgd::fit_standardization(train, settings.bias, !settings.init.empty());
@@ -203,7 +207,7 @@ void apply_standardization(sgd::Standardization standardization, const sgd::RunS
                    TrainingData& data) {
   if (data.test) sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
   sgd::SpillPolicy spill = standardization_spill_policy();
-  if (settings.is_split) spill.memory_bytes = 0;  // only this node's share is read
+  if (settings.is_split) spill.memory_bytes = 0;  // only this node's segments will be read
   sgd::standardize(*data.train, standardization, threads, spill);
   data.standardization = std::move(standardization);
 }
@@ -276,7 +280,7 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     input.train = std::move(*set);
   }
   if (!input.test && !learn.test.empty()) {
-    raw.options.reset();  // test data never decide how they are read
+    raw.options.reset();  // the recipe is never fitted to test data
     auto test = read_test_with_recipe(learn, progress, raw);
     if (!test) return std::unexpected(test.error());
     input.test = std::move(*test);
@@ -353,7 +357,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
   if (fetched.train_cache.empty()) {
     LearnOptions train_only = learn;
     train_only.test.clear();
-    // Features of the model that the run started from may be in no row.
+    // The run includes the features of its --init model, even those that occur in no row.
     if (!spec.settings.init.empty()) train_only.extra_features = constants.feature_ids;
     auto loaded = load_training_data(train_only, progress);
     if (!loaded) return loaded;
@@ -370,7 +374,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
   if (done && constants.is_standardized()) {
     auto standardized = standardize_copy(data, spec.settings, learn.threads);
     if (standardized) data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
-    data.feature_warning = {};  // the members that named the data have logged it
+    data.feature_warning = {};  // the members that loaded the files have logged it
   }
   if (done && !fetched.train_cache.empty()) {
     sgd::RunConstants local = compute_run_constants(data.standardized ? *data.standardized : data);
@@ -401,7 +405,7 @@ std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingDa
   const auto set = is_train
                        ? std::shared_ptr<const sgd::TrainingSet>(data, &*data->train)
                        : std::make_shared<const sgd::TrainingSet>(make_test_set(*data, constants));
-  // Without names, which the run has: not all donors may know them.
+  // Omit the feature names. The run's spec has them, and not every donor knows them.
   const auto cache = std::make_shared<const sgd::VirtualCacheFile>(
       *set, std::ranges::max(constants.feature_ids) + 1, "", 1);
   return sgd::OfferedData{

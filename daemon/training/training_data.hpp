@@ -1,5 +1,24 @@
 #pragma once
 
+// daemon/load/ turns command-line options into rows that are ready for training. `hogwild train`
+// and nodes both use it. Its functions block on the disk, so a node calls them off the network
+// thread. They report errors as a DataFailure, which carries the exit code.
+//
+// The result is a TrainingData. The usual path is:
+//
+//   1. load_warm_start_model()  reads the --init model, if any (warm_start.hpp)
+//   2. load_training_data()     reads and validates the training and test data
+//   3. standardize_in_place()   centres and scales features that need it; or standardize_copy()
+//   4. prepare_warm_start()     converts the --init model to the feature order of these rows
+//   5. compute_run_constants()  derives the sgd::RunConstants with which a run is created
+//
+// A node that joins an existing run must convert its rows to that run's constants instead:
+//
+//   load_fetched_data()  for data that were downloaded from other members
+//   load_test_data()     for a node that has only test data
+//   prepare_shard()      for a private shard (--shard)
+//   split_text.hpp       for text that is read segment by segment (--split)
+
 #include <cstdint>
 #include <expected>
 #include <memory>
@@ -21,134 +40,156 @@
 
 namespace hogwild::daemon {
 
-/// Why data could not be had, and the exit code that this deserves.
+/// An error from loading data: the message for the user, and the exit code for the process.
 struct DataFailure {
   int exit_code;
   SensitiveText message;
 };
 
+/// The result of a loading step: a value, or a DataFailure.
 template <class T>
 using DataResult = std::expected<T, DataFailure>;
 
+/// Returns a DataFailure that converts to any DataResult.
 [[nodiscard]] std::unexpected<DataFailure> data_failure(int exit_code, std::string message);
-/// The failure for unusable data: exit code 3.
+/// Converts `error` to a DataFailure with exit code 3 (bad data).
 [[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
-/// The failure for labels that sgd::are_hardly_classes().
+/// Returns the failure (exit code 3) for a data set named `data` that has too many distinct labels
+/// for its rows to be a classification problem. The message suggests regression.
 [[nodiscard]] std::unexpected<DataFailure> too_many_classes(const std::string& data,
                                                           std::uint64_t labels, std::uint64_t rows);
-/// Prints the error and exits with code 3. For rows that are read while workers train on them.
+/// Prints `error` and exits the process immediately with code 3. This is the error handler for rows
+/// that are read lazily during training, where no caller could handle the error.
 void exit_on_read_error(const sgd::DataError& error);
-/// Fails with exit code 1 if the memory does not hold the model of `train`, which is called `what`.
+/// Checks that the available memory is enough to train on `train` with the threads in `learn`.
+/// Fails with exit code 1 otherwise. `what` names the data in the error message.
 [[nodiscard]] DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
                                             const LearnOptions& learn);
 
-/// Training and test data as a user named them.
+/// The data of --train and --test as read from their sources. The test rows still have their
+/// original feature ids.
 struct InputData {
   sgd::TrainingSet train{};
   std::optional<sgd::Dataset> test{};
-  std::string recipe{};           ///< by which raw data became these rows, or nothing
-  std::vector<SensitiveText> notes{};  ///< what was decided when it was learned, a line each
+  std::string recipe{};  ///< the serialized recipe of CSV or text input, or empty
+  std::vector<SensitiveText> notes{};  ///< lines that explain choices made in fitting the recipe
 };
 
-/// Reads the data that `learn` names. All commands use it, for all forms of
-/// data. Rows that are held out are not among the training rows.
-/// Errors: a malformed source (exit code 2), or one that cannot be read or trained on (exit code
-/// 3).
+/// Reads the training and test data named in `learn`, in any supported format. If --test is a
+/// fraction, those rows are moved from the training data to the test data. `progress` may be null.
+///
+/// Fails with exit code 2 for a malformed source name, and with exit code 3 for data that cannot be
+/// read or trained on.
 [[nodiscard]] DataResult<InputData> read_input_data(const LearnOptions& learn,
                                                     sgd::LoadProgress* progress);
 
-/// Reads the test data alone. Errors: as read_named_data().
+/// Reads only the test data named in `learn`. Fails with exit code 2 for a malformed source name,
+/// and with exit code 3 for data that cannot be read.
 [[nodiscard]] DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress);
 
-/// The training and test rows of one process, laid out as runs need them.
+/// The training and test rows of one process, in the feature order, scale and label encoding that
+/// are used for training. Either set of rows may be absent.
 struct TrainingData {
   std::optional<sgd::TrainingSet> train{};
   std::optional<sgd::TrainingRows> test{};
-  sgd::Standardization standardization{};  ///< what was done to the rows of both; see change_columns()
-  /// The same rows with changed columns, for runs that train on them; null if none needs it.
+  /// The standardization that has been applied to `train` and `test`, if any.
+  sgd::Standardization standardization{};
+  /// A standardized copy of these data, for runs that need one. Null if no feature needs it.
   std::shared_ptr<const TrainingData> standardized{};
-  SensitiveText feature_warning{};  ///< on columns that spoil training; see also add_initial()
-  std::uint64_t test_fingerprint = 0;
-  std::uint64_t unknown_test_entries = 0;  ///< test entries of features that no training row has
+  /// A warning about features or an --init model that may spoil training, or empty.
+  SensitiveText feature_warning{};
+  std::uint64_t test_fingerprint = 0;  ///< a hash of the test data, or 0 if there are none
+  std::uint64_t unknown_test_entries = 0;  ///< test values of features that no training row has
   std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has
-  std::string test_source{};  ///< `synth:…` if every node can make the test data, or empty
-  double load_s = 0;          ///< wall time of reading and laying out
-  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< of a run; null: zeros
-  std::string recipe{};                                 ///< see NamedData
-  std::vector<SensitiveText> notes{};                        ///< see NamedData
-  std::vector<sgd::TextSegment> segments{};                 ///< if the training data are split text
-  std::shared_ptr<const sgd::DataSummary> summary{};       ///< see sgd::LocalData
+  std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty
+  double load_s = 0;  ///< the wall time spent on loading
+  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< from --init; null means zero weights
+  std::string recipe{};  ///< see InputData::recipe
+  std::vector<SensitiveText> notes{};  ///< see InputData::notes
+  std::vector<sgd::TextSegment> segments{};  ///< the segments of text with --split
+  /// The statistics of this node's shard or assigned segments. Null if it has all the data.
+  std::shared_ptr<const sgd::DataSummary> summary{};
 };
 
-/// Loads the data that `learn` names, and blocks meanwhile. `progress` may
-/// be null.
-/// Errors: a malformed source (exit code 2), rows or labels that cannot be used (exit code 3).
+/// Loads and validates the training and test data named in `learn`, and converts the test rows to
+/// the feature order of the training rows. Blocks until it is done. `progress` may be null.
+///
+/// Fails with exit code 2 for a malformed source name or class weight, 3 for unusable rows or
+/// labels, and 1 if memory or disk space is insufficient.
 [[nodiscard]] DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                                                           sgd::LoadProgress* progress);
 
-/// The same for all rows of a run, not for a private part. Another error (exit code 3): all rows
-/// have one class, and --labels does not name others.
+/// Calls load_training_data() for data that are a complete training set, not a shard. It also
+/// fails, with exit code 3, if all rows have the same class and --labels names no others.
 [[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                               sgd::LoadProgress* progress);
 
-/// Centres and scales columns that would learn slowly as they are: far from zero, or of another
-/// size than the others. A model of such rows (linear_model()) is one of the data as they were.
+/// Returns a copy of `data` in which the features that would train slowly are centred and scaled:
+/// those far from zero, or much larger or smaller than the rest. Returns nullopt if no feature
+/// needs it, or if --l1 or --shard rules it out. May set data.feature_warning.
 ///
-/// The change is a function of the rows and of whether there is an intercept, so that all members
-/// of a run find the same.
-/// Returns a changed copy; nothing if no column needs it or may get it. Sets data.column_warning.
+/// The transformation depends only on the rows and settings, so all members compute the same one.
+/// to_linear_model() undoes it, so the saved model applies to the original data.
 [[nodiscard]] std::optional<TrainingData> standardize_copy(TrainingData& data,
                                                          const sgd::RunSettings& settings,
                                                          unsigned threads);
 
-/// The same, but changes `data` itself.
+/// Centres and scales the features of `data` that need it, like standardize_copy() but without a
+/// copy. May set data.feature_warning.
 void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
                              TrainingData& data);
 
-/// A set without rows that has the order, labels and scale of a run.
+/// Returns a training set without rows that has the feature order, labels and scale of a run. It
+/// serves as the template to which other rows are converted.
 [[nodiscard]] sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants);
-/// The change of columns in a run, for rows that have its scale already.
+/// Returns the standardization of a run, in the form that applies to rows that have already been
+/// multiplied by 2^scale_exponent.
 [[nodiscard]] sgd::Standardization make_standardization(const sgd::RunConstants& constants);
 
-/// Test rows alone, laid out for a run whose training data is elsewhere.
+/// Loads only the test data named in `learn`, and converts them to the feature order and scaling of
+/// a run. It is for nodes that do not hold the run's full training data.
 [[nodiscard]] DataResult<TrainingData> load_test_data(const LearnOptions& learn,
                                                       const sgd::RunConstants& constants,
                                                       sgd::LoadProgress* progress);
 
-/// Caches from other members of a run, and the user's data.
+/// The paths of the cache files that a node downloaded from other members of a run.
 struct FetchedData {
-  std::string train_cache;  ///< path; empty: `learn.train` is to be loaded
-  std::string test_cache;   ///< path; if empty, `learn.test` counts
+  std::string train_cache;  ///< if empty, the local --train data are used
+  std::string test_cache;  ///< if empty, the local --test data are used, if any
 };
 
-/// The data of a run, partly from other members, checked against the run.
-/// Errors: a cache that cannot be used, or has other data (exit code 3), and those of
-/// load_training_data().
+/// Loads the data of a run from the downloaded caches in `fetched`, and from the sources in `learn`
+/// where there is no cache. Fails with exit code 3 if a cache is unusable or does not match `spec`.
+/// Otherwise fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> load_fetched_data(const FetchedData& fetched,
                                                          const LearnOptions& learn,
                                                          const sgd::RunSpec& spec,
                                                          sgd::LoadProgress* progress);
 
-/// The training or test rows of `data`, for other members. Nothing if there are none.
-/// Features of test rows have the numbers of the training set, so there is only one order.
+/// Makes the training or test rows of `data` available for download, as the bytes of a cache file
+/// that are generated on demand. Returns nullopt if `data` has no such rows. Test rows use the
+/// feature order of the training rows.
 [[nodiscard]] std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
                                                            const sgd::RunConstants& constants,
                                                            sgd::DataSplit split);
 
-/// A private part in the order, scale and columns of its run; test data are read again.
-/// Errors: what the run has no place for (exit 3), and those of load_training_data().
+/// Converts this node's private shard `local` to the feature order, scale and label encoding of a
+/// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels
+/// that the run lacks. Otherwise fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
                                                     const LearnOptions& learn,
                                                     const sgd::RunConstants& constants,
                                                     sgd::LoadProgress* progress);
 
-/// What a run that trains on `data` has as its constants.
+/// Returns the constants for a new run that trains on `data`. REQUIRES: data.train is set.
 [[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
 
-/// The last rows of a run's training set, which it keeps back to fit sigmoids; perhaps none.
+/// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
+/// and so are not trained on. The range may be empty.
 [[nodiscard]] sgd::RowSpan calibration_rows(const sgd::RunSpec& spec);
-/// Why the rows are too few to keep some back; empty if they are not, or none are wanted.
+/// Checks that a training set of `rows` rows is large enough to reserve calibration rows, if
+/// --probabilities needs them. The error is a message for the user.
 [[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn, std::uint64_t rows);
 
 }  // namespace hogwild::daemon

@@ -9,13 +9,15 @@
 
 namespace hogwild::daemon {
 
-/// The workers of this node for one run, and what they share with the network thread.
+/// A node's worker threads for one run, and the state that they share with the network thread.
 ///
-/// Threads: the network thread, except for OwnWork, RowQueue and Pace.
+/// Thread safety: network thread only. The workers also use `pending`, `queue`, `control` and
+/// `barrier`, which do their own synchronization.
 class TrainingSession {
  public:
-  /// `rows`, `rule` and `published` must outlive it. `wake` is called from workers: when one wants
-  /// a flush, when the last one has finished a round, and when the last one has left.
+  /// Creates the workers without starting them. `rows`, `rule` and `sums` must outlive the session.
+  /// Workers call `wake` to wake the network thread: when one of them needs a flush, when all have
+  /// finished a round, and when all have exited.
   TrainingSession(const sgd::TrainingRows& rows, const sgd::UpdateRule& rule,
                   const sgd::SharedSums& sums, const sgd::Kernels& kernels,
                   unsigned threads, Pinning pinning, bool is_sync, std::function<void()> wake)
@@ -26,14 +28,15 @@ class TrainingSession {
         pool({rows, rule, sums, pending, queue, control, kernels, threads, barrier.get()}, wake,
              select_cpus_for_pinning(pinning, threads)) {}
 
+  /// The capacity of `queue`, in row ranges.
   static constexpr std::size_t kQueueCapacity = 1024;
 
-  sgd::PendingDelta pending;
-  sgd::RowQueue queue;
-  sgd::WorkerControl control;
-  std::unique_ptr<sgd::RoundBarrier> barrier;  ///< of a synchronous run, in place of the queue
+  sgd::PendingDelta pending;  ///< gradients that the workers have not yet published
+  sgd::RowQueue queue;  ///< row ranges that wait for a worker
+  sgd::WorkerControl control;  ///< settings and signals for the workers
+  std::unique_ptr<sgd::RoundBarrier> barrier;  ///< replaces `queue` in sync mode; otherwise null
   bool is_stopping = false;
-  WorkerPool pool;  ///< last, so that it ends first
+  WorkerPool pool;  ///< declared last, so that its threads are joined first
 };
 
 }  // namespace hogwild::daemon

@@ -11,32 +11,39 @@
 
 namespace hogwild::daemon {
 
-/// How many workers these rows get, `most` at most. On small data a worker's unmerged updates go
-/// stale, above all if it loses its CPU. One worker is then as fast, and more exact.
+/// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`. On small data,
+/// a worker's unmerged updates go stale, especially if it is descheduled. A single worker is then
+/// equally fast and more accurate.
 [[nodiscard]] unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers);
 
-/// The threads that train. Workers keep their replicas and residues from one start to the next.
+/// Runs each sgd::Worker on its own thread. The pool can be restarted after join(), and the workers
+/// keep their local models and rounding residuals from one start to the next.
 ///
-/// Threads: start(), stop(), join() from one; counters from any.
+/// Thread safety: call start(), stop() and join() from one thread. Any thread may call nonzeros()
+/// and is_running().
 class WorkerPool {
  public:
-  /// `on_all_left` is called by the last worker that leaves, on its thread; it may be empty.
-  /// `cpus`: see cpus_to_keep().
+  /// Creates `context.workers` workers, but starts no threads. The last worker to exit calls
+  /// `on_all_exited` on its own thread, unless that function is empty. Workers are pinned to `cpus`
+  /// round-robin, or not at all if `cpus` is empty.
   WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
              std::vector<unsigned> cpus);
-  /// Stops and joins.
+  /// Stops the workers and waits for them to exit.
   ~WorkerPool();
   WorkerPool(const WorkerPool&) = delete;
   WorkerPool& operator=(const WorkerPool&) = delete;
 
-  /// Runs each worker on its own thread until the queue ends it. REQUIRES: no worker runs.
+  /// Starts one thread per worker. A worker exits when its queue is closed and empty, or stopped.
+  /// REQUIRES: join() has been called since the previous start().
   void start();
-  /// Makes them leave after their current window; does not wait.
+  /// Asks the workers to exit after their current batch of rows. Does not wait.
   void stop();
-  /// Waits until all have left.
+  /// Waits until all worker threads have exited.
   void join();
 
+  /// Returns the total number of nonzero feature values that the workers have trained on.
   [[nodiscard]] std::uint64_t nonzeros() const;
+  /// Returns true if at least one worker has started and not yet exited.
   [[nodiscard]] bool is_running() const { return running_.load() > 0; }
 
  private:

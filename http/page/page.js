@@ -1,13 +1,22 @@
-// The page of a node answers: is it training, is anything wrong, is the model good? It asks the node each second while
-// it is visible. An event stream for each tab would use up the six connections that a browser opens to one host. Paths
-// are relative, so that the page works below any path. Texts come from the network: they are set as text, never as HTML.
+// The web page of a node. It shows whether the run is training, whether anything is wrong, and how
+// good the model is.
+//
+// poll() calls refresh() once per second while the tab is visible. refresh() fetches the status,
+// the members and the new history rows, and passes them to the render functions, which update
+// index.html in place. If the node stops responding, failOver() redirects to another node's page.
+// Chart.js draws the charts; if the build did not include it, the page shows a table instead.
+//
+// The page polls instead of using /v1/events, because a browser opens at most six connections per
+// host, and one stream per tab would use them up. All paths are relative, so that the page works
+// behind a reverse proxy. Strings from the network are untrusted: insert them as text, not as HTML.
 "use strict";
 
 const $ = (id) => document.getElementById(id);
 
-/// Sets a text; an empty one hides its element. An equal one is not set again: screen readers would repeat it.
+/// Sets the text of the element `id`, and hides the element if the text is empty. Unchanged text is
+/// not set again, because screen readers would repeat it.
 function setText(id, text) {
-  if ($(id) === null) return;  // a heading of a chart, without the library of charts
+  if ($(id) === null) return;  // Chart headings are removed if Chart.js is missing.
   $(id).hidden = text === "";
   if ($(id).textContent !== text) $(id).textContent = text;
 }
@@ -27,9 +36,10 @@ function formatDuration(seconds) {
   return `${Number(seconds >= 1 ? seconds.toFixed(1) : seconds.toPrecision(2))}\u00a0s`;
 }
 
-let nodeTimeMs = 0;  // of the node's clock, in ms
+let nodeTimeMs = 0;  // The node's clock at its last response, as Unix time.
 const formatTime = (time) => new Date(time).toLocaleTimeString();
 
+/// Sends a GET request to the node. Throws on a timeout or an error status.
 async function request(path) {
   const response = await fetch(path, {headers: {Accept: "application/json"}, signal: AbortSignal.timeout(5000)});
   if (!response.ok) throw new Error(`${path}: ${response.status}`);
@@ -40,12 +50,13 @@ const fetchJson = async (path) => (await request(path)).json();
 
 // ---- Charts
 
-let events = [];  // {x: seconds of training, text, colour}: drawn into the charts
-const memberChanges = new Map();  // all that were seen, by node and time
+let events = [];  // The chart markers, as {x: seconds since the start, text, colour}.
+const memberChanges = new Map();  // All markers seen so far, by member id and time.
 const getColour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`);
 
+/// A Chart.js plugin that draws a labelled vertical line for each membership change.
 const eventLines = {id: "events", afterDatasetsDraw({ctx, chartArea: {left, right, top, bottom}, scales}) {
-  const rowEnds = [left, left, left];  // where each line of texts has room
+  const rowEnds = [left, left, left];  // The x position from which each row of labels is free.
   ctx.save();
   ctx.setLineDash([3, 3]);
   for (const event of events.filter((each) => each.x <= scales.x.max)) {
@@ -65,7 +76,8 @@ const eventLines = {id: "events", afterDatasetsDraw({ctx, chartArea: {left, righ
   ctx.restore();
 }};
 
-/// Draws `lines` {name: {colour, points: [{x, y}], …options of Chart.js}} into the canvas, for which `format` writes values.
+/// Draws a line chart into the canvas `id`. `lines` maps each label to {colour, points: [{x, y}]}
+/// and further Chart.js dataset options. `format` formats the y values in tooltips.
 function drawChart(id, lines, format) {
   if (typeof Chart === "undefined") return;
   const chart = Chart.getChart(id) ?? new Chart($(id), {
@@ -89,7 +101,8 @@ function drawChart(id, lines, format) {
       label, data: points, borderColor: getColour(name), backgroundColor: getColour(name), borderWidth: 2,
       pointRadius: points.length < 3 ? 3 : 0, pointStyle: points.length < 3 ? "circle" : "line", ...options});
   });
-  // The first steep moments of a run would flatten all the rest, and an axis of less than 5 % make noise look like news.
+  // Scale the y axis without the first 4 % of the run, whose steep drop would flatten the rest.
+  // Make the axis span at least 5 % of the value, so that noise does not look like a trend.
   const points = Object.values(lines).flatMap((line) => line.points);
   const end = points.reduce((max, {x}) => Math.max(max, x), 0);
   const [low, high] = points.filter(({x}) => x >= 0.04 * end).reduce(([a, b], {y}) => [Math.min(a, y), Math.max(b, y)], [Infinity, -Infinity]);
@@ -98,7 +111,7 @@ function drawChart(id, lines, format) {
   chart.update();
 }
 
-// ---- The node's answers
+// ---- Rendering
 
 function formatHeadline({node, training}) {
   if (node.served_model) return `Serving ${node.served_model}`;
@@ -114,9 +127,10 @@ function formatHeadline({node, training}) {
   return `Training: epoch ${formatIfKnown(training.epoch, (x) => x.toFixed(1))}${isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""}`;
 }
 
+/// Returns the warnings to show, as a list of sentences.
 function findProblems({node, run, training, result}, {members, refused_by: refusals}) {
   const list = [];
-  const hasRestarted = ({name}) => members.some((each) => each.name === name && each.state === "alive");  // started again
+  const hasRestarted = ({name}) => members.some((each) => each.name === name && each.state === "alive");
   const dead = members.filter((each) => each.state === "dead" && !hasRestarted(each)).sort((a, b) => b.since.localeCompare(a.since));
   if (dead.length > 0 && node.state !== "finished") {
     const names = dead.length > 3 ? `${dead.length} nodes` : dead.map((each) => each.name).join(", ");
@@ -143,7 +157,8 @@ function renderProblems(list) {
   }));
 }
 
-/// `points`: the rows of the history. `isSealed`: the cluster has a key.
+/// Updates the headline, the key figures and the charts. `points` holds the history rows.
+/// `isEncrypted` is true if the cluster uses a key.
 function renderStatus(status, points, isEncrypted) {
   const {node, cluster, run, training, replica, result} = status;
   const isFinished = node.state === "finished";
@@ -192,9 +207,9 @@ function renderStatus(status, points, isEncrypted) {
 
   const getSeries = (key, transform = (y) => y, isShown = () => true) => points.filter((each, index) => isKnown(each[key]) && isShown(each, index))
     .map((each) => ({x: each.t_seconds, y: transform(each[key])}));
-  // The training loss is of the rows since the last evaluation: that of a short time is noise.
+  // The training loss covers only the rows since the last evaluation, so short intervals are noisy.
   const isSignificant = (each, index) => index === 0 || each.t_seconds - points[index - 1].t_seconds > points.at(-1).t_seconds / points.length / 4;
-  // The squared loss is half the mean square.
+  // The squared loss is half the mean squared error, so the RMSE is sqrt(2 * loss).
   const train = !isRegression ? getSeries("train_loss", undefined, isSignificant)
                            : run.loss === "squared" ? getSeries("train_loss", (y) => Math.sqrt(2 * y), isSignificant) : [];
   drawChart("loss-chart", {
@@ -209,13 +224,15 @@ function renderStatus(status, points, isEncrypted) {
 const kStates = ["dead", "suspect", "alive", "left"];
 const kChanges = {joined: "joined", returned: "came back", failed: "died", left: "left"};
 
-/// Where a member's page is, as other nodes reach it; nothing for a name, which could lead anywhere.
+/// Returns the IP:PORT of a member's HTTP server. Returns undefined if the member gave a host name,
+/// which could point anywhere.
 function getHttpAddress({http, gossip}) {
   const [, host, port] = /^([\d.]+|\[[\da-f:]+\]):(\d+)$/.exec(http) ?? [];
   return port && `${["0.0.0.0", "[::]"].includes(host) ? gossip.replace(/:\d+$/, "") : host}:${port}`;
 }
 
-/// The page of a live member; nothing if this browser reaches nodes not by their own addresses, but through a proxy.
+/// Returns the URL of another live member's page. Returns a falsy value if the browser reaches this
+/// node through a proxy, because the members' own addresses are then probably unreachable.
 function getPageUrl(member, members) {
   const isDirect = members.some((each) => each.self && getHttpAddress(each) === location.host.replace("localhost", "127.0.0.1"));
   return isDirect && !member.self && member.state === "alive" && getHttpAddress(member) && `${location.protocol}//${getHttpAddress(member)}/`;
@@ -248,29 +265,29 @@ function renderMembers(members, startedAt) {
       const cell = document.createElement("td");
       cell.append(content);
       if (!row.cells[column]) row.append(cell);
-      else if (!row.cells[column].isEqualNode(cell)) row.cells[column].replaceWith(cell);  // a link keeps the focus
+      else if (!row.cells[column].isEqualNode(cell)) row.cells[column].replaceWith(cell);  // Keep unchanged cells, so that links keep the focus.
     });
   });
-  for (const each of members.filter(({change}) => kChanges[change])) {  // a node reports only the last one
+  for (const each of members.filter(({change}) => kChanges[change])) {  // The API has only each member's last change.
     memberChanges.set(each.id + each.since, {x: (Date.parse(each.since) - Date.parse(startedAt)) / 1000, text: `${each.name} ${kChanges[each.change]}`,
                                      colour: each.change === "failed" ? "bad" : "soft"});
   }
   events = [...memberChanges.values()].filter(({x}) => x > 1).sort((a, b) => a.x - b.x);
 }
 
-// ---- Each second
+// ---- Polling
 
 let history = [];
-let historyKey = "";   // which run's history, in which state
-let lastResponseMs = 0;   // when the node last answered
-let failedPolls = 0;   // questions without an answer since then
-let otherPages = [];  // pages of the other nodes
+let historyKey = "";  // The run id and node state to which `history` belongs.
+let lastResponseMs = 0;  // The time of the last successful poll.
+let failedPolls = 0;  // The number of failed polls since then.
+let otherPages = [];  // The URLs of the other nodes' pages.
 
 async function refresh() {
   try {
     const [status, members] = await Promise.all([fetchJson("v1/status"), fetchJson("v1/members")]);
     const state = `${status.run.id} ${status.node.state}`;
-    if (state !== historyKey) history = [];  // the end of a run may change rows
+    if (state !== historyKey) history = [];  // Reload: rows may change when the run ends.
     historyKey = state;
     const since = history.length ? `?since=${history.at(-1).updates}` : "";
     history = history.concat((await fetchJson(`v1/training/history${since}`)).points);
@@ -289,11 +306,11 @@ async function refresh() {
     setText("headline", document.title = "No answer");
     renderProblems([lastResponseMs ? `This node has not answered since ${formatTime(lastResponseMs)}. You see its last state.` : "This node does not answer."]);
     console.debug(String(error));
-    if (++failedPolls > 1) await failOver();  // all nodes of a run that is over end within a moment
+    if (++failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
   }
 }
 
-/// Goes on with the page of another node, if one answers.
+/// Redirects to the page of the first other node that responds.
 async function failOver() {
   for (const page of otherPages) {
     const response = await fetch(`${page}livez`, {mode: "no-cors", signal: AbortSignal.timeout(1000)}).catch(() => null);

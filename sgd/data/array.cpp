@@ -20,7 +20,7 @@ void* allocate_array(std::size_t bytes) {
   if (bytes > static_cast<std::size_t>(-1) - alignment - kArrayPadding) throw std::bad_alloc();
   void* memory = nullptr;
   if (posix_memalign(&memory, alignment, bytes + kArrayPadding) != 0) throw std::bad_alloc();
-  // Advice: a kernel without huge pages refuses it, and nothing but speed is lost.
+  // Only a hint: a kernel without huge pages rejects it, which costs nothing but speed.
   if (alignment == kHugePage) madvise(memory, bytes / kHugePage * kHugePage, MADV_HUGEPAGE);
   std::memset(static_cast<char*>(memory) + bytes, 0, kArrayPadding);
   return memory;

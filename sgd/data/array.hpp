@@ -13,18 +13,18 @@
 
 namespace hogwild::sgd {
 
-/// Readable bytes after each Array, so that vector code may load a little more than there is.
+/// The number of zero bytes after an Array's elements, so SIMD loads may run past the end.
 inline constexpr std::size_t kArrayPadding = 64;
 
-/// Memory for `bytes` bytes and kArraySlack zeros, in huge pages if the system lends them and
-/// the block is large. Throws std::bad_alloc. The caller frees it with std::free.
+/// Allocates `bytes` uninitialized bytes followed by kArrayPadding zero bytes. Allocations of 4 MiB
+/// or more request huge pages. The caller frees the memory with std::free. Throws std::bad_alloc.
 [[nodiscard]] void* allocate_array(std::size_t bytes);
 
-/// Tells the system how the pages of these bytes are used (madvise). It may take no notice.
+/// Calls madvise() with `advice` on the pages that contain `bytes`. Errors are ignored.
 void advise_pages(std::span<const std::byte> bytes, int advice);
 
-/// For vectors of plain values that are large and read at random: their memory comes from
-/// allocate_array(), and resize() leaves what it adds without contents.
+/// An allocator for large, randomly accessed vectors of trivial values. It uses huge pages (see
+/// allocate_array()), and resize() without a fill value leaves new elements uninitialized.
 template <class T>
 struct HugePageAllocator {
   using value_type = T;
@@ -44,12 +44,12 @@ struct HugePageAllocator {
   friend bool operator==(const HugePageAllocator&, const HugePageAllocator&) { return true; }
 };
 
-/// A fixed run of plain values that starts without contents, so that the thread that fills a part
-/// is the one that touches it first. Hundreds of megabytes are not written twice.
-/// Invariant: kArraySlack zero bytes lie after the values, unless it is empty.
+/// A fixed-size, move-only array of trivial values whose elements start uninitialized.
 ///
-/// Owns its memory or shares the owner's; moves (what was moved from is empty), never copies.
-/// Throws std::bad_alloc if there is too little.
+/// Skipping initialization avoids writing hundreds of megabytes twice, and lets the thread that
+/// fills a page be the first to touch it. An Array either owns its memory or is a view() that keeps
+/// another owner alive. A moved-from Array is empty. Allocation throws std::bad_alloc.
+/// Invariant: if it owns memory, kArrayPadding zero bytes follow the last element.
 template <class T>
 class Array {
   static_assert(std::is_trivially_copyable_v<T> && std::is_trivially_default_constructible_v<T>);
@@ -59,8 +59,8 @@ class Array {
   explicit Array(std::size_t size)
       : data_(size == 0 ? nullptr : static_cast<T*>(allocate_array(size * sizeof(T)))),
         size_(size) {}
-  /// Values that `owner` keeps alive, such as those of a mapped file. Unless that is mapped to be
-  /// written, only const members may be used.
+  /// Returns an Array that refers to `values` without copying them, and keeps `owner` (such as a
+  /// file mapping) alive. Unless that memory is writable, only const members may be used.
   [[nodiscard]] static Array view(std::span<const T> values, std::shared_ptr<const void> owner) {
     assert(owner != nullptr);
     Array array;
@@ -81,7 +81,7 @@ class Array {
     return *this;
   }
 
-  /// Whether the memory is not shared with an owner.
+  /// Returns true unless this array is a view() of another owner's memory.
   [[nodiscard]] bool owns_memory() const { return !data_.get_deleter().owner; }
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] T* data() { return data_.get(); }
@@ -91,7 +91,7 @@ class Array {
   [[nodiscard]] std::span<T> span() { return {data_.get(), size_}; }
   [[nodiscard]] std::span<const T> span() const { return {data_.get(), size_}; }
 
-  /// Forgets what lies after the first `size` values. REQUIRES: size <= size().
+  /// Shrinks the array to `size` elements without freeing memory. REQUIRES: size <= size().
   void truncate(std::size_t size) {
     assert(size <= size_);
     if (size_ != 0) std::memset(static_cast<void*>(data() + size), 0, kArrayPadding);
@@ -100,7 +100,7 @@ class Array {
 
  private:
   struct Free {
-    std::shared_ptr<const void> owner{};  ///< of the memory; without one it is the heap's
+    std::shared_ptr<const void> owner{};  ///< keeps a view alive; null for heap memory
     void operator()(T* data) const {
       if (!owner) std::free(data);
     }

@@ -12,12 +12,11 @@
 
 namespace hogwild::sgd {
 
-/// Bytes whose hash is computed in one go, so that several threads share a long text.
+/// The size of the chunks that hash_bytes() hashes independently, and thus in parallel.
 inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
 
-/// A hash of `bytes` that detects damage, but not intended changes. It is part of the cache's
-/// format.
-/// Cost: one pass over the bytes.
+/// Returns a 64-bit checksum of `bytes`, computed on the calling thread. It detects accidental
+/// corruption but is not cryptographic. Changing it changes the cache file format.
 [[nodiscard]] inline std::uint64_t hash_chunk(std::span<const std::byte> bytes) {
   constexpr std::size_t kLanes = 8;
   constexpr std::uint64_t kFactor = 0x9e3779b185ebca87U;
@@ -26,8 +25,8 @@ inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
     std::uint64_t word[kLanes];
     std::memcpy(word, from, sizeof word);
     for (std::size_t i = 0; i < kLanes; ++i) {
-      // Each step is a bijection of the lane and of the word: no single change is lost. The
-      // rotation brings what multiplication left in the high bits down again.
+      // Each step is a bijection in both the lane and the word, so a single changed word always
+      // changes the hash. The rotation feeds the well-mixed high bits back into the low bits.
       lane[i] = std::rotl(lane[i] ^ word[i], 29) * kFactor;
     }
   };
@@ -41,7 +40,8 @@ inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
   return hash;
 }
 
-/// A hash of any number of bytes: of blocks of kHashBlock, each with its place.
+/// Returns a 64-bit checksum of a large buffer, computed on up to `threads` threads. The result
+/// does not depend on `threads`. It combines hash_chunk() of each chunk with the chunk's offset.
 [[nodiscard]] inline std::uint64_t hash_bytes(std::span<const std::byte> bytes, unsigned threads) {
   std::atomic<std::uint64_t> sum{mix64(bytes.size())};
   parallel_for_ranges(bytes.size(), kHashChunkBytes, threads, [&](std::size_t first, std::size_t last) {

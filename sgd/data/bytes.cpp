@@ -34,18 +34,18 @@ std::uint64_t ByteReader::long_varint() {
 }
 
 bool ByteReader::try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out) {
-  if (in_.size() < out.size()) return false;  // near the end they go one by one
+  if (in_.size() < out.size()) return false;  // the caller reads the last varints one by one
   std::memcpy(out.data(), in_.data(), out.size());
   constexpr std::uint64_t kOnes = 0x0101'0101'0101'0101U;
   constexpr std::uint64_t kHigh = kOnes << 7U;
   std::array<std::uint64_t, 2> words;
   std::memcpy(words.data(), out.data(), out.size());
-  std::uint64_t rejected = 0;  // bytes that are long or zero, of those that count
+  std::uint64_t rejected = 0;  // marks each of the `count` bytes that is zero or not final
   for (unsigned i = 0; i < 2; ++i) {
     const unsigned used = std::clamp(count, 8 * i, 8 * i + 8) - 8 * i;
     const std::uint64_t mask = used == 8 ? ~std::uint64_t{0} : (std::uint64_t{1} << 8 * used) - 1;
     const std::uint64_t word = (words[i] & mask) | (kOnes & ~mask);
-    rejected |= (word | (word - kOnes)) & kHigh;  // a byte of 0 borrows into its highest bit
+    rejected |= (word | (word - kOnes)) & kHigh;  // a zero byte borrows into its top bit
   }
   if (rejected != 0) return false;
   in_ = in_.subspan(count);

@@ -11,7 +11,8 @@ namespace hogwild::sgd {
 
 using Bytes = std::vector<std::byte>;
 
-/// Appends values to a message: fixed widths little-endian, counts as LEB128 varints.
+/// Appends values to a byte buffer. Fixed-width integers are little-endian; varints are LEB128.
+/// The buffer must outlive the writer.
 class ByteWriter {
  public:
   explicit ByteWriter(Bytes& out) : out_(out) {}
@@ -20,19 +21,21 @@ class ByteWriter {
   void u16(std::uint16_t value);
   void u64(std::uint64_t value);
   void varint(std::uint64_t value) {
-    if (value < 0x80U) return u8(static_cast<std::uint8_t>(value));  // nearly all of a delta's
+    if (value < 0x80U) return u8(static_cast<std::uint8_t>(value));  // the common case in deltas
     long_varint(value);
   }
-  /// Small magnitudes of either sign become small varints: 0, −1, 1, −2 … → 0, 1, 2, 3 …
+  /// Writes a signed value as a zigzag varint (0, −1, 1, −2 … become 0, 1, 2, 3 …), so that small
+  /// magnitudes take one byte.
   void zigzag(std::int64_t value) {
     varint((static_cast<std::uint64_t>(value) << 1U) ^ static_cast<std::uint64_t>(value >> 63));
   }
-  /// The values' own bytes; every supported machine is little-endian.
+  /// Writes the in-memory bytes of `values` without a length. The host must be little-endian.
   template <typename T>
   void raw(std::span<const T> values) {
     const auto bytes = std::as_bytes(values);
     out_.insert(out_.end(), bytes.begin(), bytes.end());
   }
+  /// Returns the size of the whole output buffer in bytes.
   [[nodiscard]] std::size_t size() const { return out_.size(); }
 
  private:
@@ -41,10 +44,10 @@ class ByteWriter {
   Bytes& out_;
 };
 
-/// Reads the format of ByteWriter, from untrusted bytes.
+/// Decodes the format of ByteWriter from untrusted bytes, which must outlive the reader.
 ///
-/// A read past the end, or a varint that is too long, makes the reader fail. It then returns zeros,
-/// and ok() stays false. So a decoder reads everything and checks once.
+/// Reading past the end or reading an overlong varint puts the reader in a failed state. All later
+/// reads return zero and ok() stays false, so a decoder can read every field and check once.
 class ByteReader {
  public:
   explicit ByteReader(std::span<const std::byte> in) : in_(in) {}
@@ -58,23 +61,27 @@ class ByteReader {
     in_ = in_.subspan(1);
     return value;
   }
-  /// A varint of at most kMostCounted, so that sums of a few never wrap.
+  /// Reads a varint, and fails if it exceeds kMaxCounter.
   [[nodiscard]] std::uint64_t counter() {
     const std::uint64_t value = varint();
     if (value <= kMaxCounter) return value;
     fail();
     return 0;
   }
+  /// The largest counter that is accepted. It is small enough that sums of counters cannot wrap.
   static constexpr std::uint64_t kMaxCounter = std::uint64_t{1} << 48U;
+  /// Reads a signed value that ByteWriter::zigzag() wrote.
   [[nodiscard]] std::int64_t zigzag() {
     const std::uint64_t value = varint();
     return static_cast<std::int64_t>((value >> 1U) ^ (~(value & 1U) + 1U));
   }
-  /// `count` varints of one byte each, none of them 0, into the first bytes of `out`; false, and
-  /// nothing read, if the next ones are others. REQUIRES: 1 <= count <= 16.
+  /// Reads `count` nonzero one-byte varints at once into the front of `out` (a fast path for
+  /// deltas). Returns false and consumes nothing if any of them is zero or longer, or if fewer than
+  /// 16 bytes remain. REQUIRES: 1 <= count <= 16.
   [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
-  /// Whether only zero bytes are left.
+  /// Returns true if all unread bytes are zero.
   [[nodiscard]] bool has_only_zeros_left() const;
+  /// Reads sizeof(T) bytes as a little-endian T.
   template <typename T>
   T fixed() {
     T value{};
@@ -86,8 +93,8 @@ class ByteReader {
     in_ = in_.subspan(sizeof value);
     return value;
   }
-  /// A vector or string of `count` values. Checked against what is left before anything is
-  /// allocated.
+  /// Reads `count` elements into a new vector or string. Fails before allocating if the input is
+  /// too short, so a forged count cannot exhaust memory.
   template <typename Values>
   [[nodiscard]] Values raw(std::uint64_t count) {
     constexpr std::size_t kWidth = sizeof(typename Values::value_type);
@@ -102,10 +109,13 @@ class ByteReader {
     return values;
   }
 
+  /// Returns true if no read has failed.
   [[nodiscard]] bool ok() const { return ok_; }
-  /// True when all was read and nothing failed.
+  /// Returns true if the whole input was consumed and no read failed.
   [[nodiscard]] bool done() const { return ok_ && in_.empty(); }
+  /// Returns the number of unread bytes.
   [[nodiscard]] std::size_t remaining() const { return in_.size(); }
+  /// Puts the reader in the failed state and discards the unread bytes.
   void fail() {
     ok_ = false;
     in_ = {};

@@ -26,7 +26,7 @@ std::unexpected<DataError> corrupt_cache_error(const std::string& path, const st
   return file_error(path, reason + "; expected a whole cache: make it again with data convert");
 }
 
-/// As std::ranges::all_of, but without an early end, so that the compiler makes vector code of it.
+/// Works like std::ranges::all_of, but has no early exit, so that the compiler can vectorize it.
 template <class T, class Predicate>
 bool all_of_branchless(std::span<const T> values, Predicate predicate) {
   std::uint32_t fails = 0;
@@ -54,7 +54,7 @@ bool is_valid_offset_array(std::span<const std::uint64_t> starts, std::uint64_t 
   return starts.front() == 0 && starts.back() == size && std::ranges::is_sorted(starts);
 }
 
-/// Numbers that the layout does not already bind to the size of the file.
+/// Checks the header fields that the file size does not already constrain.
 bool has_valid_counts(const CacheHeader& header) {
   const bool is_scale = header.scale > 0.0F && header.scale <= 1.0F &&
                         std::exp2(std::ilogb(header.scale)) == header.scale;
@@ -92,7 +92,7 @@ Result<CacheHeader> read_header(const std::string& path, std::string_view file) 
   return header;
 }
 
-/// A mapped cache whose header is sound.
+/// A mapped cache file whose header has been validated.
 struct MappedCache {
   using enum CacheSection;
 
@@ -140,7 +140,7 @@ struct MappedCache {
     return true;
   }
 
-  /// REQUIRES: the starts of the rows are sound.
+  /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
   [[nodiscard]] bool is_block_valid(std::uint64_t index) const {
     const CsrMatrix all = rows();
     const auto [first, count] = all.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
@@ -149,7 +149,7 @@ struct MappedCache {
            all_finite(all.all_values().subspan(first, count));
   }
 
-  /// REQUIRES: features and labels are sound.
+  /// Returns the stored TrainingSet. REQUIRES: has_valid_features() and has_valid_labels().
   [[nodiscard]] TrainingSet training_set(std::shared_ptr<const RowVerifier> verifier) const {
     const LabelEncoding encoding{copy<float>(kLabels), header.is_multilabel != 0};
     RowLabels labels =
@@ -177,7 +177,7 @@ std::span<const std::byte> as_byte_span(const T& array) {
   return std::as_bytes(std::span(array));
 }
 
-/// The arrays in the order of CacheSection.
+/// Returns the bytes of each section, in CacheSection order.
 std::array<std::span<const std::byte>, kCacheSections> list_sections(
     const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> block_hashes) {
   const CsrMatrix& rows = set.rows.unverified();
@@ -218,8 +218,8 @@ std::vector<std::uint64_t> hash_checksum_blocks(const TrainingRows& rows, unsign
   return hashes;
 }
 
-/// Copies the part of `from`, which lies at `place` of a file, that falls into `out`, which begins
-/// at `offset` of it.
+/// Copies the overlap of two byte ranges of a file: from `from`, which starts at `from_offset`, to
+/// `out`, which starts at `offset`.
 void copy_overlap(std::span<const std::byte> from, std::uint64_t from_offset, std::uint64_t offset,
                   std::span<std::byte> out) {
   const std::uint64_t begin = std::max(from_offset, offset);
@@ -231,7 +231,7 @@ void copy_overlap(std::span<const std::byte> from, std::uint64_t from_offset, st
 }  // namespace
 
 std::optional<CacheLayout> CacheLayout::from_header(const CacheHeader& header) {
-  // With this no sum or product below leaves 64 bits.
+  // This bound keeps the sums and products below from overflowing.
   constexpr std::uint64_t kMaxCount = std::uint64_t{1} << 48U;
   if (std::max({header.rows, header.nonzeros, header.positives, header.source_bytes,
                 header.names_bytes}) > kMaxCount) {
@@ -351,7 +351,7 @@ VirtualCacheFile::VirtualCacheFile(const TrainingSet& set, std::uint32_t feature
 
 void VirtualCacheFile::read(std::uint64_t offset, std::span<std::byte> out) const {
   assert(offset + out.size() <= layout_.file_bytes);
-  std::fill(out.begin(), out.end(), std::byte{0});  // what is between the sections
+  std::fill(out.begin(), out.end(), std::byte{0});  // the padding between sections
   copy_overlap(std::as_bytes(std::span(&header_, 1)), 0, offset, out);
   for (std::size_t section = 0; section < kCacheSections; ++section) {
     copy_overlap(sections_[section], layout_.extents[section].offset, offset, out);

@@ -11,31 +11,35 @@
 
 namespace hogwild::sgd {
 
-/// Writes or reads a record, so that each record is described once.
+/// Serializes or deserializes a record, so that each wire format is described only once.
 ///
-/// A function `code(Codec&, Record&, context...)` names the fields in order, with their limits and
-/// checks. encode() and decode() run it in one direction each. Limits and checks apply only to
-/// reading. After the first failure, all fields read as zeros and no further check runs.
+/// A record type provides `code(Codec&, Record&, context...)`, which lists its fields in order with
+/// their limits and checks. encode() runs that function to write, and decode() runs it to read.
+/// Limits and checks apply only when reading. After the first failure, all fields read as zero and
+/// no further check runs.
 class Codec {
  public:
-  /// Writing never changes a record. Both arguments must outlive this object.
+  /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
   explicit Codec(ByteWriter& writer) : writer_(&writer) {}
+  /// Creates a Codec that reads records. `reader` must outlive it.
   explicit Codec(ByteReader& reader) : reader_(&reader) {}
 
   [[nodiscard]] bool is_reading() const { return reader_ != nullptr; }
+  /// Returns false once reading has failed. Writing never fails.
   [[nodiscard]] bool ok() const { return !is_reading() || reader_->ok(); }
-  /// Refuses the bytes unless `holds()`. It may rely on all earlier limits and checks.
+  /// Rejects the input if `predicate()` is false. The predicate runs only when reading, and only if
+  /// all earlier limits and checks passed, so it may rely on them.
   void check(const auto& predicate) {
     if (is_reading() && ok() && !predicate()) reader_->fail();
   }
 
-  /// One byte that must have this value.
+  /// Writes the constant `type` (a one-byte message tag), or reads it and rejects any other value.
   void tag(auto type) {
     auto found = type;
     fixed(found);
     check([&] { return found == type; });
   }
-  /// Numbers in their full width.
+  /// Writes or reads each value as sizeof(T) little-endian bytes.
   template <typename... T>
   void fixed(T&... values) {
     if (is_reading()) {
@@ -44,7 +48,7 @@ class Codec {
       (writer_->raw(std::span<const T>(&values, 1)), ...);
     }
   }
-  /// A varint of at most `most`.
+  /// Writes or reads `value` as a varint. Reading rejects values above `max`.
   template <typename T>
   void bounded(T& value, auto max) {
     if (!is_reading()) return writer_->varint(static_cast<std::uint64_t>(value));
@@ -52,18 +56,19 @@ class Codec {
     check([&] { return read <= static_cast<std::uint64_t>(max); });
     value = static_cast<T>(ok() ? read : 0);
   }
-  /// Varints of at most ByteReader::kMostCounted.
+  /// Writes or reads each value as a varint. Reading rejects values above ByteReader::kMaxCounter.
   void counter(std::same_as<std::uint64_t> auto&... values) {
     (bounded(values, ByteReader::kMaxCounter), ...);
   }
-  /// A signed varint between -`most` and `most`.
+  /// Writes or reads `value` as a zigzag varint. Reading rejects values outside [-max, max].
   void zigzag(std::int32_t& value, std::int32_t max) {
     if (!is_reading()) return writer_->zigzag(value);
     const std::int64_t read = reader_->zigzag();
     check([&] { return -max <= read && read <= max; });
     value = static_cast<std::int32_t>(ok() ? read : 0);
   }
-  /// The bits of one byte, lowest first. The bit of an optional shows whether it has a value.
+  /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. An optional's bit
+  /// records whether it has a value; the caller codes that value separately.
   void flags(auto&... bits) {
     static_assert(sizeof...(bits) <= 8);
     unsigned byte = 0;
@@ -76,22 +81,24 @@ class Codec {
     ((set(bits, (byte & 1U) != 0), byte >>= 1U), ...);
     check([&] { return byte == 0; });
   }
-  /// The bytes of `count` values, if the reader knows that count.
+  /// Writes or reads the bytes of a vector or string without a length prefix. When reading, `count`
+  /// gives the number of elements.
   template <typename Values>
   void raw(Values& values, std::uint64_t count) {
     if (!is_reading()) return writer_->raw(std::span(std::as_const(values)));
     values = reader_->raw<Values>(count);
   }
-  /// The size of a vector or a string, and its bytes.
+  /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
   void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
-  /// The size of a vector, and `code(*this, value, context...)` of each value.
+  /// Writes or reads a length-prefixed vector of at most `max` records, each through
+  /// `code(*this, element, context...)`.
   void list(auto& values, std::uint64_t max, auto&&... context) {
     const std::uint64_t count = code_size(values, max);
     for (std::uint64_t i = 0; i < count && ok(); ++i) {
       code(*this, is_reading() ? values.emplace_back() : values[i], context...);
     }
   }
-  /// At most `most` pairs of texts, none longer than `longest`.
+  /// Writes or reads at most `max` string pairs, each string at most `max_length` bytes long.
   template <typename Pairs>
   void string_pairs(Pairs& pairs, std::size_t max, std::size_t max_length) {
     std::vector<StringPair> all(pairs.begin(), pairs.end());
@@ -121,7 +128,7 @@ class Codec {
   ByteReader* reader_ = nullptr;
 };
 
-/// Appends the bytes of `record` to `out`.
+/// Serializes `record` with its `code()` function and appends the bytes to `out`.
 template <typename Record>
 void encode_into(Bytes& out, const Record& record, const auto&... context) {
   ByteWriter writer(out);
@@ -129,6 +136,7 @@ void encode_into(Bytes& out, const Record& record, const auto&... context) {
   code(codec, const_cast<Record&>(record), context...);  // a writing Codec only reads it
 }
 
+/// Serializes `record` with its `code()` function and returns the bytes.
 template <typename Record>
 [[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
   Bytes bytes;
@@ -136,7 +144,8 @@ template <typename Record>
   return bytes;
 }
 
-/// Returns nothing unless the untrusted `bytes` are exactly one valid record.
+/// Deserializes a record from untrusted `bytes` with its `code()` function. Returns nullopt unless
+/// the bytes are exactly one valid record.
 template <typename Record>
 [[nodiscard]] std::optional<Record> decode(std::span<const std::byte> bytes,
                                            const auto&... context) {

@@ -24,7 +24,7 @@ namespace {
 constexpr std::size_t kRowStep = 4096;
 constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 
-/// What stands at the beginning of a file.
+/// The header at the start of a CSR file.
 struct CsrHeader {
   std::array<char, 8> magic;
   std::uint64_t rows;
@@ -40,7 +40,7 @@ struct CsrArrays {
   std::span<const float> labels;
   std::span<const float> weights;  ///< may be empty
 
-  /// What is wrong with a row; empty if nothing is. REQUIRES: starts ascend within the arrays.
+  /// Checks the features, values and label of `row`. REQUIRES: the row offsets are valid.
   [[nodiscard]] std::expected<void, std::string> validate_row(std::size_t row) const {
     std::uint64_t min_feature = 0;  // of the next feature
     for (std::uint64_t i = starts[row]; i < starts[row + 1]; ++i) {
@@ -61,7 +61,7 @@ struct CsrArrays {
     return std::unexpected(fmt::format("label {}; expected a finite number, or NaN for none", labels[row]));
   }
 
-  /// Rows [first, last), which `file` keeps alive.
+  /// Returns rows [first, last) as a batch that views the mapping and keeps `file` alive.
   [[nodiscard]] Dataset make_batch(std::size_t first, std::size_t last, const MappedFile& file) const {
     const std::uint64_t begin = starts[first];
     const std::uint64_t size = starts[last] - begin;
@@ -82,8 +82,8 @@ struct CsrArrays {
   }
 };
 
-/// Finds the arrays. Errors: the file size does not match the header, or the rows are not
-/// consecutive.
+/// Locates the arrays in the mapped `file`. Fails if the header is invalid, the file size does not
+/// match it, or the row offsets do not ascend.
 Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) {
   CsrHeader header;
   if (!file.starts_with(kCsrMagic)) {
@@ -98,7 +98,7 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
                     fmt::format("its fourth number is {}; expected 1 for rows with weights, else 0",
                                 header.has_weights));
   }
-  // No product overflows: each count is less than the size of the file.
+  // If is_possible holds, both counts are below the file size, so the products cannot overflow.
   const std::uint64_t rest = file.size() - sizeof header;
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
   const std::uint64_t four_byte_items = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
@@ -108,7 +108,7 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   }
   if (header.rows == 0) return file_error(path, "no rows; expected at least one");
   const char* at = file.data() + sizeof header;
-  // Written from arrays of T, and a mapped file begins at a page: the objects are there.
+  // Each array was written from an array of T and is suitably aligned, so the cast is safe.
   const auto next = [&at]<class T>(std::span<const T>& array, std::size_t size) {
     array = {reinterpret_cast<const T*>(at), size};
     at += array.size_bytes();

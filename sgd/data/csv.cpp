@@ -18,7 +18,7 @@ CsvReader::CsvReader(std::string_view text, std::string name, char delimiter)
     at_ = line.size();
     skip_line_end();
   }
-  // Spreadsheets end a table with lines of nothing but delimiters.
+  // Spreadsheets may end a table with lines that contain only delimiters.
   const char empty[] = {delimiter_, ' ', '\r', '\n'};
   const std::size_t last = text_.find_last_not_of({empty, sizeof empty});
   if (last == std::string_view::npos || last < at_) return;
@@ -40,7 +40,7 @@ bool CsvReader::next(TableRecord& record) {
   return status_.has_value();
 }
 
-/// Leaves the reader at a delimiter, a line end or the end of the text.
+/// Reads one field, and stops at a delimiter, a line ending or the end of the text.
 void CsvReader::read_field(std::string& field) {
   const std::size_t first = at_;
   skip_blanks();

@@ -10,29 +10,31 @@
 
 namespace hogwild::sgd {
 
-/// The fields of a record of raw data, and where each begins.
+/// One record of CSV or text input: its fields, and the position in the text where each starts.
 struct TableRecord {
   std::vector<std::string> fields{};
   std::vector<TextPosition> positions{};
 };
 
-/// Reads comma-separated values (RFC 4180) record by record, also as spreadsheets write them.
+/// Reads CSV (RFC 4180) one record at a time, and tolerates the quirks of spreadsheet exports.
 ///
-/// A field in double quotes may hold delimiters, line ends, and quotes written twice; blanks around
-/// the quotes are passed over. In any other field a quote is a letter: 5" pipe. Records end at LF,
-/// CRLF or CR. Lines without any character are no records; nor are those at the end of the text
-/// that have nothing but delimiters. A first line `sep=;` names the delimiter.
-/// Threads: one.
+/// A quoted field may contain delimiters, line breaks and doubled quotes, and spaces around its
+/// quotes are ignored. In an unquoted field, a quote is an ordinary character, as in `5" pipe`.
+/// Records end in LF, CRLF or CR. Empty lines are skipped, and so are trailing lines that contain
+/// only delimiters. A first line such as `sep=;` overrides the delimiter.
+/// Thread safety: not thread-safe.
 class CsvReader {
  public:
-  /// `text` must outlive it; `name` is for messages. REQUIRES: delimiter is no quote, no line end.
+  /// Creates a reader for `text`, which must outlive it. `name` is the file name for error
+  /// messages.
+  /// REQUIRES: `delimiter` is not a quote, CR or LF.
   CsvReader(std::string_view text, std::string name, char delimiter);
 
-  /// The next record; false at the end and after an error.
+  /// Reads the next record into `record`. Returns false at the end or on an error; see status().
   [[nodiscard]] bool next(TableRecord& record);
-  /// Errors: the first place that is not as expected.
+  /// Returns the first error, or success if there was none.
   [[nodiscard]] const Result<void>& status() const { return status_; }
-  /// Ends the reading with an error, unless it has one. Line 0 stands for the whole file.
+  /// Stops reading and records an error, unless one is already set. Line 0 means the whole file.
   void fail(TextPosition position, std::string reason);
 
  private:
@@ -44,21 +46,23 @@ class CsvReader {
   [[nodiscard]] TextPosition position() const { return {line_, at_ - line_start_ + 1}; }
 
   // Fixed after construction.
-  std::string_view text_;  ///< without what is left out at its end
+  std::string_view text_;  ///< without trailing lines of only delimiters
   std::string name_;
   char delimiter_;
-  // Where it is.
+  // The current position.
   std::size_t at_ = 0;
   std::uint64_t line_ = 1;
   std::size_t line_start_ = 0;
   Result<void> status_;
 };
 
-/// Appends a field as CSV has it: in quotes if it needs them, whatever the delimiter.
+/// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, or any
+/// common delimiter (comma, semicolon, tab or bar).
 void append_field(std::string_view field, std::string& out);
 
-/// What stands between the fields of a table: `wanted` if its first line has it; else the most
-/// frequent there of comma, semicolon, tab and bar.
+/// Guesses the delimiter of CSV `text` from its first line. Returns `preferred` if that line has
+/// it, and otherwise the most frequent of comma, semicolon, tab and '|'. If the line has none of
+/// them, returns `preferred`, or a comma if that is '\0'.
 [[nodiscard]] char detect_delimiter(std::string_view text, char preferred = '\0');
 
 }  // namespace hogwild::sgd

@@ -20,7 +20,7 @@ constexpr std::string_view kSourceSyntax =
     "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
     "lyrl2004:DIR[?topic=T&part=train|test]";
 
-/// Takes one `key=value` into `source`. Returns what is wrong with it, or nothing.
+/// Applies one `key=value` parameter to `source`, or returns why it is invalid.
 std::expected<void, std::string> parse_setting(std::string_view key, std::string_view value, DataSource& source) {
   constexpr std::uint64_t kMaxRows = 100'000'000;
   const bool is_synthetic = source.kind == Kind::kSynthetic;
@@ -49,9 +49,9 @@ std::expected<void, std::string> parse_setting(std::string_view key, std::string
                      is_synthetic ? "n, seed" : "topic"));
 }
 
-/// The same for all of `NAME?key=value&key=value…`.
+/// Parses `NAME?key=value&key=value…` into `source`, or returns why it is invalid.
 std::expected<void, std::string> parse_settings(std::string_view text, DataSource& source) {
-  // A directory whose name has a question mark needs one more after it.
+  // Split at the last '?', so a directory name may contain one if another follows.
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
   if (is_synthetic && source.path != "rcv1") return std::unexpected("the only synthetic set is synth:rcv1");

@@ -12,72 +12,75 @@
 
 namespace hogwild::sgd {
 
-/// A DATA argument, understood but not yet opened.
+/// A parsed DATA argument of the command line, which says where rows come from and in what format.
 struct DataSource {
   enum class Kind : std::uint8_t {
-    kSvmlight,  ///< svmlight text, plain or packed; see files_of(). `PATH.weight` weighs its rows
-    kCsvOrText,   ///< the same of CSV or lines of text
-    kCache,
-    kCsr,
-    kSynthetic,  ///< `synth:rcv1`, which every node can make by itself
-    kLyrl2004,   ///< a directory with the files of RCV1-v2
+    kSvmlight,  ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
+    kCsvOrText,  ///< CSV or plain-text files, which need a Recipe
+    kCache,  ///< a binary cache file (`.hwd`)
+    kCsr,  ///< a binary CSR file (`.csr`)
+    kSynthetic,  ///< `synth:rcv1`, which every node can generate by itself
+    kLyrl2004,  ///< a directory with the RCV1-v2 corpus
   };
 
   Kind kind = Kind::kSvmlight;
-  std::string text{};            ///< as it was given
-  std::string path{};            ///< "-" is standard input
-  std::optional<InputFormat> format{};  ///< what the user or the name suggests, even if it is a cache
-  // Of `synth:` and `lyrl2004:`.
+  std::string text{};  ///< the argument as the user gave it
+  std::string path{};  ///< a file, directory or glob; "-" is standard input
+  /// The format that --from or the file extension indicates, if any. It may be set for a cache,
+  /// too.
+  std::optional<InputFormat> format{};
+  // Parameters of `synth:` and `lyrl2004:` sources.
   DataSplit split = DataSplit::kTrain;
-  std::uint64_t rows = 0;  ///< by default 200,000, and 23,149 of the test part
-  std::uint64_t seed = 1;
-  std::string topic{};  ///< empty: every topic is a label
+  std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
+  std::uint64_t seed = 1;  ///< `synth:` only
+  std::string topic{};  ///< `lyrl2004:` only: the positive topic; empty: all topics are labels
 
-  /// As messages name it: with all that the argument left open.
+  /// Returns the canonical name: the path, or the full specification with all defaults filled in.
   [[nodiscard]] std::string name() const;
 };
 
-/// Understands `PATH`, `-`, `synth:rcv1[?n=N&seed=S&part=train|test]` or
-/// `lyrl2004:DIR[?topic=T&part=train|test]`. Files are of the form `raw`; without it, those whose
-/// names end in `.csv` or `.tsv` (and perhaps `.gz`, `.bz2` or `.zst`) are CSV. Of several files,
-/// the first one decides. Caches and CSR files are known by their first bytes, or by the endings
-/// `.hwd` and `.csr`. The error has what is wrong and what would be right.
+/// Parses a DATA argument: `PATH`, `-`, `synth:rcv1[?n=N&seed=S&part=train|test]` or
+/// `lyrl2004:DIR[?topic=T&part=train|test]`. An error message says what was expected.
+///
+/// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
+/// (optionally followed by `.gz`, `.bz2` or `.zst`) are CSV; the first of several files decides.
+/// Caches and CSR files are recognized by their magic number or by `.hwd` and `.csr`. All other
+/// files are svmlight text. `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
-/// Whether a DATA argument names a cache.
+/// Returns true if `path` is a cache file, judging by its magic number or `.hwd` extension.
 [[nodiscard]] bool is_cache_file(const std::string& path);
 
-/// The message of an error in reading `source`. If already the first label is none, the file as a
-/// whole has another form: the message then names the option that reads it. A row without a label
-/// may have a weight in its place.
+/// Returns the message of an `error` from reading `source`, with a hint where one helps. If
+/// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,
+/// it explains where row weights belong.
 [[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
-/// Feeds RCV1-v2 as its authors distribute it (Lewis, Yang, Rose, Li 2004, on-line appendices 8 and
-/// 13), from a directory with the original file names, each as it is or with `.gz` after it:
+/// Reads the RCV1-v2 corpus from the directory source.path and passes its rows to `sink`.
+///
+/// The files have their original names, optionally with `.gz` appended:
 ///
 ///   rcv1-v2.topics.qrels               lines `TOPIC DID 1`
 ///   lyrl2004_vectors_test_pt0.dat …3   lines `DID  ID:VALUE ID:VALUE …`: part=train, 781,265 rows
 ///   lyrl2004_vectors_train.dat         part=test, 23,149 rows
 ///
-/// The parts have the roles that Bottou gave them: the large one trains. Rows are in the order of
-/// the files. With a topic, its documents have the label +1 and all others −1. Without one the
-/// labels of a row are the places of its topics, from 1, in the sorted list of all topics that the
-/// qrels name.
+/// Following Bottou, the original splits are swapped, so that the large one is used for training.
+/// If source.topic is set, its documents are labeled +1 and all others −1. Otherwise, a row's
+/// labels are the 1-based positions of its topics in the sorted list of all topics.
 ///
-/// Errors: a file that cannot be read; a line that is not as above; a topic that the
-/// qrels do not name (with the nearest that they do); a document that they do not name: in RCV1-v2
-/// every document has a topic, so the files do not belong together.
-/// Throws std::bad_alloc if memory is short.
+/// Errors: an unreadable file; a malformed line; an unknown topic; a document without a topic,
+/// which means that the files do not belong together. Throws std::bad_alloc.
+/// Source: Lewis, Yang, Rose and Li (2004), online appendices 8 and 13.
 [[nodiscard]] Result<void> feed_lyrl2004(const DataSource& source, unsigned threads,
                                     LoadProgress* progress, RowSink& sink);
 
-/// Feeds `synth:rcv1`, a data set of the shape of RCV1: 47,236 features, about 76 nonzeros per row
-/// of length one, values with six significant digits. It must never change.
+/// Generates the synthetic data set `synth:rcv1` and passes its rows to `sink`.
 ///
-/// A row depends on seed, part and its index alone: any number of threads gives the same rows, and
-/// a larger set begins with the smaller. Equal to what its text parses to.
+/// Like RCV1, it has 47,236 features and unit-norm rows of about 76 nonzeros. Values have six
+/// significant digits, so they survive a round trip through text. A row depends only on the seed,
+/// the split and its index, so a larger set starts with the smaller. The output must never change.
 void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink);
 
 }  // namespace hogwild::sgd

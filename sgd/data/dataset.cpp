@@ -30,7 +30,7 @@ std::uint64_t LineNumbers::line_number(std::uint64_t row) const {
 
 DataError locate_error(const std::vector<SourceFile>& files, DataError error) {
   const auto after = std::ranges::lower_bound(files, error.line, {}, &SourceFile::lines_before);
-  if (after == files.begin()) return error;  // it is of no line
+  if (after == files.begin()) return error;  // the error has no line number
   error.file = std::prev(after)->name;
   error.line -= std::prev(after)->lines_before;
   return error;
@@ -40,7 +40,7 @@ std::vector<std::uint64_t> hash_rows(const Dataset& dataset) {
   const auto bits = [](float value) -> std::uint64_t {
     return std::bit_cast<std::uint32_t>(value);
   };
-  const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 is 0
+  const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 → 0
   std::vector<std::uint64_t> hashes(dataset.row_count());
   for (const auto [row, label] : dataset.extra_labels) hashes[row] += label_hash(label);
   for (std::size_t row = 0; row < hashes.size(); ++row) {

@@ -12,8 +12,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Copies those of the rows [first, last) that are wanted, as a part of their source. The others
-/// count as lines that are no rows.
+/// Returns a batch with the rows in [first, last) that satisfy `is_wanted`. The other rows count as
+/// skipped lines, so that line numbers stay correct.
 Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
                 const std::function<bool(std::size_t)>& is_wanted) {
   std::vector<std::size_t> rows;
@@ -22,7 +22,7 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
     if (is_wanted(row)) entries += dataset.rows.features(rows.emplace_back(row)).size();
   }
   Dataset batch{.rows = CsrMatrix(rows.size(), entries), .feature_count = dataset.feature_count};
-  // A part ends before the line of the next row.
+  // A batch extends up to the line of the next batch's first row.
   std::uint64_t line = first == 0 ? 0 : dataset.lines.line_number(first) - 1;
   const auto skip_to = [&](std::size_t row) {
     const std::uint64_t before = std::exchange(line, dataset.lines.line_number(row));
@@ -69,7 +69,7 @@ Dataset MetadataCollector::finish(std::string name) && {
   const std::size_t rows = collected_.label.size();
   const bool has_weights = std::ranges::any_of(collected_.weight, [](float each) { return each != 1; });
   collected_.weight.resize(has_weights ? rows : 0, 1.0F);
-  // Stable: labels of a row keep their order.
+  // A stable sort preserves the order of the labels within a row.
   std::ranges::stable_sort(collected_.extra_labels, {}, &ExtraLabel::row);
   for (const auto& [key, lines] : lines_) collected_.lines.append(lines, key.first);
   collected_.fingerprint += mix64(rows);

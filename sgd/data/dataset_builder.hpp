@@ -12,35 +12,38 @@
 
 namespace hogwild::sgd {
 
-/// Collects all about the rows of a source but their entries: labels, weights, lines, the largest
-/// id and the fingerprint.
+/// Accumulates everything about a stream of row batches except the entries: labels, weights, line
+/// numbers, the largest feature id and the fingerprint.
 ///
-/// Threads: note() from several; finish() when they have ended.
+/// Thread safety: add() may be called concurrently. Call finish() after all calls have returned.
 class MetadataCollector {
  public:
-  /// Notes the rows of a RowSink::take(). Cost: a hash of each entry, 0.6 ns.
+  /// Records a batch that starts at source row `first_row`. Hashes each entry (0.6 ns per entry).
   void add(const Dataset& batch, std::uint64_t first_row);
-  /// What was noted, of rows 0, 1, … without a gap: a data set whose `rows` are left out.
+  /// Returns the collected metadata as a Dataset whose `rows` matrix is empty.
+  /// REQUIRES: the batches covered the rows from 0 on without gaps.
   [[nodiscard]] Dataset finish(std::string name) &&;
 
  private:
-  std::mutex mutex_;  ///< of all below
+  std::mutex mutex_;  ///< guards all members below
   Dataset collected_;
-  /// By first row, and whether the part has rows: one without begins where the next one does.
+  /// The line numbers of each batch, keyed by (first row, has rows). An empty batch has the same
+  /// first row as its successor and must sort before it.
   std::multimap<std::pair<std::uint64_t, bool>, LineNumbers> lines_;
 };
 
-/// Puts rows together as a data set, in the order of their source.
+/// A RowSink that assembles batches into a single Dataset in source order.
 class DatasetBuilder : public RowSink {
  public:
-  /// Unless it `keeps_entries`, it keeps only where each row begins.
+  /// Creates a builder. If `keeps_entries` is false, it stores only row offsets and metadata.
   explicit DatasetBuilder(SpillPolicy spill = {}, bool keeps_entries = true)
       : spill_(std::move(spill)), keeps_entries_(keeps_entries) {}
 
-  /// Throws std::system_error if rows have to wait on disk and it takes no more.
+  /// Stores a batch, on disk if it exceeds the memory limit. Throws std::system_error on I/O
+  /// errors.
   void take(Dataset batch, std::uint64_t first_row) override;
-  /// All rows taken. Cost: they are copied; each part is freed as it is, so that little more than
-  /// one copy of all is in memory at any time.
+  /// Concatenates all batches and returns the Dataset. Each batch is freed once it has been copied,
+  /// so the peak memory is little more than one copy of the rows.
   [[nodiscard]] Dataset finish(std::string name, unsigned threads) &&;
 
  private:
@@ -50,42 +53,44 @@ class DatasetBuilder : public RowSink {
 
   MetadataCollector metadata_;
   std::atomic<std::uint64_t> taken_bytes_{0};
-  std::mutex mutex_;                           ///< of parts_
-  std::map<std::uint64_t, CsrMatrix> batches_;  ///< by first row
+  std::mutex mutex_;  ///< guards batches_
+  std::map<std::uint64_t, CsrMatrix> batches_;  ///< keyed by first row
 };
 
-/// Divides rows: some are to be trained on, and some are held out, to test with.
+/// A RowSink that routes each row to either a training sink or a test sink.
 ///
-/// A row's hash decides, so equal rows are on one side, and a row stays on its side if others come
-/// or the order changes. For raw data that is the hash of the row in the file: how columns are used
-/// changes no side. Both sinks get their rows with the lines that these have in the source.
-/// Threads: take() from several, if both sinks allow it.
+/// The row's hash decides, so duplicates end up in the same split, and a row keeps its split when
+/// rows are added or reordered. For CSV and text input, the original record is hashed, so the split
+/// does not depend on the recipe. Rows keep their source line numbers.
+/// Thread safety: take() may be called concurrently if both sinks allow it.
 class TrainTestSplitter : public RowSink {
  public:
-  /// Holds out about `share` of the rows.
-  /// REQUIRES: 0 < share < 1; `train` and `test` outlive this object.
+  /// Sends about `test_fraction` of the rows to `test`, and the rest to `train`.
+  /// REQUIRES: 0 < test_fraction < 1; both sinks outlive this object.
   TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test)
       : hash_threshold_(static_cast<std::uint64_t>(test_fraction * 0x1p64)), train_(train), test_(test) {}
 
   void take(Dataset batch, std::uint64_t first_row) override;
-  /// Rows on either side. REQUIRES: all rows have been taken.
+  /// Returns the number of rows sent to the training sink. REQUIRES: no take() is running.
   [[nodiscard]] std::uint64_t train_rows() const { return train_rows_; }
+  /// Returns the number of rows sent to the test sink. REQUIRES: no take() is running.
   [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
 
  private:
   // Fixed after construction.
-  std::uint64_t hash_threshold_;  ///< of the hashes of rows that are held out
+  std::uint64_t hash_threshold_;  ///< rows with a smaller hash are test rows
   RowSink& train_;
   RowSink& test_;
 
-  std::mutex mutex_;  ///< of all below
-  /// By first row: parts that wait for those before them, which decide the indices of their rows.
+  std::mutex mutex_;  ///< guards all members below
+  /// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
+  /// because they determine the indices of its rows in each split.
   std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> pending_;
   std::uint64_t train_rows_ = 0;
   std::uint64_t test_rows_ = 0;
 };
 
-/// Gives the rows of `dataset` to `sink`, part by part. Cost: a copy of each.
+/// Copies the rows of `dataset` into `sink` in batches, on up to `threads` threads.
 void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink);
 
 }  // namespace hogwild::sgd

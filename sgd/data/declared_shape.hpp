@@ -12,33 +12,36 @@
 
 namespace hogwild::sgd {
 
-/// Features and labels that a user declares, because later rows may have them (--shard), and the
-/// size of the model.
+/// The features and labels that the user declares in advance with --features and --labels.
+///
+/// Declaring them fixes the size of the model, so that it can accommodate rows that arrive later,
+/// for example on another node with --shard.
 struct DeclaredSchema {
-  std::uint32_t features = 0;   ///< the model's: ids 1 to this; 0: those of the rows
-  std::vector<float> labels{};  ///< ascending; empty: those of the rows
+  std::uint32_t features = 0;  ///< the model has ids 1 to `features`; 0: infer from rows
+  std::vector<float> labels{};  ///< ascending; empty: infer from the rows
 
   static constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 
-  /// `-1,1`
+  /// Returns the labels as a comma-separated list, such as "-1,1".
   [[nodiscard]] std::string format_labels() const;
-  /// Two different numbers at least, in any order; none of an empty text.
+  /// Parses a comma-separated list of 2 to kMaxOutputs distinct finite numbers, and sorts it.
+  /// Returns an empty list for empty text, and nullopt for invalid text.
   [[nodiscard]] static std::optional<std::vector<float>> parse_labels(std::string_view text);
   friend bool operator==(const DeclaredSchema&, const DeclaredSchema&) = default;
 };
 
-/// Labels that some row has, ascending: of two classes one may have been made up (find_labels()).
-/// None if they are numbers.
+/// Returns the labels that occur in at least one row of `set`, in ascending order. This excludes
+/// the placeholder class that infer_label_encoding() may add. Empty for regression.
 [[nodiscard]] std::vector<float> find_present_labels(const TrainingSet& set);
 
-/// Gives `set` all declared labels and features: features that no row has come last in its order,
-/// by id. Error, and `set` is unchanged: a row with a label or feature that was not declared, or
-/// more weights than a model may have.
+/// Extends `set` to all labels and features of `schema`. Declared features that occur in no row get
+/// the last indices, in id order. Fails and leaves `set` unchanged if a row has an undeclared label
+/// or feature, or if the model would be too large.
 [[nodiscard]] std::expected<void, std::string> apply_schema(const DeclaredSchema& schema,
                                                        TrainingSet& set);
 
-/// Adds those of `features`, which ascend, that `set` lacks, after its own. Error: more weights
-/// than a model may have.
+/// Gives each of the 0-based `features` that `set` lacks a new index after the existing ones. Fails
+/// if the model would be too large. REQUIRES: `features` is ascending.
 [[nodiscard]] std::expected<void, std::string> add_features(std::span<const std::uint32_t> features,
                                                             TrainingSet& set);
 

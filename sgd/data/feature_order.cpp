@@ -9,10 +9,11 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A table of this many ids is small beside any program.
+/// A dense table of up to this many ids (16 MiB) is always acceptable.
 constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
 
-/// All features of the rows, ascending, each once. Memory: for twice as many, or for 64 MiB.
+/// Returns the distinct features in `chunks`, sorted. Deduplicates along the way, to use only about
+/// twice the size of the result, or 64 MiB.
 std::vector<std::uint32_t> collect_features(std::span<const FeatureIndex::Features> chunks) {
   std::vector<std::uint32_t> features;
   const auto deduplicate = [&features] {
@@ -45,7 +46,7 @@ FeatureIndex::Builder::Builder(std::span<const Features> sample, std::span<const
     std::fill(table.data() + first, table.data() + last, kNoIndex);
   });
 
-  // The table counts the sample, downwards from kNoRank.
+  // Borrow the table to count occurrences in the sample, counting down from kNoIndex.
   std::vector<std::uint32_t> seen;
   std::size_t sampled = 0;
   for (std::size_t row = 0; row < sample.size(); ++row) {
@@ -71,7 +72,7 @@ FeatureIndex::Builder::Builder(std::span<const Features> sample, std::span<const
   for (const std::uint64_t key : frequent) add(static_cast<std::uint32_t>(key));
 }
 
-// Relaxed, here and in number(): a rank never changes once it is set.
+// Relaxed, here and in assign_indices(): an index never changes once it is set.
 inline std::uint32_t FeatureIndex::Builder::add(std::uint32_t feature) {
   const std::atomic_ref index(result_.indices_[result_.to_slot(feature)]);
   if (index.load(std::memory_order_relaxed) == kNoIndex) {
@@ -81,10 +82,10 @@ inline std::uint32_t FeatureIndex::Builder::add(std::uint32_t feature) {
   return index.load(std::memory_order_relaxed);
 }
 
-// Three short loops are faster than one: more reads of the table are under way at a time.
+// Three short loops are faster than one, because more table reads are in flight at a time.
 std::optional<std::size_t> FeatureIndex::Builder::assign_indices(std::span<std::uint32_t> features,
                                                            OrderedTicket& ticket) {
-  constexpr std::uint32_t kNew = 1U << 31U;  // above every feature and every rank
+  constexpr std::uint32_t kNew = 1U << 31U;  // larger than any feature or index
   std::uint32_t* const table = result_.indices_.data();
   const bool is_dense = result_.ids_.empty();
   for (std::size_t i = 0; i < features.size(); ++i) {
@@ -93,11 +94,11 @@ std::optional<std::size_t> FeatureIndex::Builder::assign_indices(std::span<std::
     features[i] = std::min(index.load(std::memory_order_relaxed), features[i] + kNew);
   }
 
-  Array<std::uint32_t*> unassigned(features.size() + 1);  // pages that stay unused cost no memory
+  Array<std::uint32_t*> unassigned(features.size() + 1);  // untouched pages cost no memory
   std::size_t count = 0;
   for (std::uint32_t& feature : features) {
     unassigned[count] = &feature;
-    count += feature >= kNew ? 1U : 0U;  // no branch: new features come at random
+    count += feature >= kNew ? 1U : 0U;  // branch-free: new features are unpredictable
   }
 
   if (!ticket.wait()) return std::nullopt;
@@ -124,7 +125,7 @@ FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features
     for (std::uint32_t index = 0; index < result.size(); ++index) result.indices_[features[index]] = index;
     return result;
   }
-  std::vector<std::uint64_t> keys;  // a feature, and then its rank
+  std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half
   keys.reserve(features.size());
   for (const std::uint64_t feature : features) keys.push_back(feature << 32U | keys.size());
   boost::sort::spreadsort::integer_sort(keys.begin(), keys.end());
@@ -145,7 +146,7 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partitio
   std::size_t count = 0;
   for (std::size_t slot = first; slot < first + entries.size(); ++slot) {
     entries[count] = {ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot], indices_[slot]};
-    count += indices_[slot] != kNoIndex ? 1U : 0U;  // no branch: hashed ids are in use at random
+    count += indices_[slot] != kNoIndex ? 1U : 0U;  // branch-free: used ids are scattered
   }
   entries.resize(count);
   return entries;

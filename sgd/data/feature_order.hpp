@@ -13,98 +13,102 @@ namespace hogwild::sgd {
 
 class OrderedTicket;
 
-/// The numbering of features that a run trains in: by descending frequency in the first rows that
-/// are trained, then by the first row that has them, then by id.
+/// Maps between a data set's sparse feature ids and the dense feature indices used in training.
 ///
-/// Frequent features get small ranks, so that their weights lie together and gaps between ranks in
-/// messages are short. Rare features that first occur in the same row get ranks next to each other,
-/// so a row touches few cache lines. A feature that no training row has gets no rank. A constant of
-/// the run.
-/// Invariant: rank_of() and feature_of() are inverse to each other.
+/// A "feature" here is a 0-based source id (the svmlight id minus 1), and an "index" is a position
+/// in the weight vector. Features that occur at least twice in a sample of the rows come first, by
+/// descending frequency, so their weights share cache lines and the index gaps in deltas are small.
+/// The rest follow in order of first appearance, so the rare features of a row are adjacent. A
+/// feature that occurs in no training row has no index. The mapping is fixed for a whole run.
+/// Invariant: to_index() and to_feature() are inverses.
 class FeatureIndex {
  public:
-  /// Rows whose features are counted, about as many: the first ones. Smaller sets are counted
-  /// whole.
+  /// The approximate number of rows in the sample whose feature frequencies are counted. Smaller
+  /// data sets are counted in full.
   static constexpr std::uint32_t kSampleRows = 8192;
 
-  /// How many entries ahead of their use the places of a large table are prefetched.
+  /// How many entries ahead a loop prefetches when it accesses a large table at random.
   static constexpr std::size_t kPrefetchDistance = 96;
 
-  /// No features.
+  /// Creates an empty mapping.
   FeatureIndex() = default;
 
   using Features = std::span<const std::uint32_t>;
   class Builder;
 
-  /// The order that another node found: `features` by rank.
+  /// Returns the mapping in which features[i] has index i, as stored in a cache or sent by a peer.
   [[nodiscard]] static FeatureIndex from_features(Features features);
-  /// False if of_features() got a feature twice. The order is then of no use.
+  /// Returns false if from_features() was given a duplicate, in which case the mapping is invalid.
   [[nodiscard]] bool has_unique_features() const;
 
-  /// Features that have a rank.
+  /// Returns the number of features that have an index.
   [[nodiscard]] std::uint32_t size() const {
     return static_cast<std::uint32_t>(features_.size());
   }
-  /// The feature (id less one) of a rank. REQUIRES: rank < size().
+  /// Returns the 0-based source feature with the given `index`. REQUIRES: index < size().
   [[nodiscard]] std::uint32_t to_feature(std::uint32_t index) const {
     return features_[index];
   }
-  /// One more than the largest feature that has a rank.
+  /// Returns the largest feature that has an index, plus one. This is the largest 1-based id.
   [[nodiscard]] std::uint32_t id_count() const {
     return ids_.empty() ? static_cast<std::uint32_t>(indices_.size()) : ids_.back() + 1;
   }
-  /// All features in the order of their ranks.
+  /// Returns all source features, ordered by index.
   [[nodiscard]] std::span<const std::uint32_t> features() const { return features_; }
-  /// The rank of any feature, or kNoRank if no training row has it.
+  /// Returns the index of the 0-based source `feature`, or kNoIndex if it has none.
   [[nodiscard]] std::uint32_t to_index(std::uint32_t feature) const {
     const std::size_t slot = to_slot(feature);
     return slot < indices_.size() ? indices_[slot] : kNoIndex;
   }
 
+  /// The result of to_index() for an unknown feature.
   static constexpr std::uint32_t kNoIndex = 0xffffffffU;
 
-  /// The features of part `part` of `parts`, ascending, each with its rank.
+  /// Splits the features into `partition_count` contiguous ranges, and returns the (feature, index)
+  /// pairs of range number `partition`, sorted by feature. This lets threads scan them in parallel.
   [[nodiscard]] std::vector<std::pair<std::uint32_t, std::uint32_t>> list_partition(
       std::size_t partition, std::size_t partition_count) const;
 
  private:
-  /// Where the rank of a feature stands in rank_; past its end if it has none.
+  /// Returns the position of `feature` in indices_, or a position past the end if it has none.
   [[nodiscard]] std::size_t to_slot(std::uint32_t feature) const {
     return ids_.empty() ? feature : find_slot(feature);
   }
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
 
-  std::vector<std::uint32_t, HugePageAllocator<std::uint32_t>> features_;
-  /// Features that have a rank, ascending, if a table of all ids would be too large; else empty.
+  std::vector<std::uint32_t, HugePageAllocator<std::uint32_t>> features_;  ///< by index
+  /// The indexed features in ascending order, if a table over all ids would be too large; else
+  /// empty.
   std::vector<std::uint32_t> ids_;
-  /// One per feature id, up to the last that has a rank, or one per feature in ids_.
+  /// The index of each feature. It is addressed by feature if ids_ is empty, else parallel to ids_.
   std::vector<std::uint32_t, HugePageAllocator<std::uint32_t>> indices_;
 };
 
-/// Makes a FeatureOrder in one pass over the rows, in the order in which they are trained.
+/// Builds a FeatureIndex in one pass over the rows, in training order.
 ///
-/// Threads: number() from several.
-/// Cost: 4 bytes per feature id. If that were more than the rows themselves, 8 bytes per used id
-/// and a sort of all entries.
+/// It uses a table of 4 bytes per possible feature id. If that would be much larger than the rows,
+/// it instead sorts all entries and uses 8 bytes per id that occurs.
+/// Thread safety: assign_indices() may be called concurrently.
 class FeatureIndex::Builder {
  public:
-  /// Numbers the features that occur more than once in `sample`, the first rows. `all` has the
-  /// features of all rows, in any order and division. REQUIRES: every feature < feature_count.
+  /// Assigns the first indices to the features that occur at least twice in `sample`, which has one
+  /// span per sampled row. `all` holds the features of all rows, in any order and grouping.
+  /// REQUIRES: every feature is below `feature_count`.
   Builder(std::span<const Features> sample, std::span<const Features> all,
             std::uint32_t feature_count, unsigned threads);
 
-  /// A generous estimate of the number of features: new ones keep coming as at the end of the
-  /// sample (Good 1953).
+  /// Returns a generous estimate of the final number of features. It assumes that new features keep
+  /// appearing at the same rate as at the end of the sample (Good, 1953).
   [[nodiscard]] std::size_t expected_size() const { return expected_size_; }
-  /// Replaces the features of the next rows by their ranks. New features wait for the `turn`, so
-  /// any number of threads gives the same ranks. Returns the number of ranks so far, or nothing if
-  /// another piece has failed.
+  /// Replaces each element of `features` by its index, and assigns indices to new features. New
+  /// indices are assigned in `ticket` order, so they do not depend on the number of threads.
+  /// Returns the number of indices assigned so far, or nullopt if another work item has failed.
   [[nodiscard]] std::optional<std::size_t> assign_indices(std::span<std::uint32_t> features, OrderedTicket& ticket);
-  /// REQUIRES: each feature of the rows has a rank.
+  /// Returns the finished mapping. REQUIRES: assign_indices() was called for all rows.
   [[nodiscard]] FeatureIndex finish() &&;
 
  private:
-  /// The rank of a feature of the rows. If it has none yet, it gets the next one.
+  /// Returns the index of `feature`, and assigns it the next free index if it has none.
   std::uint32_t add(std::uint32_t feature);
 
   FeatureIndex result_;

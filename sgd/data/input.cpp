@@ -108,7 +108,7 @@ Result<MappedFile> InputFile::map() const {
   return MappedFile(new std::string_view(static_cast<const char*>(memory), size_), unmap);
 }
 
-/// The first beginning of a line from `offset` on, or the end of the file.
+/// Returns the offset of the first line that starts at or after `offset`, or the end of the file.
 std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
   if (offset == 0) return 0;
   for (--offset;;) {

@@ -1,5 +1,21 @@
 #pragma once
 
+// sgd/data/io/ turns paths into bytes and lines. It knows nothing about rows or features.
+//
+// list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
+// pipe or standard input sequentially, or maps a regular file into memory; the binary formats use
+// the mapping. LineReader sits on top of InputFile. It detects gzip, bzip2 and zstd by their magic
+// numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line boundaries,
+// so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
+//
+//   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
+//
+// A TextSegment names a byte range of a file that can be read independently, so that each node can
+// read only its own shard of a large input.
+//
+// Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
+// the error. Always check status() at the end of the input.
+
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -14,59 +30,64 @@
 
 namespace hogwild::sgd {
 
-/// What follows the name of a file of rows in that of their weights.
+/// The suffix of a row-weight file: the weights for the data file `FILE` are in `FILE.weight`.
 inline constexpr std::string_view kWeightSuffix = ".weight";
 
-/// Lists the files that `path` stands for, sorted by name. `path` is a file, a directory or a shell
-/// pattern. Files of row weights are left out. In a directory, so are names that begin with a dot
-/// or an underscore.
+/// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
+///
+/// Skips row-weight files and, in a directory, names that start with '.' or '_'. Never returns an
+/// empty list: if nothing matches, it returns `path` itself, so that opening it reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
 
-/// Whether anything has the name of the weights of `file`, even if it cannot be read.
+/// Returns true if `FILE.weight` exists, even if it is unreadable or a broken link.
 [[nodiscard]] bool has_weight_file(const std::string& file);
-/// The bytes of a regular file; 0 of anything else.
+/// Returns the size of `file` in bytes, or 0 if it is missing or not a regular file.
 [[nodiscard]] std::uint64_t regular_file_size(const std::string& file);
 
-/// The bytes of a file, mapped as long as a copy of the pointer lives. Reading a file that another
-/// process has cut short raises SIGBUS, see main().
+/// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
+/// destroyed. Access raises SIGBUS if another process truncates the file; main() handles that.
 using MappedFile = std::shared_ptr<const std::string_view>;
 
-/// The first bytes of a file that can be mapped, `size` of them if it has so many; else nothing.
-/// A pipe is not opened: its writer would see the reader leave.
+/// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
+/// It never opens a pipe, because closing it again would break the pipe for the writer.
 [[nodiscard]] std::string read_file_prefix(const std::string& path, std::size_t size);
 
-/// The bytes of a file, a pipe or standard input, read in order with a look ahead.
+/// Reads a file, a pipe or standard input sequentially, with a buffer for peeking ahead.
 ///
-/// After an error the input seems to be at its end, so check status() there. Threads: one.
+/// After an error, the input appears to have ended, so check status() at the end.
+/// Thread safety: not thread-safe.
 class InputFile {
  public:
-  /// The longest look ahead that peek() promises.
+  /// The size of the internal buffer, and thus the most that peek() can be asked for.
   static constexpr std::size_t kBufferBytes = std::size_t{1} << 18U;
 
-  /// Opens `path`; "-" is standard input. `progress` counts the bytes that are read.
+  /// Opens `path`, where "-" means standard input. A failure is reported by status(). If `progress`
+  /// is not null, the file size and the bytes read are added to it.
   explicit InputFile(std::string path, LoadProgress* progress = nullptr);
   InputFile(const InputFile&) = delete;
   InputFile& operator=(const InputFile&) = delete;
   ~InputFile();
 
-  /// Maps the whole file. Errors: what the system reports; a pipe or an empty file.
+  /// Maps the whole file into memory. Fails for a pipe, standard input or an empty file.
   [[nodiscard]] Result<MappedFile> map() const;
-  /// Leaves out all but the lines that begin in the bytes [first, last).
-  /// REQUIRES: a regular file, of which nothing was read.
+  /// Limits the input to the lines whose first byte lies in the byte range [first, last).
+  /// REQUIRES: the input is a regular file, and nothing has been read yet.
   void restrict_to_lines(std::uint64_t first, std::uint64_t last);
-  /// Bytes that come next: at least `wanted` of them if the file has so many, none at its end.
-  /// Valid until the next call. REQUIRES: wanted <= kBufferBytes.
+  /// Returns at least `min_bytes` upcoming bytes without consuming them, or fewer at the end of the
+  /// input. The view is valid until the next call. REQUIRES: min_bytes <= kBufferBytes.
   [[nodiscard]] std::string_view peek(std::size_t min_bytes);
-  /// Goes on after the first `count` bytes of what peek() gave.
+  /// Advances past the first `count` bytes that peek() returned.
   void consume(std::size_t count);
-  /// Takes the next bytes, as many as come at once; 0 at the end.
+  /// Reads up to buffer.size() bytes and returns their number. Returns 0 only at the end or on
+  /// error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);
-  /// Ends the input with an error, unless it has one.
+  /// Records an error, which ends the input. Only the first error is kept.
   void fail(std::string reason);
 
-  /// Bytes taken so far.
+  /// Returns the number of bytes consumed so far.
   [[nodiscard]] std::uint64_t offset() const { return read_bytes_ - unread_.size(); }
   [[nodiscard]] const std::string& name() const { return name_; }
+  /// Returns the first error, or success if there was none.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
  private:
@@ -77,13 +98,13 @@ class InputFile {
   std::string name_;
   LoadProgress* progress_;
   int descriptor_;
-  /// Of a regular file, else 0. Standard input may start in the middle of its file, so it has none.
+  /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
   std::size_t size_ = 0;
 
   std::vector<char> buffer_;
-  std::string_view unread_;  ///< in buffer_
+  std::string_view unread_;  ///< the peeked but unconsumed bytes in buffer_
   std::uint64_t read_bytes_ = 0;
-  std::uint64_t remaining_ = std::numeric_limits<std::uint64_t>::max();  ///< bytes that may be read
+  std::uint64_t remaining_ = std::numeric_limits<std::uint64_t>::max();  ///< the read limit
   Result<void> status_;
 };
 

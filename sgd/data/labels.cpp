@@ -29,7 +29,8 @@ std::unexpected<DataError> too_many_labels_error(const Dataset& dataset, ExtraLa
                              format_label(last.label), kMaxOutputs, kRegressionHint));
 }
 
-/// Looks at the first label of each row, and then at the others, until one `is_wanted`.
+/// Returns the first label that satisfies `is_wanted`, with its row. Visits the first label of
+/// every row, and then all extra labels.
 template <class IsWanted>
 std::optional<ExtraLabel> find_label(const Dataset& dataset, const IsWanted& is_wanted) {
   for (std::uint64_t row = 0; const float label : dataset.label) {
@@ -42,7 +43,7 @@ std::optional<ExtraLabel> find_label(const Dataset& dataset, const IsWanted& is_
   return std::nullopt;
 }
 
-/// Fails at the first row that has no label or several.
+/// Returns an error for the first row that does not have exactly one label.
 Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
   const auto unlabeled =
       std::ranges::find_if(dataset.label, [](float label) { return std::isnan(label); });
@@ -62,12 +63,12 @@ Result<void> validate_single_labels(const Dataset& dataset, const std::string& e
 }
 
 Result<LabelEncoding> find_classes(const Dataset& dataset) {
-  constexpr float kFirstInexact = 0x1p24F;  // larger whole numbers may be equal as floats
+  constexpr float kFirstInexact = 0x1p24F;  // from here on, distinct integers may be equal floats
   const bool is_multilabel = !dataset.extra_labels.empty();
   const Result<void> checked = is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
   if (!checked) return std::unexpected(checked.error());
   std::vector<float> classes;
-  std::vector recent(256, kNoLabel);  // finds most labels without a search
+  std::vector recent(256, kNoLabel);  // a small cache that avoids most binary searches
   const auto cannot_add = [&](float label) {
     float& known = recent[mix64(std::bit_cast<std::uint32_t>(label)) % 256];
     if (std::exchange(known, label) == label) return false;
@@ -91,7 +92,7 @@ Result<RowLabels> encode_binary(const Dataset& dataset, float negative, float po
   std::vector<float> target(dataset.label.size());
   for (std::size_t row = 0; row < target.size(); ++row) {
     const float label = dataset.label[row];
-    // Classes come at random, so no branch depends on the class.
+    // Branch-free, because the classes come in unpredictable order.
     target[row] = static_cast<float>(int{label == positive} - int{label == negative});
     if (target[row] != 0.0F) continue;
     return row_error(dataset, row,
@@ -261,7 +262,7 @@ Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
     for (float& label : decoded.label) label = encoding.labels[label > 0 ? 1 : 0];
   }
   if (rows.output_count() == 1) return decoded;
-  std::vector<float> labels = encoding.labels;  // of each column
+  std::vector<float> labels = encoding.labels;  // indexed by output
   labels.insert(labels.end(), rows.unseen().begin(), rows.unseen().end());
   for (std::size_t row = 0; row < rows.row_count(); ++row) {
     const auto outputs = rows.positives(row);

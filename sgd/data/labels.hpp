@@ -15,104 +15,111 @@
 
 namespace hogwild::sgd {
 
-/// Most columns that a model may have: classes of a set, or labels of a multi-label set.
+/// The maximum number of outputs of a model, and thus of distinct classes or labels.
 inline constexpr std::uint32_t kMaxOutputs = 65'536;
-/// Most cells (features times columns) that a model may have.
+/// The maximum number of weights (features × outputs) in a model.
 inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
 
-/// What the labels of rows are read as.
+/// Selects whether labels are interpreted as classes or as regression targets.
 enum class LabelKind : std::uint8_t { kClasses, kRegression };
 
-/// What the labels of a training set mean: the columns that a model of it has.
+/// Describes the learning problem that a data set's labels define, and the outputs of its model.
 ///
-///   two classes      one column; positive scores are for the larger label
-///   more classes     a column per class, one against the rest; the largest score wins
-///   multi-label set  (some row has several labels) a column per label; each decides for itself
-///   numbers          one column, whose score is the prediction
+///   binary      one output; a positive score predicts the larger label
+///   multiclass  one output per class (one-vs-rest); the largest score wins
+///   multilabel  one output per label, each an independent decision; a row may have several labels
+///   regression  one output, whose score is the prediction
 ///
-/// Invariant: labels ascend strictly. Numbers have none, all others at least two.
+/// Invariant: `labels` is strictly ascending. It is empty for regression, and otherwise has at
+/// least two elements.
 struct LabelEncoding {
-  std::vector<float> labels{-1.0F, 1.0F};  ///< as the file spells them
+  std::vector<float> labels{-1.0F, 1.0F};  ///< the distinct label values of the source
   bool is_multilabel = false;
 
-  /// Labels that are numbers to predict, such as prices.
+  /// Returns the encoding of a regression problem.
   [[nodiscard]] static LabelEncoding regression() { return {.labels = {}}; }
 
   [[nodiscard]] bool is_regression() const { return labels.empty(); }
   [[nodiscard]] bool is_binary() const { return !is_multilabel && labels.size() == 2; }
-  /// Columns of a model: 1 for two classes and for numbers, else one per label.
+  /// Returns the number of model outputs: 1 for binary and regression, otherwise one per label.
   [[nodiscard]] std::uint32_t output_count() const {
     return is_binary() || is_regression() ? 1 : static_cast<std::uint32_t>(labels.size());
   }
-  /// The two classes. REQUIRES: is_binary().
+  /// Returns the label of the negative class, the smaller of the two. REQUIRES: is_binary().
   [[nodiscard]] float negative() const { return labels[0]; }
+  /// Returns the label of the positive class, the larger of the two. REQUIRES: is_binary().
   [[nodiscard]] float positive() const { return labels[1]; }
 
-  /// What column_of() returns for a label that the set lacks.
+  /// The result of find_output() for an unknown label.
   static constexpr std::uint32_t kNoOutput = 0xffffffffU;
-  /// The position of `label` in labels, or kNoColumn. Cost: a binary search.
+  /// Returns the index of `label` in `labels`, or kNoOutput if it is unknown. For multiclass and
+  /// multilabel problems, this is the label's model output. Uses binary search.
   [[nodiscard]] std::uint32_t find_output(float label) const;
 
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
-/// The labels of rows as columns of a model: a sign per row if there is one column, else the
-/// columns that are positive in each row. Beside them, how much each row counts.
+/// The labels and weights of a set of rows, encoded for the learner.
 ///
-/// Owns its arrays. Threads: const, any. Cost: 4 bytes per row with one column; 8 bytes per row and
-/// 4 per label with more.
+/// With one model output, each row has a float target (4 bytes per row). With several outputs, each
+/// row has a list of the outputs for which it is positive (8 bytes per row and 4 per label).
+/// Thread safety: const members may be called from any thread.
 class RowLabels {
  public:
-  /// No rows, one column.
+  /// Creates labels for zero rows and one output.
   RowLabels() = default;
-  /// One column: +1 or −1 a row, or the number that is its label.
+  /// Creates single-output labels with one target per row: +1 or −1, or a regression target.
   explicit RowLabels(std::vector<float> target) : target_(std::move(target)) {}
-  /// Several columns: those of row i are positive[start[i]] … positive[start[i + 1] − 1].
-  /// `is_multilabel`: see LabelEncoding. `unseen`: see unseen().
-  /// REQUIRES: column_count > 1; start ascends from 0 to positive.size(); columns ascend in a row
-  /// and are below column_count + unseen.size().
+  /// Creates multi-output labels in CSR form: the positive outputs of row i are the elements
+  /// [start[i], start[i + 1]) of `positive`. `unseen` lists labels without an output; see unseen().
+  /// REQUIRES: output_count > 1; `start` ascends from 0 to positive.size(); each row's outputs
+  /// ascend and are below output_count + unseen.size().
   RowLabels(std::uint32_t output_count, bool is_multilabel, std::vector<std::uint64_t> start,
             std::vector<std::uint32_t> positive, std::vector<float> unseen = {});
 
   [[nodiscard]] std::uint32_t output_count() const { return output_count_; }
-  /// Whether each column decides for itself; else the best one wins.
+  /// Returns true if each output is an independent decision, and false if the best score wins.
   [[nodiscard]] bool is_multilabel() const { return is_multilabel_; }
   [[nodiscard]] std::size_t row_count() const {
     return output_count_ == 1 ? target_.size() : start_.size() - 1;
   }
-  /// +1 or −1, or a number as the file has it. REQUIRES: column_count() == 1.
+  /// Returns the target of `row`: +1 or −1, or a regression target. REQUIRES: output_count() == 1.
   [[nodiscard]] float target(std::size_t row) const { return target_[row]; }
-  /// The positive columns of a row, ascending; all others are negative. A row of a multi-label set
-  /// may have none. REQUIRES: column_count() > 1.
+  /// Returns the outputs for which `row` is positive, in ascending order; all others are negative.
+  /// A multilabel row may have none. REQUIRES: output_count() > 1.
   [[nodiscard]] std::span<const std::uint32_t> positives(std::size_t row) const {
     return {positive_.data() + start_[row], positive_.data() + start_[row + 1]};
   }
 
-  /// Labels of test rows that no training row has, ascending. No column of the model stands for
-  /// them: positives() has number i of them as column_count() + i. Empty for training rows.
+  /// Returns the labels that occur in these test rows but not in the training data, in ascending
+  /// order. The model has no output for them; positives() reports the i-th as output_count() + i.
+  /// Empty for training rows.
   [[nodiscard]] std::span<const float> unseen() const { return unseen_; }
-  /// How often rows have such labels. Cost: reads all labels.
+  /// Returns how often the rows have a label that the training data lacks. Scans all labels.
   [[nodiscard]] std::uint64_t unseen_count() const;
 
-  /// Sets how much each row counts beside the others; nothing: all count alike.
-  /// REQUIRES: none or one per row, none below 0, some above it.
+  /// Sets the sample weight of each row. An empty span gives all rows equal weight.
+  /// REQUIRES: `weights` is empty, or has one non-negative weight per row and a positive sum.
   void set_weights(std::span<const float> weights);
-  /// Empty if all rows count alike.
+  /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
-  /// The mean of weights(); 1 if there are none.
+  /// Returns the mean sample weight, or 1 if the rows are unweighted.
   [[nodiscard]] double mean_weight() const { return mean_weight_; }
 
-  /// All signs; empty with several columns.
+  /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return target_; }
-  /// Where each row begins in positive(), and its size; empty with one column.
+  /// Returns the row_count() + 1 row offsets into all_positives(). Empty if there is one output.
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_; }
+  /// Returns the positive outputs of all rows, concatenated. Empty if there is one output.
   [[nodiscard]] std::span<const std::uint32_t> all_positives() const { return positive_; }
 
-  /// How many rows have each column; with one column, each sign. Cost: reads all labels.
+  /// Returns the number of positive rows for each output, followed by those for each unseen label.
+  /// With one output, returns {rows with target <= 0, rows with target > 0}. Scans all labels.
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
-  /// Share of the rows that have the most frequent label; 0 without rows.
+  /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
   [[nodiscard]] double majority_fraction() const;
-  /// The labels of row source[0], source[1], …. REQUIRES: each < row_count().
+  /// Returns the labels and weights of the rows source[0], source[1], … in that order.
+  /// REQUIRES: each index is below row_count().
   [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source) const;
 
   friend bool operator==(const RowLabels&, const RowLabels&) = default;
@@ -120,57 +127,62 @@ class RowLabels {
  private:
   std::uint32_t output_count_ = 1;
   bool is_multilabel_ = false;
-  std::vector<float> target_;           ///< with one column
-  std::vector<std::uint64_t> start_;  ///< with several
+  std::vector<float> target_;  ///< used with one output
+  std::vector<std::uint64_t> start_;  ///< used with several outputs, as is positive_
   std::vector<std::uint32_t> positive_;
   std::vector<float> unseen_;
   std::vector<float> weight_;
   double mean_weight_ = 1.0;
 };
 
-/// The different labels of `dataset`, with 0 for −0.
+/// Returns the distinct labels of `dataset`, treating −0 as 0.
 [[nodiscard]] std::set<float> distinct_labels(const Dataset& dataset);
 
-/// Finds what the labels of `dataset` mean. Without a `kind` they are numbers only if they cannot
-/// be classes. Any two numbers, or one, are two classes: the class that a set of only one lacks is
-/// its negation; beside 0 it is 1. More numbers are more classes. A set in which any row has
-/// several labels is a multi-label set, and its rows may have none. Errors: no rows; a row without
-/// a label in any other set; more than kMostColumns classes.
+/// Infers from the labels of `dataset` whether it is binary, multiclass, multilabel or regression.
+///
+/// If `kind` is nullopt, it chooses regression only if the labels cannot be classes. If any row has
+/// several labels, the set is multilabel, and rows may be unlabeled. If all rows have the same
+/// label y, a placeholder second class is added: −y, or 1 if y is 0.
+/// Errors: no rows; an unlabeled row outside a multilabel set; several labels in a regression; more
+/// than kMaxOutputs classes; a class of magnitude 2²⁴ or more.
 [[nodiscard]] Result<LabelEncoding> infer_label_encoding(
     const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
 
-/// Translates the labels of `dataset`, in its order, and adds its weights.
+/// Converts the labels and weights of `dataset` to RowLabels under `encoding`, in the same order.
 ///
-/// With more than two classes or a multi-label encoding, rows may have labels that it lacks: see
-/// RowLabels::unseen(). No model can predict them, so these rows are always wrong.
-/// Errors, at the first such row: no label or several ones, unless the encoding is multi-label;
-/// with two classes, one that is neither; with more, no known label at all, or more than
-/// kMostColumns different ones; a weight below 0 or not finite; no weight above 0.
+/// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
+/// No model can predict those labels, so such rows always count as misclassified.
+/// Errors: a row with no label or several, unless multilabel; an unknown label in a binary problem;
+/// no known label in any row; more than kMaxOutputs distinct labels; a negative or non-finite
+/// weight; all weights zero.
 [[nodiscard]] Result<RowLabels> encode_labels(const Dataset& dataset,
                                               const LabelEncoding& encoding);
 
-/// The inverse: a data set with labels and weights, and without rows.
+/// Reverses encode_labels(): returns a Dataset with the original label values and the weights, but
+/// with an empty `rows` matrix.
 [[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
 
-/// Renumbers the labels of `rows` from the columns of `from` to the columns of `to`. Labels that
-/// `to` lacks become unseen labels. REQUIRES: a binary `to` has each label that a row has; `to` is
-/// multi-label if `from` is; `from` is numeric only if `to` is.
+/// Re-encodes `rows` from the encoding `from` to the encoding `to`. Labels that `to` lacks become
+/// unseen labels. REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel
+/// if `from` is; `to` is regression if `from` is.
 [[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
                                     const LabelEncoding& to);
 
-/// More labels than this may be numbers to predict.
+/// The number of classes above which numeric labels may really be regression targets.
 inline constexpr std::uint64_t kManyClasses = 20;
 
-/// Whether so many different labels of so many rows are rather numbers, or no labels at all.
+/// Returns true if `labels` distinct labels in `rows` rows are implausible as classes: more than
+/// kManyClasses, and more than half of the rows. They are probably regression targets or ids.
 [[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
   return labels > kManyClasses && labels > rows / 2;
 }
 
-/// A label as a file spells it: whole numbers have no point and no exponent. Labels 1, 2, … are
-/// written as `names`, if there are so many.
+/// Formats a label for display. Integers are printed without a decimal point or exponent. A label
+/// k with 1 <= k <= names.size() is printed as the class name names[k − 1].
 [[nodiscard]] std::string format_label(float label, std::span<const std::string> names = {});
 
-/// Why a model of so many features and columns cannot be; empty if it can.
+/// Checks that a model of `features` × `outputs` weights is within kMaxCells and kMaxOutputs.
+/// Returns a human-readable error if it is not.
 [[nodiscard]] std::expected<void, std::string> validate_model_size(std::uint64_t features, std::uint64_t outputs);
 
 }  // namespace hogwild::sgd

@@ -1,5 +1,22 @@
 #pragma once
 
+// sgd/base/ holds the low-level utilities that the rest of sgd/ builds on. Nothing in it knows
+// about rows or models, and it includes no other folder.
+//
+//   Errors         Operations on files return Result<T>, which holds a value or a DataError with
+//                  the file, line and column. Output goes to a ByteSink and returns WriteResult.
+//   Memory         Array<T> is a large uninitialized buffer, and TextBuffer a growable one. Both
+//                  end in zero padding, so SIMD code and parsers may read slightly past the end.
+//   Serialization  ByteWriter and ByteReader encode integers and varints. Codec builds on them, so
+//                  that one function both writes and reads a record and enforces its limits.
+//   Hashing        mix64() mixes one word; hash_bytes() checksums a buffer. Their results are
+//                  stored in files and compared between nodes, so they must never change.
+//   Threads        parallel_for() runs independent tasks. parallel_for_ordered() adds a critical
+//                  section that tasks enter in order, which makes results independent of the
+//                  number of threads.
+//   Numbers        read_decimal() parses floats quickly and exactly; format_number() prints the
+//                  shortest text that round-trips.
+
 #include <atomic>
 #include <cstdint>
 #include <expected>
@@ -10,18 +27,18 @@
 
 namespace hogwild::sgd {
 
-/// Why data or a model cannot be used, and where. Nothing was loaded.
+/// Describes why a data or model file could not be loaded, and where in the file the problem is.
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
   enum class Cause { kOther, kMissingLabel, kSvmlightSyntax };
 
   std::string file{};
-  std::uint64_t line = 0;    ///< from 1; 0 if the reason is about the file as a whole
-  std::uint64_t column = 0;  ///< byte in the line, from 1
-  std::string reason{};      ///< what was found and what was expected
+  std::uint64_t line = 0;  ///< 1-based; 0 if the error concerns the whole file
+  std::uint64_t column = 0;  ///< 1-based byte offset within the line
+  std::string reason{};  ///< human-readable: what was found and what was expected
   Cause cause = Cause::kOther;
 
-  /// "FILE:LINE:COLUMN: reason", or "FILE: reason" about a file as a whole.
+  /// Returns "FILE:LINE:COLUMN: reason", or "FILE: reason" if the error concerns the whole file.
   [[nodiscard]] std::string message() const {
     if (line == 0) return file + ": " + reason;
     return file + ":" + std::to_string(line) + ":" + std::to_string(column) + ": " + reason;
@@ -30,34 +47,35 @@ struct DataError {
   friend bool operator==(const DataError&, const DataError&) = default;
 };
 
-/// The outcome of work on data.
+/// Holds either a value or the DataError that prevented it from being loaded.
 template <class T>
 using Result = std::expected<T, DataError>;
 
-/// The failure of a file as a whole.
+/// Returns a failed Result for an error that concerns the whole file and has no line number.
 [[nodiscard]] inline std::unexpected<DataError> file_error(std::string file, std::string reason) {
   return std::unexpected(DataError{.file = std::move(file), .reason = std::move(reason)});
 }
 
-/// Where something is in a text, both from 1; the column in bytes.
+/// A position in a text. Line and column are 1-based, and the column counts bytes.
 struct TextPosition {
   std::uint64_t line = 1;
   std::uint64_t column = 1;
 };
 
-/// The failure at a place of a file.
+/// Returns a failed Result for an error at `position` in `file`.
 [[nodiscard]] inline std::unexpected<DataError> error_at(std::string file, TextPosition position,
                                                           std::string reason) {
   return std::unexpected(DataError{std::move(file), position.line, position.column, std::move(reason)});
 }
 
-/// The outcome of writing. The error is a message for the user.
+/// The result of writing output: success, or a human-readable error message.
 using WriteResult = std::expected<void, std::string>;
 
-/// Takes the next bytes of a file. An error ends the writing. Threads: any, one at a time.
+/// A callback that receives the bytes of an output file in order. Returning an error stops the
+/// writer. It may be called from any thread, but never concurrently.
 using ByteSink = std::function<WriteResult(std::string_view)>;
 
-/// A sink that never fails. `text` must outlive it.
+/// Returns a ByteSink that appends to `text` and never fails. `text` must outlive the sink.
 [[nodiscard]] inline ByteSink make_string_sink(std::string& text) {
   return [&text](std::string_view bytes) {
     text += bytes;
@@ -65,20 +83,21 @@ using ByteSink = std::function<WriteResult(std::string_view)>;
   };
 }
 
-/// Gets the reason if rows turn out to be unusable while they are in use, on any thread. It must
-/// not return.
+/// A callback for lazily loaded rows that turn out to be corrupt or unreadable during training.
+/// It may be called from any thread and must not return; if it does, the process aborts.
 using CorruptionHandler = std::function<void(const DataError&)>;
 
-/// Asked now and then during long work: whether its result is no longer needed. May be empty.
+/// A callback that long operations poll. It returns true if the operation should be abandoned.
+/// An empty function means that the operation is never cancelled.
 using CancelCheck = std::function<bool()>;
 
-/// The progress of loading a data set, for display.
-/// Threads: any. The counters are independent of each other.
+/// Counters that a loader updates and a progress display reads.
+/// Thread safety: any thread may access them, but they do not form a consistent snapshot.
 struct LoadProgress {
-  std::atomic<std::uint64_t> bytes{0};        ///< read from the source, packed if it is
-  std::atomic<std::uint64_t> total_bytes{0};  ///< of the source; 0 if unknown
-  std::atomic<std::uint64_t> rows{0};
-  std::atomic<std::uint64_t> laid_out_rows{0};  ///< once all have been read
+  std::atomic<std::uint64_t> bytes{0};  ///< read so far, before decompression
+  std::atomic<std::uint64_t> total_bytes{0};  ///< size of the input; 0 if unknown
+  std::atomic<std::uint64_t> rows{0};  ///< parsed so far
+  std::atomic<std::uint64_t> laid_out_rows{0};  ///< shuffled into training order so far
 };
 
 }  // namespace hogwild::sgd

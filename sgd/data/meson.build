@@ -5,6 +5,6 @@ sgd_data_lib = static_library('hogwild_sgd_data',
    'recipe_transform.cpp', 'row_room.cpp', 'seen_column.cpp', 'source.cpp', 'standardization.cpp', 'svmlight.cpp', 'synthetic.cpp',
    'text.cpp', 'text_blocks.cpp', 'text_files.cpp', 'training_builder.cpp', 'training_rows.cpp'],
   include_directories: root_include, dependencies: [threads, boost, fmt, zlib, bzip2, zstd],
-  cpp_args: meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap'))  # loops of unknown length, too
+  cpp_args: meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap'))  # also vectorize loops of unknown length
 sgd_data_dep = declare_dependency(link_with: sgd_data_lib, include_directories: root_include,
   dependencies: [threads, fmt, zlib, bzip2, zstd])

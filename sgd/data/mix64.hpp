@@ -4,8 +4,9 @@
 
 namespace hogwild::sgd {
 
-/// A bijection of 64 bits that passes avalanche tests: the finalizer of splitmix64 (Steele, Lea,
-/// Flood 2014). Digests, shuffles and the sharing of blocks are built on it, so it never changes.
+/// Returns a well-mixed 64-bit hash of `x`. The function is a bijection. Digests, shuffles and the
+/// assignment of blocks to nodes depend on it, so it must never change.
+/// Source: the output function of splitmix64 (Steele, Lea and Flood, 2014).
 [[nodiscard]] constexpr std::uint64_t mix64(std::uint64_t x) {
   x += 0x9e3779b97f4a7c15U;
   x = (x ^ (x >> 30U)) * 0xbf58476d1ce4e5b9U;

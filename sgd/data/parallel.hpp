@@ -14,18 +14,19 @@
 
 namespace hogwild::sgd {
 
-/// Runs `work(part)` once for each part in [0, parts), on `threads` threads, this one among them.
+/// Calls `work(task)` for each task in [0, task_count) on up to `threads` threads, including the
+/// calling thread, and returns when all have finished.
 ///
-/// Parts are started in ascending order: when part k runs, all before it have been started. What
-/// throws first is thrown again here, after the running parts ended; the others are not started.
-/// Cost: a thread start (about 20 µs) for each thread but the first.
+/// Tasks start in ascending order. If a task throws, no further task starts, and the first
+/// exception is rethrown after the running tasks have finished.
+/// Cost: each call starts its own threads, at about 20 µs each.
 template <class Work>
 void parallel_for(std::size_t task_count, unsigned threads, const Work& work) {
   std::atomic<std::size_t> next{0};
   std::atomic<bool> failed{false};
   std::exception_ptr failure;
   const auto run = [&] {
-    // Relaxed: the counter only hands out parts; joining the threads publishes their results.
+    // Relaxed: the counter only hands out tasks; joining the threads publishes their results.
     for (std::size_t task = next.fetch_add(1, std::memory_order_relaxed); task < task_count;
          task = next.fetch_add(1, std::memory_order_relaxed)) {
       try {
@@ -45,34 +46,39 @@ void parallel_for(std::size_t task_count, unsigned threads, const Work& work) {
   if (failure) std::rethrow_exception(failure);
 }
 
-/// Calls for_each_part() on ranges of at most `step` of [0, size): work(first, last).
+/// Splits [0, size) into ranges of at most `step` items and calls `work(first, last)` for each
+/// half-open range, on up to `threads` threads. Exceptions are handled as in parallel_for().
 template <class Work>
 void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
   parallel_for((size + step - 1) / step, threads,
                 [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
 }
 
-/// The place of a piece among those of for_each_in_turn(). Between await() and pass(), its thread
-/// may use what all pieces share. Threads: const members from any.
+/// A work item's ticket for the ordered critical section of parallel_for_ordered().
+///
+/// Between wait() and release(), the holder has exclusive access to state that all items share.
+/// Items enter this section in sequence order, as with a ticket lock.
+/// Thread safety: const members may be called from any thread.
 class OrderedTicket {
  public:
-  /// The piece that has the turn, or kFailed.
+  /// The position of the item that may enter the critical section, or kFailed after an error.
   using Current = std::atomic<std::uint32_t>;
   static constexpr std::uint32_t kFailed = 0xffffffffU;
 
   OrderedTicket(Current& current, std::uint32_t position, std::size_t thread)
       : current_(current), position_(position), thread_(thread) {}
 
-  /// The thread that works on the piece, from 0.
+  /// Returns the 0-based index of the thread that processes this item.
   [[nodiscard]] std::size_t thread() const { return thread_; }
-  /// Whether await() would return at once.
+  /// Returns true if wait() would not block.
   [[nodiscard]] bool is_ready() const { return current_ >= position_; }
-  /// Waits until all earlier pieces have passed. False if another piece has failed.
+  /// Blocks until all earlier items have released their tickets. Returns false if an item failed.
   [[nodiscard]] bool wait() const {
     for (std::uint32_t seen = current_; seen < position_; seen = current_) current_.wait(seen);
     return current_ != kFailed;
   }
-  /// Gives the turn to the next piece. REQUIRES: await() was true, and this piece will not fail.
+  /// Leaves the critical section early and admits the next item. Otherwise that happens when the
+  /// work function returns. REQUIRES: wait() returned true, and this item will not return an error.
   void release() {
     if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1)) current_.notify_all();
   }
@@ -83,12 +89,13 @@ class OrderedTicket {
   std::size_t thread_;
 };
 
-/// Works on the pieces of a sequence in parallel, and on what needs their order one by one.
+/// Processes a stream of items in parallel, with a critical section that runs in stream order.
 ///
-/// A free thread calls `next()`, one at a time, which returns an optional piece. It then calls
-/// `work(piece, turn)`, which returns a std::expected<void, E>. So reading runs beside the work
-/// without a queue, and each thread holds one piece. Returns the error of the first piece that
-/// fails, with any number of threads. Throws what `next` or `work` throws.
+/// Each idle thread calls `next()` under a lock to get a std::optional item, and then calls
+/// `work(item, ticket)`, which returns std::expected<void, E>. `work` uses its OrderedTicket for
+/// steps that must run in order. Reading thus overlaps with processing, and each thread holds only
+/// one item. Returns the error of the earliest item that fails, regardless of the thread count.
+/// Exceptions from `next` or `work` are rethrown.
 template <class Next, class Work>
 [[nodiscard]] auto parallel_for_ordered(unsigned threads, Next next, const Work& work) {
   decltype(work(*next(), std::declval<OrderedTicket&>())) outcome;
@@ -97,12 +104,12 @@ template <class Next, class Work>
     current = OrderedTicket::kFailed;
     current.notify_all();
   };
-  std::mutex fetch_mutex;  // of the next two
+  std::mutex fetch_mutex;  // guards next(), fetched and is_done
   std::uint32_t fetched = 0;
   bool is_done = false;
   const auto work_on_next = [&](std::size_t thread) {
     std::unique_lock lock(fetch_mutex);
-    if (std::exchange(is_done, true)) return false;  // it stays so if next() throws
+    if (std::exchange(is_done, true)) return false;  // stays true if next() throws
     auto item = next();
     if (!item) return false;
     is_done = false;
@@ -129,7 +136,9 @@ template <class Next, class Work>
   return outcome;
 }
 
-/// Calls for_each_in_turn() on ranges of at most `step` of [0, size): work(first, last, turn).
+/// Splits [0, size) into ranges of at most `step` items and calls `work(first, last, ticket)` for
+/// each in parallel. The OrderedTicket lets `work` run a critical section in range order. Returns
+/// the error of the earliest range that fails; see parallel_for_ordered().
 template <class Work>
 [[nodiscard]] auto parallel_for_ranges_ordered(std::size_t size, std::size_t step, unsigned threads,
                                           const Work& work) {

@@ -1,4 +1,4 @@
-// How dates are read.
+// Parses dates and times; see parse_date().
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -17,16 +17,16 @@ constexpr std::array<std::string_view, 12> kMonths{"january",   "february", "mar
                                                    "may",       "june",     "july",     "august",
                                                    "september", "october",  "november", "december"};
 
-/// A number, or the name of a month.
+/// One component of a date or time: a number, or a month name.
 struct DateField {
   int value = 0;
-  std::size_t digits = 0;  ///< 0: a name
+  std::size_t digits = 0;  ///< 0 for a month name
 
   [[nodiscard]] bool is_name() const { return digits == 0; }
   [[nodiscard]] bool is_long_year() const { return digits == 4; }
 };
 
-/// Takes up to `most` digits from the front; none are no part.
+/// Consumes up to `max_digits` leading digits. Returns nullopt if there are none.
 std::optional<DateField> take_number(std::string_view& text, std::size_t max_digits) {
   DateField field;
   while (field.digits < max_digits && !text.empty() && is_digit(text.front())) {
@@ -37,7 +37,7 @@ std::optional<DateField> take_number(std::string_view& text, std::size_t max_dig
   return field.digits > 0 ? std::optional(field) : std::nullopt;
 }
 
-/// `Aug`, `August` or `Sept`.
+/// Consumes a full or abbreviated English month name, such as `Aug`, `August` or `Sept`.
 std::optional<DateField> take_month(std::string_view& text) {
   const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
   if (length < 3 || length > kMonths[8].size()) return std::nullopt;
@@ -55,7 +55,7 @@ bool take(std::string_view& text, std::string_view any_of) {
   return true;
 }
 
-/// What is between two parts, where a blank may follow a mark; zero if nothing is.
+/// Consumes and returns a separator, and skips a space after it. Returns '\0' if there is none.
 char take_separator(std::string_view& text) {
   const char separator = text.empty() ? '\0' : text.front();
   if (!take(text, "-/., ")) return '\0';
@@ -63,9 +63,10 @@ char take_separator(std::string_view& text) {
   return separator;
 }
 
-/// Year, month and day.
+/// The three components of a date.
 using DateFields = std::array<DateField, 3>;
 
+/// Reorders the first `count` of `fields` into year, month and day. Returns nullopt if invalid.
 std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_t count, char separator, DateOrder order) {
   constexpr DateField kFirst{.value = 1, .digits = 1};
   const auto [a, b, c] = fields;
@@ -75,7 +76,7 @@ std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_
     return std::nullopt;
   }
   if (a.is_long_year()) return DateFields{a, b, c};
-  // 1.2.24 is rather a version.
+  // 1.2.24 is more likely a version number than a date.
   const bool is_short_year = c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
   if (!c.is_long_year() && !is_short_year) return std::nullopt;
   const bool is_month_first =
@@ -83,11 +84,11 @@ std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_
   return is_month_first ? DateFields{c, a, b} : DateFields{c, b, a};
 }
 
-/// Moves a date from the front of `text`.
+/// Consumes a date from the front of `text`, and returns the days since 1970-01-01.
 std::optional<double> take_date(std::string_view& text, DateOrder order) {
   DateFields fields;
   std::size_t count = 0;
-  char separator = '\0';  // the first one
+  char separator = '\0';  // the first separator
   while (count < fields.size()) {
     if (count > 0) {
       const char next = take_separator(text);
@@ -114,7 +115,7 @@ std::optional<double> take_date(std::string_view& text, DateOrder order) {
   return std::chrono::sys_days(date).time_since_epoch().count();
 }
 
-/// `14:30` or `14:30:15.250`, in hours.
+/// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in hours.
 std::optional<double> take_clock(std::string_view& text) {
   const auto hour = take_number(text, 2);
   if (!hour || !take(text, ":")) return std::nullopt;
@@ -133,7 +134,7 @@ std::optional<double> take_clock(std::string_view& text) {
   return hours;
 }
 
-/// All of `text` as a part of a day, in universal time if a zone is named.
+/// Parses all of `text` as a time, and returns it in days. Converts to UTC if a zone is given.
 std::optional<double> parse_time_of_day(std::string_view text) {
   auto hours = take_clock(text);
   if (!hours) return std::nullopt;

@@ -13,8 +13,8 @@ namespace {
 
 constexpr TextPosition kWholeFile{0, 0};
 
-/// Whether there are letters beyond ASCII, and not one of them is UTF-8: German text as old
-/// programs write it. Text with a few damaged letters is not meant.
+/// Returns true if `text` has non-ASCII bytes, but none of them starts a UTF-8 sequence, as in
+/// Windows-1252. UTF-8 text with a few corrupt characters gives false.
 bool looks_like_single_byte_encoding(std::string_view text) {
   bool has_non_ascii = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -91,8 +91,8 @@ bool TableReader::read_fields(TableRecord& record) {
   return false;
 }
 
-/// Of two columns or more: one alone may have its name as a value. The second file may begin with a
-/// byte order mark.
+/// Returns true if `record` repeats the header, possibly after a byte order mark. This needs at
+/// least two columns, because a single column may have its own name as a value.
 bool TableReader::is_header(const TableRecord& record) const {
   if (header_.size() < 2 || record.fields.size() != header_.size()) return false;
   std::string_view first = record.fields.front();
@@ -101,7 +101,7 @@ bool TableReader::is_header(const TableRecord& record) const {
          std::equal(header_.begin() + 1, header_.end(), record.fields.begin() + 1);
 }
 
-/// Spreadsheets leave out empty fields at the end of a record, or write more of them.
+/// Pads or trims `record` to the header's length. Spreadsheets omit or add empty trailing fields.
 void TableReader::resize_to_header(TableRecord& record) {
   std::vector<std::string>& fields = record.fields;
   while (fields.size() > header_.size() && fields.back().empty()) fields.pop_back();

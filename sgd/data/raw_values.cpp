@@ -20,10 +20,10 @@ constexpr std::array<std::string_view, 4> kSpaces{" ", "\t", "\u00a0", "\u202f"}
 constexpr std::array<std::string_view, 2> kMinus{"-", "\u2212"};
 constexpr std::array<std::string_view, 9> kCurrencies{"$",   "€",   "£",   "¥",  "₹",
                                                       "EUR", "USD", "GBP", "CHF"};
-/// Between groups of digits, beside the mark that is not before decimals.
+/// Thousands separators, in addition to whichever of '.' and ',' is not the decimal separator.
 constexpr std::array<std::string_view, 5> kGroupSeparators{" ", "'", "’", "\u00a0", "\u202f"};
 
-/// In small letters. MySQL writes the zeros.
+/// Lower-case strings that denote a missing value. The all-zero dates come from MySQL.
 // clang-format off
 constexpr std::array<std::string_view, 26> kMissing{
     "na", "n/a", "n.a.", "nan", "-nan", "null", "none", "nil", "nat", "<na>", "#na", "#n/a",
@@ -31,7 +31,7 @@ constexpr std::array<std::string_view, 26> kMissing{
     "#name?", "#num!", "\u2013", "0000-00-00", "0000-00-00 00:00:00"};
 // clang-format on
 
-/// The first of `marks` that `text` begins with; empty if there is none.
+/// Returns the first of `tokens` that is a prefix of `text`, or an empty view.
 std::string_view match_prefix(std::string_view text, Tokens tokens) {
   const auto found = std::ranges::find_if(tokens, [&](auto token) { return text.starts_with(token); });
   return found == tokens.end() ? std::string_view() : *found;
@@ -59,8 +59,8 @@ std::size_t move_digits(std::string_view& text, std::string& digits) {
   return count;
 }
 
-/// The whole part of a number without what is between its groups of three digits (or of two, before
-/// the last one, as in India). False if they are grouped otherwise.
+/// Appends the digits of `integer_part` to `digits`, without thousands separators. Returns false
+/// unless the groups have three digits, or two before the last group, as in India.
 bool ungroup(std::string_view integer_part, char decimal_separator, std::string& digits) {
   const std::size_t first = move_digits(integer_part, digits);
   if (integer_part.empty()) return true;
@@ -110,7 +110,7 @@ bool is_missing(std::string_view field) {
 
 std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator) {
   if (decimal_separator == '.') {
-    if (const auto number = parse_finite(text)) return number;  // nearly all
+    if (const auto number = parse_finite(text)) return number;  // the common case
   }
   text = trim(text);
   const bool has_dash = text.starts_with('-') || text.ends_with('-');

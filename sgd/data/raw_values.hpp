@@ -10,49 +10,51 @@
 
 namespace hogwild::sgd {
 
-/// `text` with small letters in place of A to Z.
+/// Returns a copy of `text` with the ASCII letters A to Z in lower case.
 [[nodiscard]] std::string to_lower(std::string_view text);
 
-/// The text without blanks, tabs and no-break spaces around it.
+/// Returns `text` without leading and trailing spaces, tabs and no-break spaces.
 [[nodiscard]] std::string_view trim(std::string_view text);
 
-/// Whether a field of a column of numbers stands for a missing value: nothing, marks alone ("-",
-/// "?"), NA and the other words that pandas knows, or an error of a spreadsheet (#DIV/0!).
+/// Returns true if `field` denotes a missing value: it is empty, only punctuation ("-", "?"), one
+/// of pandas' NA strings ("NA", "null", …), or a spreadsheet error ("#DIV/0!").
 [[nodiscard]] bool is_missing(std::string_view field);
 
-/// A finite number as people and spreadsheets write it; `mark` ('.' or ',') is before its decimals.
+/// Parses a finite number in the formats that people and spreadsheets use, or returns nullopt.
+/// `decimal_separator` is '.' or ','.
 ///
-///   1,234.5   1 234.5   1'234.5   12,34,567   groups of digits
+///   1,234.5   1 234.5   1'234.5   12,34,567   digit grouping
 ///   5% = 0.05   $5   -$5   5 €   (5) = -5   +5   1.5E+03
 ///   $(5) = -5   $- = 0   - € = 0   Excel's Accounting format
 [[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator = '.');
 
-/// What stands after a number, in the singular: "m²" for "194 m²", "month" for "12 months". Empty
-/// if `text` does not begin with a number, or nothing but that is there.
+/// Returns the unit that follows the number in `text`, without a plural "s": "m²" for "194 m²", and
+/// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.
 [[nodiscard]] std::string_view find_unit(std::string_view text);
-/// The text without that unit at its end, or as it is.
+/// Returns `text` without the trailing `unit` or its plural, or unchanged if it has neither.
 [[nodiscard]] std::string_view strip_unit(std::string_view text, std::string_view unit);
 
-/// What comes first in 3/4/2026.
+/// Selects whether an ambiguous date such as 3/4/2026 is month/day/year or day/month/year.
 enum class DateOrder : std::uint8_t { kMonthFirst, kDayFirst };
 
-/// Days since 1970 until a date, with its time as a fraction, as people and programs write it:
+/// Parses a date and returns the days since 1970-01-01, with the time of day as a fraction. Returns
+/// nullopt if `text` is not a valid date. These formats are accepted:
 ///
-///   2026-08-21   2026/8/21   2026-08         21.8.2026 (always the day first)   8/21/2026 21-8-26
+///   2026-08-21   2026/8/21     2026-08       21.8.2026 (always day first)   8/21/2026   21-8-26
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
 ///
-/// A time may follow a blank or a T, or stand alone: 14:30, 2:30 PM, 14:30:15.250+02:00. Without a
-/// day the first of the month is meant. Two digits of a year are 1969 to 2068, as for POSIX.
-/// `order` is for numbers with slashes or hyphens, unless the year comes first.
+/// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
+/// day means the first of the month. Two-digit years are 1969 to 2068, as in POSIX. `order` applies
+/// to numeric dates with slashes or hyphens that do not start with the year.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order);
 
-/// The `most` names that look most like `wanted`, the nearest first: the fewest letters to change,
-/// add or drop, in upper or lower case. For messages about a name that is unknown.
+/// Returns up to `max_count` of `names` that are closest to `wanted` by case-insensitive edit
+/// distance, closest first. Error messages use them as suggestions for a misspelled name.
 [[nodiscard]] std::vector<std::string> find_similar_names(std::string_view wanted,
                                                   std::span<const std::string> names,
                                                   std::size_t max_count);
 
-/// Levenshtein's distance: the fewest letters to change, add or drop.
+/// Returns the Levenshtein distance: the fewest byte insertions, deletions and substitutions.
 [[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 }  // namespace hogwild::sgd

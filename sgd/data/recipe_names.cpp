@@ -1,4 +1,4 @@
-// How features of raw data get their names.
+// Recovers readable names for hashed features; see name_features().
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
 constexpr std::size_t kMaxNameBytes = 100;
 
-/// The beginning of `name`, without a part of a letter (UTF-8) at its end and without zero bytes.
+/// Truncates `name` at a UTF-8 character boundary, and replaces zero bytes by spaces.
 std::string truncate_name(std::string_view name) {
   if (name.size() > kMaxNameBytes) {
     std::size_t end = kMaxNameBytes;
@@ -30,7 +30,7 @@ std::string truncate_name(std::string_view name) {
   return text;
 }
 
-/// Boyer and Moore's vote for each feature.
+/// Runs one Boyer-Moore majority vote per feature, among the names that hash to that feature.
 class MajorityVote {
  public:
   explicit MajorityVote(unsigned hash_bits)
@@ -63,7 +63,7 @@ class MajorityVote {
  private:
   static constexpr std::uint32_t kEmpty = 0xffffffffU;
   static constexpr std::uint32_t kDecided = 0xfffffffeU;
-  /// With such a lead a name has won: frequent words cost no more than a look.
+  /// A name with this lead wins early, so that frequent words cost only a table lookup.
   static constexpr std::uint32_t kWinningLead = 16;
 
   struct NameCandidate {
@@ -72,7 +72,7 @@ class MajorityVote {
     std::string name{};
   };
   unsigned hash_bits_;
-  std::vector<std::uint32_t> slots_;  ///< of each feature: its leader's place in leaders_
+  std::vector<std::uint32_t> slots_;  ///< per feature: index into candidates_, kEmpty or kDecided
   std::vector<NameCandidate> candidates_;
 };
 

@@ -1,4 +1,4 @@
-// The form that recipes have in files and models.
+// Writes and parses the text format that recipes have in recipe files and models.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::string_view kFirstLine = "hogwild recipe 1";
 
-/// A name as one word: blanks and control characters become %NN.
+/// Encodes `name` as a single word, by escaping spaces, control characters and '%' as %NN.
 std::string escape_name(std::string_view name) {
   std::string text;
   for (const char c : name) {
@@ -35,7 +35,7 @@ std::string escape_name(std::string_view name) {
   return text;
 }
 
-/// The inverse; empty if `text` is malformed.
+/// Reverses escape_name(). Returns an empty string if `text` is malformed.
 std::string unescape_name(std::string_view text) {
   std::string name;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -50,7 +50,8 @@ std::string unescape_name(std::string_view text) {
   return name;
 }
 
-/// Reads the lines of a recipe. Each step takes words of the line, and returns whether they fit.
+/// Parses a serialized recipe. Each helper consumes words of the line, and returns false if
+/// invalid.
 class RecipeReader {
  public:
   Result<Recipe> read(std::string_view text, const std::string& name) && {
@@ -153,10 +154,10 @@ class RecipeReader {
            feature >= min_feature && feature >> recipe_.hash_bits == 0;
   }
 
-  std::string_view line_;  ///< what is left of it
-  std::string expected_;   ///< there, for a message
+  std::string_view line_;  ///< the unparsed rest of the current line
+  std::string expected_;  ///< the expected input, for an error message
   Recipe recipe_;
-  std::set<std::string> names_;  ///< of columns
+  std::set<std::string> names_;  ///< the column names seen so far
 };
 
 }  // namespace

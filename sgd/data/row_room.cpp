@@ -38,7 +38,7 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes) 
 CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
   const CacheLayout layout = CacheLayout::from_header({.rows = rows, .nonzeros = nonzeros}).value();
   const std::uint64_t bytes = layout[CacheSection::kFeatures].offset;
-  // Writing to a mapped page that has no room on disk would end the process.
+  // Reserve the disk space now: writing to a mapped page on a full disk would raise SIGBUS.
   if (const int error = posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
     throw_disk_error(error, bytes);
   }
@@ -74,7 +74,7 @@ void SpillBuffer::grow(std::size_t bytes) {
     data_ = moved;
     capacity_ = capacity;
   }
-  // Advice: if the kernel lacks it (before 5.14), pages come one by one.
+  // Only a hint: kernels before Linux 5.14 reject it and fault the pages in one by one.
   madvise(static_cast<char*>(data_) + populated_, wanted - populated_, MADV_POPULATE_WRITE);
   populated_ = wanted;
 }
@@ -136,7 +136,7 @@ void SpillBuffer::donate_pages(std::span<std::byte> destination) {
     if (mremap(data_, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, first) == MAP_FAILED) {
       throw std::bad_alloc();
     }
-    data_ = static_cast<char*>(data_) + size;  // these pages belong to the receiver from now on
+    data_ = static_cast<char*>(data_) + size;  // the destination now owns these pages
     capacity_ -= size;
   }
   clear();

@@ -12,43 +12,46 @@
 
 namespace hogwild::sgd {
 
-/// Makes a file without a name, open for reading and writing, for the caller to close. Throws
-/// std::system_error.
+/// A callback that creates an anonymous temporary file and returns its descriptor, open for reading
+/// and writing. The caller closes it. It throws std::system_error on failure.
 using TempFileFactory = std::function<int()>;
 
-/// Where rows are while they are read: in memory, and on disk what is too much for it.
+/// Limits the memory that rows may use during loading. Rows beyond the limit go to temporary files.
 struct SpillPolicy {
-  std::uint64_t memory_bytes = std::uint64_t{1} << 62U;         ///< bytes that rows may take
-  TempFileFactory create_file{};                                     ///< for all others
-  std::uint64_t expected_bytes = 0;                             ///< bytes of all rows, if that is known
-  std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;  ///< bytes that are worth a write
-  CorruptionHandler on_corruption{};  ///< for rows that are read only when they are used
+  std::uint64_t memory_bytes = std::uint64_t{1} << 62U;  ///< the limit; unlimited by default
+  TempFileFactory create_file{};  ///< needed if the limit can be exceeded
+  std::uint64_t expected_bytes = 0;  ///< estimated size of all rows; 0 if unknown
+  std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;  ///< smaller writes are deferred
+  CorruptionHandler on_corruption{};  ///< called if lazily loaded rows are corrupt
 
-  /// Returns `new_file` if rows of so many bytes do not fit into the memory, else nothing.
+  /// Returns `create_file` if `bytes` exceeds the memory limit, and an empty function otherwise.
+  /// The result is meant for allocate_rows().
   [[nodiscard]] TempFileFactory factory_if_too_large(std::uint64_t bytes) const {
     return bytes > memory_bytes ? create_file : TempFileFactory();
   }
 };
 
-/// Writes all bytes at an offset of a file. Throws std::system_error, for example if the disk is
-/// full.
+/// Writes all of `bytes` at `offset` in the open `file`. Throws std::system_error on failure, for
+/// example if the disk is full.
 void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 
-/// Rows without contents, which are written where `file` is mapped: at their places in a cache.
-/// They keep the mapping alive, not the descriptor. Throws std::system_error if the disk has no
-/// room for them, and std::bad_alloc.
+/// Allocates an uninitialized CsrMatrix in a writable mapping of `file`. The arrays lie at the
+/// offsets that the cache format uses, so complete_cache() can later turn the file into a cache.
+/// The caller may close `file` afterwards. Throws std::system_error if the disk is full, and
+/// std::bad_alloc if the mapping fails.
 [[nodiscard]] CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
 
-/// The same in a `new_file` of their own; in memory if that is empty.
+/// Allocates an uninitialized CsrMatrix: on the heap if `create_file` is empty, and otherwise in a
+/// new memory-mapped temporary file. Throws std::bad_alloc or std::system_error.
 [[nodiscard]] CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
                                   const TempFileFactory& create_file);
 
-/// Memory that grows at its end without being copied: pages are moved to another address.
+/// An append-only byte buffer that grows without copying and can spill to a temporary file.
 ///
-/// Owns its pages, which it gives back as soon as it is gone. Addresses are doubled freely, memory
-/// comes in steps of up to 64 KiB: a page fault for each page would take longer than filling it.
-/// Its beginning may wait in a file, if memory is short. Throws std::bad_alloc, and
-/// std::system_error for what the disk does not take.
+/// It grows with mremap(), and returns its pages to the kernel when it is cleared or destroyed. The
+/// address range doubles, but pages are populated only up to 64 KiB at a time; faulting them in one
+/// by one would take longer than filling them. Throws std::bad_alloc, or std::system_error on I/O
+/// errors. Thread safety: not thread-safe.
 class SpillBuffer {
  public:
   SpillBuffer() = default;
@@ -56,49 +59,52 @@ class SpillBuffer {
   SpillBuffer& operator=(const SpillBuffer&) = delete;
   ~SpillBuffer() { clear(); }
 
-  /// REQUIRES: `bytes` are not in this memory, and gather() was not called.
+  /// Appends `bytes`. REQUIRES: `bytes` is not part of this buffer, and map_all() was not called.
   void append(std::span<const std::byte> bytes) {
     if (bytes.empty()) return;
     if (resident_ + bytes.size() > populated_) grow(resident_ + bytes.size());
     std::memcpy(static_cast<char*>(data_) + resident_, bytes.data(), bytes.size());
     resident_ += bytes.size();
   }
+  /// Returns the total size in bytes, in memory and on disk.
   [[nodiscard]] std::size_t byte_count() const { return spilled_ + resident_; }
-  /// Bytes that are in memory.
+  /// Returns the number of bytes that are in memory rather than spilled.
   [[nodiscard]] std::size_t resident_bytes() const { return resident_; }
-  /// Moves all bytes to a file, which is made by `new_file` if there is none yet.
+  /// Moves all resident bytes to the spill file, which `create_file` creates on first use.
   void spill_to_file(const TempFileFactory& create_file);
-  /// Makes all bytes readable at data(), those of a file by mapping it.
+  /// Makes the whole contents readable at data(). If any were spilled, it maps the spill file.
   void map_all();
-  /// Brings what gather() has mapped back into memory: random access would take a seek for each
-  /// page.
+  /// Reads spilled contents back into memory, because random access to the mapped file would cost a
+  /// disk seek per page. REQUIRES: map_all() was called.
   void load_into_memory();
-  /// Gives all of it back.
+  /// Empties the buffer, and releases its memory and its spill file.
   void clear();
-  /// Gives its pages to `room`, which has then no contents, and the rest back. Fresh pages would
-  /// have to be zeroed. Throws std::bad_alloc, and `room` must not be used any more.
+  /// Clears the buffer and remaps its pages into `destination`, whose contents become undefined.
+  /// This saves the kernel from zeroing fresh pages there. If it throws std::bad_alloc,
+  /// `destination` must not be accessed again.
   void donate_pages(std::span<std::byte> destination);
+  /// Returns the start of the contents. REQUIRES: map_all() was called if any bytes were spilled.
   [[nodiscard]] const void* data() const { return data_; }
 
  private:
   void grow(std::size_t bytes);
 
   void* data_ = nullptr;
-  std::size_t capacity_ = 0;   ///< bytes of addresses
-  std::size_t populated_ = 0;  ///< bytes that have memory, or were to have it
+  std::size_t capacity_ = 0;  ///< size of the mapped address range in bytes
+  std::size_t populated_ = 0;  ///< bytes for which pages were requested
   std::size_t resident_ = 0;
-  std::size_t spilled_ = 0;  ///< bytes in the file, before those held
-  int file_ = -1;          ///< owned
+  std::size_t spilled_ = 0;  ///< bytes in the file; they precede the resident bytes
+  int file_ = -1;  ///< the owned spill file, or -1
 };
 
-/// Plain values in such memory.
+/// An append-only array of trivial values that can spill to disk; a typed SpillBuffer.
 template <class T>
 struct SpillArray : SpillBuffer {
   static_assert(std::is_trivially_copyable_v<T>);
 
   void append(std::span<const T> values) { SpillBuffer::append(std::as_bytes(values)); }
   [[nodiscard]] std::size_t size() const { return byte_count() / sizeof(T); }
-  /// REQUIRES: if some were moved to a file, they have been gathered.
+  /// Returns all elements. REQUIRES: map_all() was called if any elements were spilled.
   [[nodiscard]] std::span<const T> span() const { return {static_cast<const T*>(data()), size()}; }
 };
 

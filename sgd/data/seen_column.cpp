@@ -11,13 +11,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A column of more words than that on average is text.
+/// A column whose values have more words than this on average is text.
 constexpr double kMaxCategoryWords = 3.0;
-/// Values of which so few rows have each are learned badly.
+/// A category with fewer rows than this is learned poorly.
 constexpr std::size_t kMinRowsPerValue = 5;
 constexpr std::size_t kMinRareValues = 50;
 constexpr std::size_t kMaxSampled = 1'000;
-/// If so many values are different, all are.
+/// If this many values are distinct, all are assumed to be.
 constexpr std::size_t kMaxCompared = 10'000;
 
 }  // namespace
@@ -69,7 +69,7 @@ void ColumnStats::add(const std::string& value, TextPosition position) {
   if (!point && !comma) {
     month_first = parse_date(value, DateOrder::kMonthFirst);
     day_first = parse_date(value, DateOrder::kDayFirst);
-    // After plain numbers, "12o" is a typo.
+    // Only the first number can introduce a unit. After plain numbers, "12o" is a typo.
     const bool is_first = unit_.empty() && with_point_.count == 0 && with_comma_.count == 0;
     if (is_first && !month_first && !day_first) unit_ = find_unit(value);
     const std::string_view number = strip_unit(value, unit_);
@@ -107,11 +107,11 @@ ColumnKind ColumnStats::kind(char decimal_separator) const {
     return numbers(decimal_separator).looks_like_row_numbers() ? ColumnKind::kIgnored : ColumnKind::kNumeric;
   }
   if (dates(decimal_separator).is_all_valid()) return ColumnKind::kDate;
-  if (!numbers(decimal_separator).first_invalid) return ColumnKind::kIgnored;  // not a value
+  if (!numbers(decimal_separator).first_invalid) return ColumnKind::kIgnored;  // all missing
   const double mean_words = static_cast<double>(words_) / static_cast<double>(count_);
   if (mean_words > kMaxCategoryWords) return ColumnKind::kText;
   if (has_duplicate_ || count_ < kMinRowsToInfer) return ColumnKind::kCategorical;
-  // Categories of one row each show nothing about other rows, but their words may.
+  // Unique categories cannot generalize to other rows, but their words may.
   return mean_words > 1.0 ? ColumnKind::kText : ColumnKind::kIgnored;
 }
 

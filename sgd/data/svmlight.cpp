@@ -23,13 +23,13 @@ const char* skip_blanks(const char* at) {
   return at;
 }
 
-/// Reads values, and knows the last one by its text. In normalised rows of zeros and ones all
-/// values are equal, and to compare a long one takes a fraction of the time to read it.
+/// Parses feature values, and reuses the previous result if the text is identical. All values of a
+/// normalized binary row are equal, and comparing a long value is much faster than parsing it.
 class ValueReader {
  public:
-  /// As read_decimal(), but a value that no blank or line end follows is kNotANumber.
+  /// Works like read_decimal(), but returns kNotANumber unless the number ends the token.
   [[gnu::always_inline]] Decimal read(const char* text, const char* end) {
-    // Two words cover a value of up to 15 bytes and the byte that ends it.
+    // Two 8-byte loads cover a value of up to 15 bytes and its terminator.
     if (load_digits(text) == load_digits(last_) && size_ < 16) {
       const std::size_t rest = std::max<std::size_t>(size_, 7) - 7;
       if (load_digits(text + rest) == load_digits(last_ + rest)) return {text + size_, value_};
@@ -48,16 +48,16 @@ class ValueReader {
   float value_ = 0.0F;
 };
 
-/// Reads the rows of a text; used once. It loads up to 24 bytes of the padding after the text.
+/// A single-use parser for svmlight text. It reads up to 24 bytes of the padding after the text.
 ///
-/// Each step takes a place in the text. It returns the place after what it has read, or null after
-/// it has set error_.
+/// Each parsing method takes a position in the text. It returns the position after the input that
+/// it consumed, or sets error_ and returns null.
 class SvmlightParser {
  public:
   SvmlightParser(std::string_view text, const std::string& name)
       : text_(text),
         end_(text.data() + text.size()),
-        feature_(text.size() / 4 + 1),  // an entry takes four bytes at least, `1:1` and a blank
+        feature_(text.size() / 4 + 1),  // an entry takes at least 4 bytes: "1:1 "
         value_(feature_.size()),
         rows_{.name = name} {}
 
@@ -83,7 +83,8 @@ class SvmlightParser {
     return at == nullptr ? nullptr : read_entries(at);
   }
 
-  /// Where the next line begins, when `at` is at the end of what counts in this one; else null.
+  /// Returns the start of the next line if `at` is at a line ending or a comment, and null
+  /// otherwise.
   [[gnu::noinline]] const char* skip_line_end(const char* at) const {
     if (at == end_) return at;
     if (*at == '\n') return at + 1;
@@ -96,7 +97,7 @@ class SvmlightParser {
     return found == end_ ? end_ : found + 1;
   }
 
-  /// Reads `1` or `3,17`, or nothing if the line begins with an entry.
+  /// Parses `1` or `3,17`. Consumes nothing if the line starts with an entry.
   const char* read_labels(const char* at) {
     const std::size_t row = rows_.label.size();
     float& first = rows_.label.emplace_back(kNoLabel);
@@ -137,15 +138,15 @@ class SvmlightParser {
     return at != digits && ends_token(*at) ? at : expect(number, "a whole number after qid:");
   }
 
-  /// Reads the rest of a line, and ends its row.
+  /// Parses the id:value entries up to the end of the line, and completes the row.
   [[gnu::noinline]] const char* read_entries(const char* const first_entry) {
     std::uint32_t* const features = feature_.data() + starts_.back();
     float* const values = value_.data() + starts_.back();
     const char* next_line = nullptr;
     std::size_t count = 0;
-    std::uint32_t id_size = 1;  // digits of the last id: mostly of the next one, too
+    std::uint32_t id_size = 1;  // digits in the previous id, a good guess for the next
     std::uint32_t last_id = 0;
-    std::uint32_t steps = 0;  // their top bit is set once an id is not above the one before it
+    std::uint32_t steps = 0;  // the top bit is set if the ids are not strictly ascending
     ValueReader reader;
     for (const char* at = first_entry;; ++count) {
       std::uint32_t id = read_digits(at + 1, id_size);
@@ -179,7 +180,7 @@ class SvmlightParser {
     return next_line;
   }
 
-  /// An id that the fast way does not read: of more than eight digits, or not an id at all.
+  /// Parses an id that the fast path rejected, because it has over eight digits or is invalid.
   [[gnu::noinline]] const char* read_long_id(const char* at, std::uint32_t& id) {
     const char* const colon = std::find_if_not(at, end_, is_digit);
     if (colon == at) return expect(at, "a feature (id:value) or the end of the line");
@@ -203,8 +204,8 @@ class SvmlightParser {
                : expect(read.end, "a space after the value of " + feature);
   }
 
-  /// Sorts the entries that were read at `at` by feature.
-  /// Errors: a feature that comes twice, at its second place in the line.
+  /// Sorts the entries that were parsed from `at` by feature. A duplicate feature is an error,
+  /// which is reported at its second occurrence.
   [[gnu::noinline]] const char* sort_entries(const char* at, std::uint32_t* features, float* values,
                                              std::size_t count) {
     if (count > 0xffffffffU) return fail(at, "more than 2^32 features");
@@ -242,7 +243,7 @@ class SvmlightParser {
     return nullptr;
   }
 
-  /// The word at `at`, as a message shows it.
+  /// Returns a description of the token at `at`, for an error message.
   [[nodiscard]] std::string describe_token(const char* at) const {
     if (at == end_) return "the end of the file";
     if (*at != '#' && skip_line_end(at) != nullptr) return "the end of the line";
@@ -253,13 +254,13 @@ class SvmlightParser {
   // Fixed after construction.
   std::string_view text_;
   const char* end_;
-  // What was read.
+  // The output so far.
   Array<std::uint32_t> feature_;
   Array<float> value_;
   std::vector<std::uint64_t> starts_{0};
   Dataset rows_;
   DataError error_;
-  // Scratch, kept for its memory.
+  // Scratch space, reused between rows.
   std::vector<std::uint64_t> keys_;
   std::vector<float> unsorted_;
 };
@@ -277,7 +278,7 @@ void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
     append_number(features[i] + 1, out += ' ');
     append_number(values[i], out += ':', kFormat);
   }
-  out += has_label || !features.empty() ? "\n" : " 1:0\n";  // an empty line is no row
+  out += has_label || !features.empty() ? "\n" : " 1:0\n";  // a blank line would be skipped
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// How `synth:rcv1` is made.
+// Generates `synth:rcv1` from a topic model. Each document draws a class, a topic of that class and
+// a length, and then draws terms from the topic. Values are tf-idf weights, scaled to unit norm.
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -20,10 +21,10 @@
 namespace hogwild::sgd {
 namespace {
 
-/// xoshiro256** (Blackman, Vigna 2018), started from a seed, a stream and an index. So each
-/// document, topic or shuffle has its own random numbers, on any thread.
+/// The xoshiro256** generator (Blackman and Vigna, 2018), seeded from (seed, stream, index). Each
+/// document and topic thus has its own random sequence, whichever thread generates it.
 ///
-/// It must never change, because `synth:` and the order of rows depend on it.
+/// It must never change, because the rows of `synth:rcv1` depend on it.
 class Xoshiro256 {
  public:
   /// REQUIRES: stream < 256, index < 2⁵⁶.
@@ -35,7 +36,7 @@ class Xoshiro256 {
     }
   }
 
-  /// 64 random bits.
+  /// Returns 64 random bits.
   constexpr std::uint64_t next() {
     const std::uint64_t result = std::rotl(words_[1] * 5U, 7) * 9U;
     const std::uint64_t shifted = words_[1] << 17U;
@@ -47,14 +48,14 @@ class Xoshiro256 {
     words_[3] = std::rotl(words_[3], 45);
     return result;
   }
-  /// In [0, 1), a multiple of 2⁻⁵³.
+  /// Returns a uniform multiple of 2⁻⁵³ in [0, 1).
   constexpr double uniform() { return static_cast<double>(next() >> 11U) * 0x1p-53; }
-  /// In [0, n). REQUIRES: n > 0.
+  /// Returns a uniform integer in [0, n). REQUIRES: n > 0.
   constexpr std::uint64_t below(std::uint64_t n) {
     __extension__ using Wide = unsigned __int128;
     return static_cast<std::uint64_t>((static_cast<Wide>(next()) * n) >> 64U);
   }
-  /// Of the normal distribution; two uniform numbers a call (Box, Muller 1958).
+  /// Returns a standard normal variate, using two uniform variates (Box and Muller, 1958).
   double gauss() {
     const double radius = std::sqrt(-2.0 * std::log(1.0 - uniform()));
     return radius * std::cos(2.0 * std::numbers::pi * uniform());
@@ -66,7 +67,7 @@ class Xoshiro256 {
   std::array<std::uint64_t, 4> words_{};
 };
 
-/// Draws indexes with given weights, one random word and one look-up each (Vose 1991).
+/// Samples indices from a discrete distribution in O(1), by the alias method (Vose, 1991).
 class AliasTable {
  public:
   /// REQUIRES: at least one weight; all positive and finite.
@@ -94,7 +95,7 @@ class AliasTable {
     }
   }
 
-  /// The index that 64 random bits stand for.
+  /// Returns the index that the 64 random `bits` select.
   [[nodiscard]] std::uint32_t draw(std::uint64_t bits) const {
     const auto column = static_cast<std::uint32_t>(((bits >> 32U) * columns_.size()) >> 32U);
     const float coin = static_cast<float>(static_cast<std::uint32_t>(bits)) * 0x1p-32F;
@@ -104,7 +105,7 @@ class AliasTable {
 
  private:
   struct Column {
-    float probability;  ///< of the column that is its own index's
+    float probability;  ///< chance of the column's own index rather than `alias`
     std::uint32_t alias;
   };
   std::vector<Column> columns_;
@@ -113,15 +114,15 @@ class AliasTable {
 constexpr std::uint32_t kTerms = 47'236;
 constexpr std::uint32_t kTopics = 50;
 constexpr std::uint64_t kCalibrationRows = 23'149;
-constexpr double kTopicSpread = 0.7;    // tau
-constexpr double kEffectDensity = 0.2;  // share of the terms that differ between the classes
-constexpr double kEffectSize = 1.0;     // kappa
+constexpr double kTopicSpread = 0.7;    // standard deviation of a topic effect
+constexpr double kEffectDensity = 0.2;  // fraction of terms that depend on the class
+constexpr double kEffectSize = 1.0;  // standard deviation of a class effect
 constexpr double kLabelFlip = 0.04;
 constexpr double kPositive = 0.474;
-constexpr double kRepeat = 0.35;  // chance that a term comes once more
+constexpr double kRepeat = 0.35;  // probability of each additional occurrence of a term
 constexpr std::uint32_t kMaxRepeats = 50;
 
-// Streams of random numbers. The first three are those of documents.
+// Ids of the random streams. The first three generate documents.
 constexpr std::uint64_t kTrainStream = 0;
 constexpr std::uint64_t kTestStream = 1;
 constexpr std::uint64_t kCalibrationStream = 2;
@@ -129,18 +130,18 @@ constexpr std::uint64_t kIdStream = 10;
 constexpr std::uint64_t kTopicStream = 11;
 constexpr std::uint64_t kEffectStream = 12;
 
-/// A set of features that gives them back in ascending order: a bit per feature, and a bit for each
-/// 64 of these. It takes a third of the time of sorting 76 features. Threads: one.
+/// A set of features, stored as a two-level bitmap, that can be iterated in ascending order. For 76
+/// features, this is three times as fast as sorting. Not thread-safe.
 class FeatureSet {
  public:
-  /// Returns false if `feature` was there already.
+  /// Adds `feature`. Returns false if it was already present.
   bool insert(std::uint32_t feature) {
     const std::uint64_t bit = std::uint64_t{1} << (feature % 64);
     summary_[feature / 4096] |= std::uint64_t{1} << (feature / 64 % 64);
     return (std::exchange(words_[feature / 64], words_[feature / 64] | bit) & bit) == 0;
   }
 
-  /// Calls take(feature) for each, and is empty then.
+  /// Calls visit(feature) for each feature in ascending order, and empties the set.
   template <class Visit>
   void drain(const Visit& visit) {
     const auto for_each_bit = [](std::uint64_t& bits, std::uint32_t index, const auto& call) {
@@ -159,11 +160,11 @@ class FeatureSet {
   std::array<std::uint64_t, kTerms / 4096 + 1> summary_{};
 };
 
-/// How much more frequent a term is in documents of a class, as a logarithm.
+/// The log of the factor by which each of the two classes changes a term's frequency.
 using ClassEffect = std::array<float, 2>;
 
-/// How many mentions of each term to expect in a document, by rank: from the shares of documents
-/// that have it, interpolated between these knots on logarithmic scales.
+/// Returns the expected occurrences per document of each term, by frequency rank. They derive from
+/// the fraction of documents that contain the term, interpolated between knots on a log-log scale.
 std::vector<double> term_intensities() {
   constexpr std::array kRank{1.,   2.,  5.,  10., 20., 50., 100.,  200.,
                              500., 1e3, 2e3, 5e3, 1e4, 2e4, 47236.};
@@ -184,7 +185,7 @@ std::vector<double> term_intensities() {
   return intensities;
 }
 
-/// Features by rank: a shuffle, since ids do not follow frequency in real data.
+/// Returns a random feature for each frequency rank, because real ids are not sorted by frequency.
 std::vector<std::uint32_t> shuffled_features(std::uint64_t seed) {
   std::vector<std::uint32_t> features(kTerms);
   std::iota(features.begin(), features.end(), 0U);
@@ -222,7 +223,7 @@ AliasTable topic_table(std::uint64_t seed, std::uint32_t topic, std::span<const 
   return AliasTable(weights);
 }
 
-/// What all documents of a seed have in common.
+/// The topic model that all documents with the same seed share.
 struct Corpus {
   std::vector<AliasTable> topics;
   std::vector<std::uint32_t> feature_by_rank;
@@ -241,12 +242,12 @@ Corpus make_corpus(std::uint64_t seed, unsigned threads) {
   return corpus;
 }
 
-/// What is drawn first for a document; `random` goes on to its terms.
+/// A document whose label, topic and length have been drawn. `random` then draws its terms.
 struct DocumentDraft {
   Xoshiro256 random;
   float label;
   std::uint32_t topic;
-  std::size_t terms;  ///< different ones
+  std::size_t terms;  ///< the number of distinct terms
 };
 
 DocumentDraft begin_document(std::uint64_t seed, std::uint64_t stream, std::uint64_t index) {
@@ -261,8 +262,8 @@ DocumentDraft begin_document(std::uint64_t seed, std::uint64_t stream, std::uint
           .terms = static_cast<std::size_t>(std::clamp(length, 6.0, 600.0))};
 }
 
-/// Draws terms until there are `document.terms` different ones; calls add(feature, times) for each.
-/// `seen` must be empty; the features stay in it.
+/// Draws `document.terms` distinct terms, and calls add(feature, occurrences) for each. `seen` must
+/// be empty on entry, and holds the drawn features on return.
 template <class Add>
 void draw_terms(DocumentDraft& document, const Corpus& corpus, FeatureSet& seen, const Add& add) {
   const AliasTable& table = corpus.topics[document.topic];
@@ -277,7 +278,7 @@ void draw_terms(DocumentDraft& document, const Corpus& corpus, FeatureSet& seen,
   }
 }
 
-/// The weight of each feature by how rare it is in the calibration documents.
+/// Returns the inverse document frequency of each feature in the calibration documents.
 std::vector<float> inverse_frequencies(const Corpus& corpus, std::uint64_t seed, unsigned threads) {
   constexpr std::size_t kStep = 512;
   std::vector<std::uint32_t> frequency(kTerms);

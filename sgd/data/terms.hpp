@@ -11,8 +11,8 @@
 
 namespace hogwild::sgd {
 
-/// MurmurHash3_x86_32 (Appleby) of `bytes` with the seed 0: what scikit-learn's HashingVectorizer
-/// and FeatureHasher hash with, so that their features are ours.
+/// Returns MurmurHash3_x86_32 (Appleby) of `bytes` with seed 0. scikit-learn's HashingVectorizer
+/// and FeatureHasher use the same hash, so their features match ours.
 [[nodiscard]] inline std::uint32_t murmur3(std::string_view bytes) {
   const auto scramble = [](std::uint32_t k) {
     return std::rotl(k * 0xcc9e2d51U, 15) * 0x1b873593U;
@@ -21,34 +21,36 @@ namespace hogwild::sgd {
   std::size_t at = 0;
   for (; at + 4 <= bytes.size(); at += 4) {
     std::uint32_t block = 0;
-    std::memcpy(&block, bytes.data() + at, 4);  // little-endian machines alone
+    std::memcpy(&block, bytes.data() + at, 4);  // assumes a little-endian host
     hash = std::rotl(hash ^ scramble(block), 13) * 5 + 0xe6546b64U;
   }
   std::uint32_t tail = 0;
   for (std::size_t i = bytes.size(); i > at; --i) {
     tail = tail << 8U | static_cast<unsigned char>(bytes[i - 1]);
   }
-  hash ^= scramble(tail);  // of 0 if there is none: 0
+  hash ^= scramble(tail);  // has no effect if there is no tail
   hash ^= static_cast<std::uint32_t>(bytes.size());
   hash = (hash ^ hash >> 16U) * 0x85ebca6bU;
   hash = (hash ^ hash >> 13U) * 0xc2b2ae35U;
   return hash ^ hash >> 16U;
 }
 
-/// The column that `term` has among 2^bits, as scikit-learn counts them: |hash| as a signed number,
-/// modulo. REQUIRES: bits at most 30.
+/// Returns the feature in [0, 2^bits) that `term` hashes to. As in scikit-learn, it is the absolute
+/// value of the signed MurmurHash3, modulo 2^bits. REQUIRES: bits <= 30.
 [[nodiscard]] inline std::uint32_t hashed_feature(std::string_view term, unsigned bits) {
   const std::uint32_t hash = murmur3(term);
   const std::uint32_t magnitude = hash >> 31U != 0 ? ~hash + 1U : hash;
   return magnitude & ((std::uint32_t{1} << bits) - 1U);
 }
 
-/// Finds the terms of texts. Recipe defines what a term is. Threads: one.
+/// Splits text into lower-case words and word n-grams; see Recipe for the rules. Not thread-safe.
 class Tokenizer {
  public:
+  /// Creates a tokenizer whose terms have 1 to `ngrams` words.
   explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
 
-  /// Calls take(name) for each term of `text`: `COLUMN:term`, or `term` if `column` is empty.
+  /// Calls visit(name) for each term of `text`, where name is `COLUMN:term`, or `term` if `column`
+  /// is empty. The name is valid only during the call.
   template <typename Visit>
   void for_each(std::string_view column, std::string_view text, Visit visit) {
     read(text);
@@ -82,8 +84,8 @@ class Tokenizer {
   }
 
   unsigned ngrams_;
-  std::string words_;  ///< in lower case, a blank after each: n words in a row are one view
-  std::vector<std::size_t> starts_;  ///< of each word, and then the end
+  std::string words_;  ///< each word is followed by a space, so an n-gram is a substring
+  std::vector<std::size_t> starts_;  ///< offset of each word in words_, then the end
   std::string name_buffer_;
 };
 

@@ -26,7 +26,7 @@ void TextBuffer::resize(std::size_t size) {
     const std::size_t capacity = std::max(needed, capacity_ + capacity_ / 2);
     auto* const grown = static_cast<char*>(std::realloc(data_.get(), capacity));
     if (grown == nullptr) throw std::bad_alloc();
-    (void)data_.release();  // realloc has taken it
+    (void)data_.release();  // realloc has freed or reused the old pointer
     data_.reset(grown);
     capacity_ = capacity;
   }

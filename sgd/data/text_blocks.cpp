@@ -17,6 +17,7 @@ namespace hogwild::sgd {
 
 struct LineReader::Compression {
   const char* name;
+  /// The format's term for its members, for error messages.
   const char* members;
   Decompressor (*begin_member)();  ///< throws std::bad_alloc
 };
@@ -25,7 +26,7 @@ namespace {
 
 using StepResult = std::expected<LineReader::DecompressStep, std::string>;
 
-/// A stream of zlib or bzip2 that is given to `end` before it is freed.
+/// Returns a zlib or bzip2 stream that is finalized with `end` before it is freed.
 template <class Stream>
 std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
   return {new Stream{}, [end](Stream* stream) {
@@ -34,14 +35,14 @@ std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
           }};
 }
 
-/// Runs `code` on such a stream. Returns what it returns, and the bytes that it moved.
+/// Calls `code` once on a zlib or bzip2 stream. Returns its result code and the progress made.
 template <class Stream, class Code>
 std::pair<int, LineReader::DecompressStep> run_step(Stream& stream, std::string_view compressed,
                                            std::span<char> buffer, Code code) {
   const auto clamp_size = [](std::size_t size) {
     return static_cast<unsigned>(std::min<std::size_t>(size, 1U << 30U));
   };
-  // The interfaces are not const-correct; they do not write there.
+  // The C APIs are not const-correct, but they do not write to the input.
   stream.next_in = reinterpret_cast<decltype(stream.next_in)>(const_cast<char*>(compressed.data()));
   stream.next_out = reinterpret_cast<decltype(stream.next_out)>(buffer.data());
   const unsigned offered = stream.avail_in = clamp_size(compressed.size());
@@ -88,7 +89,7 @@ LineReader::Decompressor begin_zstd() {
   };
 }
 
-/// The packing whose members begin as `bytes` do; null for plain text.
+/// Returns the compression format whose magic number starts `bytes`, or null for plain text.
 const LineReader::Compression* detect_compression(std::string_view bytes) {
   static constexpr LineReader::Compression kGzip{"gzip", "gzip members", begin_gzip};
   static constexpr LineReader::Compression kBzip2{"bzip2", "bzip2 streams", begin_bzip2};
@@ -96,7 +97,7 @@ const LineReader::Compression* detect_compression(std::string_view bytes) {
   if (bytes.starts_with("\x1f\x8b")) return &kGzip;
   if (bytes.size() < 4) return nullptr;
   if (bytes.starts_with("BZh") && bytes[3] >= '1' && bytes[3] <= '9') return &kBzip2;
-  // Frames 0x184D2A50 to …5F hold no data. pzstd begins files so.
+  // Frames with magic 0x184D2A50 to 0x184D2A5F are skippable. pzstd starts its files with one.
   const bool is_skippable = (bytes[0] & 0xf0) == 0x50 && bytes.substr(1, 3) == "\x2a\x4d\x18";
   return bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable ? &kZstd : nullptr;
 }
@@ -124,7 +125,7 @@ std::string describe_unsupported_format(std::string_view prefix) {
   }
   if (has("\xff\xfe\0\0"sv) || has("\0\0\xfe\xff"sv)) return suggest_iconv("UTF-32");
   if (has("\xff\xfe") || has("\xfe\xff")) return suggest_iconv("UTF-16");
-  // Without a byte order mark, every second byte of ASCII is 0.
+  // UTF-16 without a byte order mark: every second byte of ASCII text is 0.
   const auto is_zero = [&](std::size_t at) { return has("\0"sv, at); };
   if (is_zero(0) == is_zero(1) || is_zero(0) != is_zero(2) || is_zero(1) != is_zero(3)) return {};
   return suggest_iconv(is_zero(0) ? "UTF-16BE" : "UTF-16LE");
@@ -156,7 +157,7 @@ std::optional<TextBuffer> LineReader::next() {
   TextBuffer text;
   text.append(std::exchange(partial_line_, {}));
   while (!at_end_) {
-    // A line longer than a block doubles the room, so that it is copied a few times at most.
+    // A line longer than a chunk doubles the buffer, so that it is copied only a few times.
     fill(text, text.size() < chunk_bytes_ ? chunk_bytes_ - text.size() : text.size());
     const std::size_t newline = text.view().rfind('\n');
     if (at_end_ || newline == std::string_view::npos) continue;
@@ -185,7 +186,7 @@ void LineReader::fill(TextBuffer& text, std::size_t count) {
   text.resize(filled);
 }
 
-/// Returns 0 at the end and after an error.
+/// Returns the number of bytes written to `buffer`, or 0 at the end and after an error.
 std::size_t LineReader::decompress_into(std::span<char> buffer) {
   while (status() && (decompressor_ || begin_member())) {
     const std::string_view bytes = input_.peek(1);
@@ -207,7 +208,7 @@ bool LineReader::begin_member() {
     decompressor_ = compression_->begin_member();
     return true;
   }
-  // Padding, as tapes leave it, reaches to the end of the file.
+  // Accept zero padding, as tape archives have it, but only if it extends to the end of the file.
   while (input_.peek(1).starts_with('\0')) input_.consume(1);
   if (input_.peek(1).empty()) return false;
   input_.fail(

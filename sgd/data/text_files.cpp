@@ -24,9 +24,8 @@ namespace {
 
 bool is_compressed(const std::string& file) { return looks_compressed(read_file_prefix(file, 4)); }
 
-/// Reads a file with a weight per line, plain or packed. svmlight text has no place for weights, so
-/// they are in a file beside it: PATH.weight, as XGBoost expects it.
-/// Errors: the first line that is not a number.
+/// Reads a possibly compressed file with one row weight per line. The svmlight format has no field
+/// for weights, so they are in PATH.weight, as in XGBoost. Fails at the first invalid line.
 Result<std::vector<float>> load_row_weights(const std::string& path) {
   const auto text = read_decompressed(path);
   if (!text) return std::unexpected(text.error());
@@ -42,11 +41,11 @@ Result<std::vector<float>> load_row_weights(const std::string& path) {
   return weights;
 }
 
-/// Reads one of several files. Passes on its rows with their weights, as soon as the rows of the
-/// files before it are counted.
+/// Reads one of several concurrently read files. It attaches the row weights, and buffers the rows
+/// until all earlier files have been counted, because only then are their row numbers known.
 class OrderedFileReader : public RowSink {
  public:
-  /// `before` is valid during the turn.
+  /// `before` holds the totals of all earlier files. It is valid only while `ticket` is ready.
   OrderedFileReader(const OrderedTicket& ticket, const TextExtent& before, std::uint64_t memory_bytes, RowSink& next)
       : ticket_(ticket), before_(before), memory_bytes_(memory_bytes), next_(next) {}
 
@@ -62,7 +61,7 @@ class OrderedFileReader : public RowSink {
                                              weights_.size(), fed->rows));
   }
 
-  /// Blocks if the rows that wait fill the memory.
+  /// Buffers or forwards a batch. Blocks until the ticket is ready if the buffer is full.
   void take(Dataset batch, std::uint64_t first_row) override {
     if (first_row + batch.row_count() <= weights_.size()) {
       const auto batch_weights = std::span(weights_).subspan(first_row, batch.row_count());
@@ -77,7 +76,7 @@ class OrderedFileReader : public RowSink {
     flush(before_.rows);
   }
 
-  /// Passes on the rows that wait. The file begins with row `first_row`.
+  /// Forwards all buffered batches, given that the file starts at row `first_row`.
   void flush(std::uint64_t first_row) {
     std::unique_lock lock(mutex_);
     auto batches = std::exchange(pending_, {});
@@ -92,7 +91,7 @@ class OrderedFileReader : public RowSink {
   RowSink& next_;
   std::vector<float> weights_;
 
-  std::mutex mutex_;  ///< of all below
+  std::mutex mutex_;  ///< guards all members below
   std::vector<std::pair<Dataset, std::uint64_t>> pending_;
   std::uint64_t taken_bytes_ = 0;
 };
@@ -118,7 +117,8 @@ Result<TextExtent> feed_chunks(LineReader& reader, const ChunkParser& parse, uns
       threads, [&] { return reader.next(); }, feed);
   if (!fed && fed.error().line != 0) {
     fed.error().line += read.lines;
-    // Damaged packed data give wrong text before a checksum fails: read on for about a second.
+    // Corrupt compressed data yields garbage before a checksum fails. Keep reading for about a
+    // second, to report the real cause.
     constexpr int kMaxChunks = 256;
     for (int i = 0; reader.is_compressed() && i < kMaxChunks && reader.next();) ++i;
   }
@@ -136,12 +136,13 @@ Result<std::vector<SourceFile>> feed_text_files(const std::string& path, unsigne
   }
   const auto concurrent_files = static_cast<unsigned>(
       is_compressed(names.front()) ? std::min<std::size_t>(threads, names.size()) : 1);
-  // A second thread parses while the first one unpacks, if the other files have to wait.
+  // Give each file at least two threads, so that parsing overlaps decompression while others wait.
   const unsigned threads_per_file = std::max(threads / concurrent_files, std::min(threads, 2U));
   std::vector<SourceFile> files;
   TextExtent read;
   const auto feed = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) -> Result<void> {
-    if (progress != nullptr) progress->total_bytes -= regular_file_size(names[i]);  // opening adds it again
+    // Opening the file adds its size again.
+    if (progress != nullptr) progress->total_bytes -= regular_file_size(names[i]);
     OrderedFileReader file(ticket, read, memory_bytes / concurrent_files, sink);
     const auto extent = file.read(names[i], threads_per_file, progress);
     if (!extent) return std::unexpected(extent.error());

@@ -18,20 +18,21 @@ namespace {
 
 constexpr std::size_t kPrefetchDistance = FeatureIndex::kPrefetchDistance;
 
-/// Sums of squares by rank, as integers: they do not depend on the order of the additions.
+/// Accumulates the sum of squares of each feature. The sums are fixed-point integers, so they do
+/// not depend on the order of the additions. Each thread adds to its own lane.
 class SquareSums {
  public:
-  /// REQUIRES: no row is longer than `largest_norm`.
+  /// REQUIRES: no row has a norm above `max_norm`.
   SquareSums(std::uint64_t rows, double max_norm, std::size_t lanes, std::size_t expected_indices)
       : sums_(lanes) {
     for (Lane& lane : sums_) lane.reserve(expected_indices);
-    // The unit is so small that no sum passes 2^62.
+    // Choose the finest resolution at which no sum can exceed 2^62.
     int exponent = 0;
     std::frexp(static_cast<double>(rows) * max_norm * max_norm, &exponent);
     units_ = std::ldexp(1.0, 61 - exponent);
   }
 
-  /// Adds the squares of `values`, each to the nearest unit. REQUIRES: all ranks < rank_count.
+  /// Adds the rounded squares of `values` to `lane`. REQUIRES: all indices are below `index_count`.
   void add(std::size_t lane, std::span<const std::uint32_t> indices, const float* values,
            std::size_t index_count) {
     sums_[lane].resize(index_count, 0);
@@ -44,7 +45,7 @@ class SquareSums {
           static_cast<std::uint64_t>(static_cast<std::int64_t>(value * value * units + 0.5));
     }
   }
-  /// Sums over all lanes, divided by `rows`.
+  /// Returns each feature's sum over all lanes, divided by `rows`.
   [[nodiscard]] std::vector<double> means(std::uint32_t index_count, std::uint64_t rows,
                                           unsigned threads) const {
     constexpr std::size_t kStep = std::size_t{1} << 16U;
@@ -60,14 +61,14 @@ class SquareSums {
   }
 
  private:
-  /// The sums of one thread. It grows with the ranks that this thread meets.
+  /// The sums of one thread. It grows as new feature indices are assigned.
   using Lane = std::vector<std::uint64_t, HugePageAllocator<std::uint64_t>>;
 
   double units_ = 1.0;
   std::vector<Lane> sums_;
 };
 
-/// Multiplies `values` by a power of two. Returns false if one is so small that it loses digits.
+/// Multiplies `values` by the power of two `factor`. Returns false if any value loses digits.
 bool scale_exactly(std::span<float> values, float factor) {
   std::uint32_t inexact = 0;
   for (float& value : values) {
@@ -77,10 +78,11 @@ bool scale_exactly(std::span<float> values, float factor) {
   return inexact == 0;
 }
 
-/// 64 buckets, or up to 256, so that the rows of one are little beside the memory.
+/// Returns log2 of the number of buckets. There are 64, or up to 256 if that is needed to keep a
+/// bucket well below the memory limit.
 unsigned bucket_bits(const SpillPolicy& spill) {
   const std::uint64_t wanted = 4 * (spill.expected_bytes / std::max<std::uint64_t>(spill.memory_bytes, 1));
-  const std::uint64_t max_buckets = spill.memory_bytes >> 20U;  // a bucket takes some pages, however small it is
+  const std::uint64_t max_buckets = spill.memory_bytes >> 20U;  // each bucket takes a few pages
   return static_cast<unsigned>(
       std::bit_width(std::clamp<std::uint64_t>(std::min(wanted, max_buckets), 64, 256)) - 1);
 }
@@ -91,7 +93,7 @@ void TrainingSetBuilder::Bucket::copy_shuffled(CsrMatrix& rows, std::span<std::s
   struct Keyed {
     std::uint64_t key;
     std::uint64_t index;
-    std::uint64_t first;  ///< of its entries in the bucket
+    std::uint64_t first;  ///< offset of the row's entries in the bucket
     std::uint64_t entries;
   };
   for (SpillBuffer* buffer : buffers()) buffer->load_into_memory();
@@ -104,13 +106,13 @@ void TrainingSetBuilder::Bucket::copy_shuffled(CsrMatrix& rows, std::span<std::s
   const std::uint32_t* const features = feature.span().data();
   const float* const values = value.span().data();
   for (std::uint64_t i = 0, entry = first_entry; i < keyed.size(); ++i) {
-    // Shuffled rows come from all over the bucket.
+    // Prefetch, because the shuffled rows are scattered over the bucket.
     const Keyed& upcoming = keyed[std::min<std::size_t>(i + 6, keyed.size() - 1)];
     for (std::size_t at = upcoming.first; at < upcoming.first + upcoming.entries; at += 64 / sizeof(float)) {
       __builtin_prefetch(features + at);
       __builtin_prefetch(values + at);
     }
-    // Not std::ranges::copy: with GCC 12 it copies spans value by value.
+    // std::ranges::copy would be slower: GCC 12 copies spans element by element.
     std::copy_n(features + keyed[i].first, keyed[i].entries, rows.all_features().data() + entry);
     std::copy_n(values + keyed[i].first, keyed[i].entries, rows.all_values().data() + entry);
     entry += keyed[i].entries;
@@ -130,7 +132,7 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
   const auto bucket_index = [&](std::size_t row) {
     return row_key(first_row + row) >> (64U - bucket_bits_);
   };
-  // Rows by bucket, so that each bucket is taken hold of once.
+  // Counting-sort the rows by bucket, so that each bucket is locked only once.
   std::vector<std::size_t> ends(buckets_.size() + 1);
   for (std::size_t row = 0; row < batch.row_count(); ++row) ++ends[bucket_index(row) + 1];
   for (std::size_t i = 0; i < buckets_.size(); ++i) ends[i + 1] += ends[i];
@@ -141,7 +143,7 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
   const std::uint64_t taken = taken_bytes_ +=
       rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
       rows.row_count() * sizeof(Bucket::Row);
-  // Half of the memory is for the first buckets, and half for what gathers before it is written.
+  // Half of the memory holds the first buckets, and the other half buffers writes for the rest.
   const std::size_t resident =
       taken <= spill_.memory_bytes ? buckets_.size() : buckets_.size() * (spill_.memory_bytes / 2) / taken;
   const std::size_t spill_threshold =
@@ -162,10 +164,10 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
   }
 }
 
-/// 1 if no norm is above 1.001. Else the power of two that brings the median norm of the rows that
-/// are not empty into [0.5005, 1.001), and 1 at most.
+/// Returns the factor 1 if no row norm exceeds 1.001. Otherwise returns the power of two, at most
+/// 1, that brings the median norm of the non-empty rows into [0.5005, 1.001).
 RowScale TrainingSetBuilder::find_scale() const {
-  constexpr double kUnitNorm = 1.001;  // a row printed with few digits is not exactly of length one
+  constexpr double kUnitNorm = 1.001;  // unit rows printed with few digits are slightly off
   std::vector<double> norms;
   for (const Bucket& bucket : buckets_) {
     for (const Bucket::Row& row : bucket.row.span()) {
@@ -184,7 +186,7 @@ RowScale TrainingSetBuilder::find_scale() const {
 FeatureIndex::Builder TrainingSetBuilder::make_index_builder(const Dataset& metadata,
                                                          unsigned threads) const {
   const std::uint64_t rows = metadata.label.size();
-  // Keys are spread evenly over all numbers.
+  // Keys are uniformly distributed, so about kSampleRows rows have a key up to last_key.
   constexpr auto kLastKey = std::numeric_limits<std::uint64_t>::max();
   const std::uint64_t last_key =
       rows <= FeatureIndex::kSampleRows ? kLastKey : kLastKey / rows * FeatureIndex::kSampleRows;
@@ -225,12 +227,13 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   FeatureIndex::Builder index_builder = make_index_builder(metadata, threads);
   CsrMatrix rows = file ? allocate_rows_in_file(*file, row_count, entries)
                          : allocate_rows(row_count, entries, spill_.factory_if_too_large(taken_bytes_));
-  // They get the pages of the buckets, which are small.
+  // The arrays will receive the buckets' pages, which are not huge pages.
   advise_pages(std::as_bytes(rows.all_features()), MADV_NOHUGEPAGE);
   advise_pages(std::as_bytes(rows.all_values()), MADV_NOHUGEPAGE);
   std::vector<std::size_t> source(row_count);
 
-  // The sums of all threads are no larger than the rows, and their buckets fit into the memory.
+  // Limit the number of threads, so that their sums of squares together are no larger than the
+  // rows, and the buckets in progress fit in memory.
   const std::uint64_t bucket_bytes = taken_bytes_ / buckets_.size() + 1;
   const auto lanes = static_cast<unsigned>(std::clamp<std::uint64_t>(
       std::min(2 * entries / (index_builder.expected_size() + 1), spill_.memory_bytes / bucket_bytes / 2), 1,
@@ -238,13 +241,13 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   SquareSums squares(row_count, set.scale.max_norm * static_cast<double>(set.scale.factor),
                      lanes, index_builder.expected_size());
   std::atomic<bool> is_exact{true};
-  std::vector<Bucket*> used(lanes);  // by each thread, last
+  std::vector<Bucket*> used(lanes);  // the bucket that each thread processed last
   const auto lay_out = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) -> Result<void> {
     Bucket& bucket = buckets_[i];
     const std::span features = rows.all_features().subspan(bucket.first_entry, bucket.feature.size());
     const std::span values = rows.all_values().subspan(bucket.first_entry, bucket.value.size());
     if (Bucket* const before = std::exchange(used[ticket.thread()], &bucket)) {
-      const std::size_t reused = rows.owns_memory() ? values.size() : 0;  // a file has its own pages
+      const std::size_t reused = rows.owns_memory() ? values.size() : 0;  // files cannot adopt pages
       before->feature.donate_pages(std::as_writable_bytes(features.first(reused)));
       before->value.donate_pages(std::as_writable_bytes(values.first(reused)));
     }
@@ -262,7 +265,7 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   set.feature_index = std::move(index_builder).finish();
   const auto valid = validate_model_size(set.feature_index.size(), set.labels.output_count());
   if (!valid) return file_error(metadata.name, valid.error());
-  if (progress != nullptr) progress->laid_out_rows = 0;  // others may be read now
+  if (progress != nullptr) progress->laid_out_rows = 0;  // reset for the next data set
   set.scale.is_exact = is_exact;
   set.mean_square = squares.means(set.feature_index.size(), row_count, threads);
   set.rows = TrainingRows(std::move(rows), file_labels->select_rows(source), set.feature_index.size());

@@ -18,52 +18,54 @@
 
 namespace hogwild::sgd {
 
-/// Lays rows out for training as they come.
+/// A RowSink that shuffles, renumbers and scales incoming rows into a TrainingSet.
 ///
-/// Rows are trained in the order of their keys (row_key()). Taken rows go into buckets by the
-/// leading bits of their keys; in the end each bucket is sorted, renumbered and scaled into its
-/// place among the final rows, and gives its memory back. So the rows are in memory once, their
-/// number need not be known before, and shuffling reads no farther than a bucket.
+/// take() distributes the rows over buckets by the leading bits of their row_key(). finish() sorts
+/// each bucket, copies it to its final position and frees it. The rows are thus in memory only
+/// once, their number need not be known in advance, and random access stays within one bucket.
 ///
-/// If the rows take more memory than they may, the first buckets stay in memory, and the others
-/// wait in files. The final rows are then laid out in the mapping of a file. Beside the buckets,
-/// each row takes about 20 bytes of memory. Source: Rao 1961 and Sandelius 1962 shuffle so.
-/// Threads: take() from several; finish() when they have ended.
+/// If the rows exceed the memory limit, the first buckets stay in memory, the others spill to
+/// files, and the result is built in a mapped file. Each row needs about 20 more bytes of memory.
+/// Thread safety: take() may be called concurrently. Call finish() after all calls have returned.
+/// Source: the bucket shuffle of Rao (1961) and Sandelius (1962).
 class TrainingSetBuilder : public RowSink {
  public:
-  /// Without a kind, labels are numbers only if they cannot be classes.
+  /// Creates a builder. If `kind` is nullopt, it is inferred; see infer_label_encoding().
   explicit TrainingSetBuilder(std::optional<LabelKind> kind = LabelKind::kClasses, SpillPolicy spill = {});
 
-  /// Throws std::system_error if rows have to wait on disk and it takes no more.
+  /// Adds a batch to the buckets. Throws std::system_error if spilling to disk fails.
   void take(Dataset batch, std::uint64_t first_row) override;
 
-  /// The training set of all rows taken. Any number of threads gives the same bits. If there is a
-  /// `file`, the rows are laid out in it, at their places in a cache, and mapped.
-  /// Errors: labels that cannot be trained on (find_labels()), not a single feature in any row, or
-  /// more weights than a model may have.
-  /// Cost: one pass over the rows, and the memory of FeatureOrder::Numbering.
+  /// Returns the TrainingSet of all rows received, which does not depend on `threads`.
+  ///
+  /// `name` is used in error messages. If the descriptor `file` is given, the rows are built in a
+  /// mapping of that file, which complete_cache() can then turn into a cache. Makes one pass.
+  /// Errors: invalid labels or weights (see infer_label_encoding() and encode_labels()); no row has
+  /// a feature; the model would be too large.
   [[nodiscard]] Result<TrainingSet> finish(std::string name, unsigned threads,
                                            std::optional<int> file = std::nullopt,
                                            LoadProgress* progress = nullptr) &&;
 
  private:
+  /// The rows whose keys share the same leading bits, in order of arrival.
   struct Bucket {
     struct Row {
-      std::uint64_t index;  ///< in the source
+      std::uint64_t index;  ///< the row's position in the source
       double norm;
       std::uint64_t entries;
     };
 
-    std::mutex mutex;  ///< of all below, while rows are taken
+    std::mutex mutex;  ///< guards the members below during take()
     SpillArray<std::uint32_t> feature;
     SpillArray<float> value;
     SpillArray<Row> row;
-    // Where it begins among the final rows.
+    // The bucket's offsets in the final matrix.
     std::uint64_t first_row = 0;
     std::uint64_t first_entry = 0;
 
     [[nodiscard]] std::array<SpillBuffer*, 3> buffers() { return {&feature, &value, &row}; }
-    /// Copies the rows to their places in `rows`, and their indices to the same places in `source`.
+    /// Copies the bucket's rows into `rows` in key order, and stores their source indices at the
+    /// same positions in `source`.
     void copy_shuffled(CsrMatrix& rows, std::span<std::size_t> source);
   };
 
@@ -74,7 +76,7 @@ class TrainingSetBuilder : public RowSink {
   // Fixed after construction.
   std::optional<LabelKind> kind_;
   SpillPolicy spill_;
-  unsigned bucket_bits_;  ///< leading bits of keys
+  unsigned bucket_bits_;  ///< the number of leading key bits that select a bucket
 
   MetadataCollector metadata_;
   std::atomic<std::uint64_t> taken_bytes_{0};

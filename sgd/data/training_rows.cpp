@@ -15,7 +15,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Moves the entries that have a rank to where the others were.
+/// Removes all entries whose index is kNoIndex, and compacts the matrix in place.
 void drop_unknown(CsrMatrix& rows) {
   std::uint64_t kept = 0;
   std::uint64_t entry = 0;
@@ -30,7 +30,7 @@ void drop_unknown(CsrMatrix& rows) {
   rows.truncate(rows.row_count(), kept);
 }
 
-/// A data set with these labels, and without rows.
+/// Returns a Dataset with the decoded `labels` and the metadata of `set`, but no rows.
 Dataset make_label_dataset(const TrainingSet& set, const RowLabels& labels) {
   Dataset dataset = decode_labels(labels, set.labels);
   dataset.shared_source = set.shared_source;
@@ -115,7 +115,7 @@ bool TrainingRows::is_loaded(std::uint64_t row) const {
 }
 
 std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows) {
-  // Each segment is a mapping, and a process may have 65,530 of them.
+  // Each segment takes a memory mapping, and Linux allows 65,530 per process by default.
   const std::uint64_t size =
       std::max(std::clamp<std::uint64_t>(std::bit_floor(total_rows / 256), kChecksumBlockRows, 1U << 20U),
                std::bit_ceil(total_rows / 16'384 + 1));
@@ -152,7 +152,7 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
   constexpr std::size_t kStep = 4096;
   const CsrMatrix& from = set.rows.sparse();
   const std::vector<std::size_t> source = training_order(from.row_count());
-  std::vector<std::size_t> position(source.size());  // in the set, of each row of the source
+  std::vector<std::size_t> position(source.size());  // training row of each source row
   for (std::size_t row = 0; row < source.size(); ++row) position[source[row]] = row;
   Dataset dataset = make_label_dataset(set, set.rows.labels().select_rows(position));
   const TempFileFactory create_file = spill.factory_if_too_large(from.byte_count());
@@ -161,7 +161,8 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
   for (std::size_t row = 0; row < position.size(); ++row) {
     starts[row + 1] = starts[row] + from.features(position[row]).size();
   }
-  // Rows are read in order and written at random, so a pass writes half of the memory at most.
+  // Rows are read sequentially but written at random, so each pass writes a range of rows that fits
+  // in half of the memory limit.
   const std::size_t halves = 2 * from.byte_count() / (spill.memory_bytes + 1);
   const std::size_t passes = create_file ? std::min<std::size_t>(halves + 1, 256) : 1;
   for (std::size_t pass = 0; pass < passes; ++pass) {
@@ -169,7 +170,7 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
       for (std::size_t row = first; row < last; ++row) {
         if (source[row] * passes / source.size() != pass) continue;
         const std::uint64_t entry = starts[source[row]];
-        // The ranks of a row are in the order of their features.
+        // Renumbering kept the order of the entries, so the restored features ascend again.
         std::ranges::transform(from.features(row), dataset.rows.all_features().data() + entry,
                                [&](std::uint32_t index) { return set.feature_index.to_feature(index); });
         std::ranges::transform(from.values(row), dataset.rows.all_values().data() + entry,

@@ -1,5 +1,24 @@
 #pragma once
 
+// sgd/data/training/ converts rows into the form that the learner reads.
+//
+// TrainingSetBuilder receives batches from a reader and produces a TrainingSet. On the way, it
+//
+//   1. shuffles the rows into a fixed pseudo-random order (row_key()),
+//   2. renumbers the features densely, frequent ones first (FeatureIndex),
+//   3. scales all values by a power of two, so that row norms are about 1 at most (RowScale),
+//   4. encodes the labels, and computes the mean square of each feature for the preconditioner.
+//
+// The result depends only on the input rows, not on threads, memory limits or the file format. All
+// nodes that load the same data therefore agree on row numbers and feature indices, bit for bit.
+//
+// Two optional steps follow. apply_schema() adds the features and labels that the user declared.
+// standardize() centres and rescales columns whose scale would slow SGD down. prepare_scoring()
+// gives test rows the feature indices, scale and label encoding of a training set.
+//
+// Workers read rows through TrainingRows, which hides where the entries are: on the heap, in a
+// mapped cache file, or in segments that are loaded on first access.
+
 #include <atomic>
 #include <cassert>
 #include <cstddef>
@@ -21,97 +40,113 @@
 
 namespace hogwild::sgd {
 
-/// Rows that are hashed together: what is read from a disk at once, and whole blocks of training.
+/// The number of rows that one checksum covers in a cache file. It is also the unit of lazy
+/// verification, and a multiple of every training block size.
 inline constexpr std::uint64_t kChecksumBlockRows = 256;
 
-/// Checks the rows of a mapped cache when they are first read, so that opening it reads few of
-/// them. Threads: const, any.
+/// The state for verifying the rows of a mapped cache lazily, one checksum block at a time, so that
+/// opening the cache need not read them. Thread safety: any thread may use a const instance.
 struct RowVerifier {
-  std::vector<std::uint64_t> hashes;  ///< of each stretch, as it was written
-  /// Returns only if the stretch is what was written, and safe to train on.
+  std::vector<std::uint64_t> hashes;  ///< the stored checksum of each block
+  /// Verifies that a block matches its checksum and is safe to train on. Does not return otherwise.
   std::function<void(std::uint64_t block)> verify_block{};
-  /// Relaxed: the rows do not change, so a thread may read what another one has checked.
+  /// One flag per block. Relaxed ordering suffices, because the rows are immutable and the flag
+  /// publishes no data.
   mutable std::vector<std::atomic<bool>> is_verified = std::vector<std::atomic<bool>>(hashes.size());
 };
 
-/// Rows as the learner reads them: features are ranks, in no order; values are scaled; each
-/// row has a sign, or the columns in which it is positive. Labels are not folded into the values.
+/// The labeled sparse rows that the learner reads, with dense feature indices and scaled values.
 ///
-/// The entries are in three arrays, or they are lazy. Copies share them, and the labels. Rows of a
-/// cache are checked before they are first returned. Threads: const, any.
+/// Indices within a row are not sorted. Each row has either one target or a list of positive
+/// outputs; labels are not multiplied into the values. Copies share the entries and the labels.
 ///
-/// Lazy rows are in segments, so that a node reads and keeps only the rows it trains on. The
-/// thread that first reads a segment makes it. Other readers of that segment wait, as they would
-/// for a page on disk.
+/// The entries are stored in one of two ways:
+///  * In a single CsrMatrix. If it maps a cache file, each block is verified on first access.
+///  * Lazily, in segments, so that a node loads only the rows that it trains on. The first thread
+///    to access a segment loads it, and other readers of that segment block until it is ready.
+///
+/// Thread safety: const members may be called from any thread.
 class TrainingRows {
  public:
-  /// Returns the rows of a segment in a mapped file, of which the system keeps in memory what fits.
-  /// It may throw, and may fail if it is cancelled.
+  /// A callback that loads the rows of one lazy segment into a mapped file, so that the kernel can
+  /// evict them. It may throw, and may return an error if it is cancelled.
   using SegmentLoader = std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
 
-  /// No rows.
+  /// Creates an empty set of rows.
   TrainingRows() : TrainingRows(CsrMatrix(), RowLabels(), 0) {}
-  /// REQUIRES: labels for each row; every feature < feature_count.
+  /// Wraps a matrix of feature indices. `verifier` is given only for the rows of a cache file.
+  /// REQUIRES: `labels` has one entry per row, and every index is below `feature_count`.
   TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t feature_count,
                std::shared_ptr<const RowVerifier> verifier = {});
-  /// Two classes: a sign per row.
+  /// Wraps a matrix for a single-output model, with one target per row.
   TrainingRows(CsrMatrix rows, std::vector<float> target, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(target)), feature_count) {}
-  /// Lazy rows, with the labels and the number of features of `like`. If `like` has no rows, only
-  /// the results of find() have labels. `on_damage` gets the reason if a segment cannot be made.
+  /// Creates lazy rows, in which segment i has segment_rows[i] rows and is loaded by `loader`.
+  ///
+  /// The labels and the feature count are taken from `reference`. If `reference` has no rows,
+  /// labels are available only through find(). `on_corruption` is called if a segment cannot be
+  /// loaded.
   TrainingRows(const TrainingRows& reference, std::span<const std::uint64_t> segment_rows,
                std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption);
 
   [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzero_count_; }
-  /// Ranks, used in these rows or not: the size of a weight vector.
+  /// Returns the number of feature indices (weights per output), including any that no row uses.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
-  /// A row among rows that are in three arrays.
+  /// Identifies a row within non-lazy TrainingRows; the result of find().
   struct Location {
     const TrainingRows& rows;
     std::uint64_t row;
   };
-  /// Makes a lazy row, so that find() does not block. False if that was cancelled.
+  /// Loads the lazy segment that contains `row`, so that find() will not block. Returns false if
+  /// the load was cancelled. Does nothing for rows that are not lazy.
   [[nodiscard]] bool load(std::uint64_t row, const CancelCheck& is_cancelled) const;
-  /// Returns where a row is. The next rows follow it, up to the end of `rows`.
+  /// Returns the non-lazy rows that contain `row`, and its position in them. The following rows are
+  /// contiguous up to the end of Location::rows. Blocks if a segment has to be loaded first.
   [[nodiscard]] Location find(std::uint64_t row) const;
+  /// Returns the feature indices of `row`, after loading or verifying the row if necessary.
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {
     const Location location = find_verified(row);
     return location.rows.rows_->features(location.row);
   }
+  /// Returns the values of `row`, parallel to features(row).
   [[nodiscard]] std::span<const float> values(std::uint64_t row) const {
     const Location location = find_verified(row);
     return location.rows.rows_->values(location.row);
   }
-  /// Columns of a model of these rows: 1 for two classes.
+  /// Returns the number of model outputs: 1 for binary and regression, otherwise one per label.
   [[nodiscard]] std::uint32_t output_count() const { return labels_->output_count(); }
-  /// +1 or −1. REQUIRES: column_count() == 1.
+  /// Returns the target of `row`: +1 or −1, or a regression target. REQUIRES: output_count() == 1.
   [[nodiscard]] float target(std::uint64_t row) const { return labels_->target(row); }
-  /// The positive columns of a row, ascending, none or several. REQUIRES: column_count() > 1.
+  /// Returns the outputs for which `row` is positive, in ascending order. There may be none.
+  /// REQUIRES: output_count() > 1.
   [[nodiscard]] std::span<const std::uint32_t> positives(std::uint64_t row) const {
     return labels_->positives(row);
   }
-  /// How much each row counts beside the others; empty if all count alike.
+  /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
-  /// The same rows as three arrays. REQUIRES: they are not lazy. Cost: all have to be checked.
+  /// Returns the underlying matrix. For a cache, it first verifies all rows, which reads the whole
+  /// file. REQUIRES: the rows are not lazy.
   [[nodiscard]] const CsrMatrix& sparse() const {
     verify(0, row_count());
     return unverified();
   }
-  /// The same without a check, for rows that went through check(), or for what is no entry.
+  /// Returns the underlying matrix without verifying checksums. Use it after verify(), or to read
+  /// only the row offsets. REQUIRES: the rows are not lazy.
   [[nodiscard]] const CsrMatrix& unverified() const {
     assert(!lazy_);
     return *rows_;
   }
-  /// Whether the entries are in memory that neither a file nor a copy of this object shares.
+  /// Returns true if the entries are on the heap and not shared with a copy, so may be modified.
   [[nodiscard]] bool owns_memory() const { return rows_.use_count() == 1 && rows_->owns_memory(); }
-  /// All values, to change them in place. REQUIRES: is_own().
+  /// Returns the values of all rows for modification in place. REQUIRES: owns_memory().
   [[nodiscard]] std::span<float> mutable_values() {
     assert(owns_memory());
     return rows_->all_values();
   }
-  /// Makes sure that `count` rows from `first` on are what was written.
+  /// Verifies the checksums of rows [first, first + count) if they come from a cache and have not
+  /// been verified yet. Does not return if they are corrupt; see CorruptionHandler.
   void verify(std::uint64_t first, std::uint64_t count) const {
     if (!verifier_ || count == 0) return;
     for (std::uint64_t i = first / kChecksumBlockRows; i * kChecksumBlockRows < first + count; ++i) {
@@ -120,21 +155,22 @@ class TrainingRows {
       verifier_->is_verified[i].store(true, std::memory_order_relaxed);
     }
   }
-  /// Null unless the rows are those of a cache.
+  /// Returns the checksum state if the rows come from a cache file, and null otherwise.
   [[nodiscard]] const RowVerifier* verifier() const { return verifier_.get(); }
   [[nodiscard]] const RowLabels& labels() const { return *labels_; }
-  /// All signs; empty with several columns.
+  /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
-  /// The same rows for a larger model. REQUIRES: no fewer features than now.
+  /// Raises the feature count, to use the rows with a larger model. It must not decrease.
   void reshape(std::uint32_t feature_count) { feature_count_ = feature_count; }
-  /// And with other labels. REQUIRES: one for each row.
+  /// Replaces the labels and sets the feature count. REQUIRES: `labels` has one entry per row.
   void reshape(RowLabels labels, std::uint32_t feature_count) {
     labels_ = std::make_shared<const RowLabels>(std::move(labels));
     feature_count_ = feature_count;
   }
 
-  /// Whether this process has read a row from its source.
+  /// Returns true if `row` is already loaded and verified, so that accessing it costs no extra
+  /// work.
   [[nodiscard]] bool is_loaded(std::uint64_t row) const;
 
  private:
@@ -146,77 +182,80 @@ class TrainingRows {
   }
 
   std::shared_ptr<CsrMatrix> rows_;  ///< null if the rows are lazy
-  std::shared_ptr<Segments> lazy_;    ///< null if they are not
+  std::shared_ptr<Segments> lazy_;  ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
   std::uint64_t nonzero_count_;
   std::uint32_t feature_count_;
-  std::shared_ptr<const RowVerifier> verifier_;  ///< null: nothing to check
+  std::shared_ptr<const RowVerifier> verifier_;  ///< null unless the rows come from a cache
 };
 
-/// Cuts the first `rows` of `all_rows` rows into segments, and returns the rows of each. There are
-/// some hundred segments of equal size, or up to 16,384 for very many rows.
+/// Splits the first `rows` rows of a set of `total_rows` into segments, and returns the number of
+/// rows in each. All but the last have the same size, a power of two that depends only on
+/// `total_rows`. A large set has a few hundred segments, and never more than 16,384.
 [[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows);
 
-/// The power of two by which all values of a run are multiplied, so that rows have a norm of about
-/// one at most and integer sums have the range that they need.
+/// The power of two c by which all values are multiplied, so that row norms are about 1 at most and
+/// the fixed-point gradient sums stay in range.
 ///
-/// Training on c·x with λ·c² finds w' = w/c: the objective stays the user's, and w = c·w'.
+/// Training on c·x with λ·c² finds w' = w/c. The objective is thus unchanged, and w = c·w'.
 struct RowScale {
-  float factor = 1.0F;        ///< c
-  double median_norm = 0.0;   ///< before scaling; 0 if no row is so long that it was asked for
-  double max_norm = 0.0;  ///< before scaling
-  /// Whether the scaled values can give back those of the source. Only a value that is so small
-  /// that scaled it is no normal float cannot.
+  float factor = 1.0F;  ///< c; at most 1 before standardization
+  double median_norm = 0.0;  ///< median row norm before scaling; 0 if max_norm <= 1.001
+  double max_norm = 0.0;  ///< largest row norm before scaling
+  /// True if dividing by `factor` restores every source value exactly. It is false only if a tiny
+  /// value lost digits by becoming subnormal.
   bool is_exact = true;
 };
 
-/// The order in which rows are trained, whatever their data: by ascending keys of their indexes in
-/// the source. A shuffle, since keys are as good as random, and a permutation, since no two are
-/// alike. Blocks of this order are shared out among nodes, so it never changes.
+/// Returns the shuffle key of the row at `index` in the source. Rows are trained in ascending key
+/// order. Keys are distinct and pseudo-random, and do not depend on the rows' contents. Nodes
+/// divide blocks of this order among themselves, so the function must never change.
 [[nodiscard]] constexpr std::uint64_t row_key(std::uint64_t index) {
   return mix64(index ^ 0x726f775f6f726465U);
 }
 
-/// A data set in the physical form that a run trains on, alike to the bit on every node that has
-/// the same data: a function of the rows alone, not of threads.
+/// A data set prepared for training: shuffled, with dense feature indices and scaled values.
+///
+/// It depends only on the source rows, so it is bit-identical on all nodes that load the same data.
 struct TrainingSet {
-  TrainingRows rows{};     ///< in the order of row_key()
-  FeatureIndex feature_index{};    ///< what ranks mean
-  LabelEncoding labels{};  ///< what signs or columns mean
+  TrainingRows rows{};  ///< in row_key() order
+  FeatureIndex feature_index{};  ///< maps between source features and indices
+  LabelEncoding labels{};  ///< maps between label values and model outputs
   RowScale scale{};
-  std::vector<double> mean_square{};  ///< v: mean over all rows of x_j², scaled, one per rank
-  std::uint64_t fingerprint = 0;      ///< of the data set
-  std::uint32_t feature_count = 0;    ///< of the data set: the largest id
-  std::string shared_source{};        ///< of the data set
-  std::string names{};                ///< of features of raw data, see join_names()
+  std::vector<double> mean_square{};  ///< per feature index: mean of the scaled x_j² over all rows
+  std::uint64_t fingerprint = 0;  ///< content hash of the source; see Dataset::fingerprint
+  std::uint32_t feature_count = 0;  ///< the largest 1-based feature id in the source
+  std::string shared_source{};  ///< a `synth:…` spec that regenerates the rows, or empty
+  std::string names{};  ///< feature names of CSV or text input; see join_names()
 
-  /// Gives the rows the columns of other labels. REQUIRES: as labels_anew().
+  /// Re-encodes the labels of all rows under `to`. See remap_labels() for the preconditions.
   void relabel(LabelEncoding to) {
     rows.reshape(remap_labels(rows.labels(), labels, to), rows.feature_count());
     labels = std::move(to);
   }
 };
 
-/// The order of row_key(): training row i is row training_order()[i] of the data set.
+/// Returns the shuffle permutation for `rows` rows: training row i is source row result[i].
 [[nodiscard]] std::vector<std::size_t> training_order(std::size_t rows);
 
-/// Lays `dataset` out for training, as TrainingBuilder does with rows that come one by one.
-/// Errors: those of TrainingBuilder::finish(). Cost: as many bytes as the data set again.
+/// Builds a TrainingSet from an in-memory Dataset, using as much memory again as `dataset`.
+/// Returns the errors of TrainingSetBuilder::finish().
 [[nodiscard]] Result<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
                                                    LabelKind kind = LabelKind::kClasses);
 
-/// The inverse: the rows of `set` in the order and the numbers of their source. Labels of a row
-/// ascend, and line numbers are lost. Cost: a copy of all rows. If that exceeds the memory it is
-/// made on disk, with one pass over `set` for each part that fits.
+/// Reverses prepare_training(): returns a copy of the rows in source order, with the source's
+/// feature ids and unscaled values. Line numbers are lost, and each row's labels are sorted. A copy
+/// that exceeds the memory limit of `spill` is built on disk, in several passes over `set`.
 [[nodiscard]] Dataset to_dataset(const TrainingSet& set, unsigned threads,
                                  const SpillPolicy& spill = {});
-/// Labels, weights and where each row begins, in the order of `set`. No entry is read.
+/// Returns a Dataset with only the labels, weights and row offsets of `set`, in training order. It
+/// reads no entries, so it is fast even for a large cache.
 [[nodiscard]] Dataset to_dataset_without_entries(const TrainingSet& set);
 
-/// Lays `dataset` out for scoring, in place, with the order, labels and scale of `like`. Rows keep
-/// their order, and lose the entries of features that `like` lacks.
-/// Errors: those of encode_labels().
+/// Converts test rows in place to the feature indices, label encoding and scale of `reference`.
+/// The rows keep their order, and entries of features that `reference` lacks are dropped.
+/// Returns the errors of encode_labels().
 [[nodiscard]] Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
                                                    unsigned threads);
 

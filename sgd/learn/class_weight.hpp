@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-/// How many times a row counts in a column, by its sign there.
+/// The factors by which one output of a model weights the loss of its positive and negative rows.
 struct ClassWeight {
   float positive = 1.0F;
   float negative = 1.0F;
@@ -22,47 +22,52 @@ struct ClassWeight {
   friend bool operator==(const ClassWeight&, const ClassWeight&) = default;
 };
 
-/// The class weights that a user gives: by label, or balanced.
+/// The parsed value of --class-weight: either `balanced`, or explicit weights by label.
 struct ClassWeightSetting {
   static constexpr float kMaxWeight = 1e6F;
-  static constexpr std::size_t kMaxTextBytes = 4096;  ///< it travels with the run's settings
+  /// The maximum length of to_string(), which is sent to other nodes in the run's settings.
+  static constexpr std::size_t kMaxTextBytes = 4096;
 
-  bool is_balanced = false;
-  /// By the label as label_text() has it, a number or a name; labels that are not in it have 1.
+  bool is_balanced = false;  ///< True if weights are inversely proportional to class sizes.
+  /// The weights by label name or formatted number. Labels that are not listed have the weight 1.
   std::map<std::string, float, std::less<>> by_label{};
 
+  /// Returns true if no class weights were given.
   [[nodiscard]] bool empty() const { return !is_balanced && by_label.empty(); }
-  /// `balanced`, `-1=1,1=5` by ascending text of the label, or nothing where all weights are 1.
+  /// Returns `balanced`, a list such as `-1=1,1=5` sorted by label text, or "" if empty().
   [[nodiscard]] std::string to_string() const;
-  /// Adds `balanced`, or LABEL=WEIGHT,…. Errors: what was expected; nothing is added then.
+  /// Adds `balanced` or a list LABEL=WEIGHT,… to this setting. If `text` is invalid or conflicts
+  /// with earlier entries, returns an error message and changes nothing.
   [[nodiscard]] std::expected<void, std::string> add(std::string_view text);
-  /// The inverse of text(), for texts that came from elsewhere. Errors: those of add().
+  /// Parses the output of to_string(). Returns the error message of add() if `text` is invalid.
   [[nodiscard]] static std::expected<ClassWeightSetting, std::string> parse(std::string_view text);
-  /// The same with numbers for the names of the labels 1, 2, ….
+  /// Returns a copy in which each class name `names[i]` is replaced by its numeric label i + 1.
   [[nodiscard]] ClassWeightSetting with_numeric_labels(std::span<const std::string> names) const;
   friend bool operator==(const ClassWeightSetting&, const ClassWeightSetting&) = default;
 };
 
-/// Why `labels` cannot be weighted so: a label that they have not; empty where they can. `names`:
-/// of the labels 1, 2, …, or none.
+/// Checks that every label in `setting` occurs in `labels`, and returns an error message if not.
+/// `names` holds the class names of the labels 1, 2, …, and is empty if classes have no names.
 [[nodiscard]] std::expected<void, std::string> validate_class_weights(const ClassWeightSetting& setting,
                                                  const LabelEncoding& labels,
                                                  std::span<const std::string> names = {});
 
-/// The weights of each column of a model; none where all are 1.
+/// Returns the class weights of each output of a model, or an empty vector if `setting` is empty.
 ///
-/// Two classes: each row counts by its class. More: a column's own rows count by its label, the
-/// rest once (LIBLINEAR's -wi and scikit-learn's class_weight, one against the rest). Balanced is
-/// n/(k·n_c) for a class of n_c of n rows, of k classes; in a multi-label set each column is two
-/// classes of its own. `positives`: rows of each column's label, one a column, out of `rows`.
-/// REQUIRES: no class_weight_complaint().
+/// With two classes, each row gets the weight of its class. With more, only the positive rows of an
+/// output are weighted, as in LIBLINEAR's -wi and scikit-learn's one-vs-rest class_weight.
+/// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multi-label
+/// data, each output is balanced as a separate binary problem.
+///
+/// `positives` holds the number of positive rows of each output, and `rows` is n.
+/// REQUIRES: validate_class_weights() succeeds.
 [[nodiscard]] std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
                                                         const LabelEncoding& labels,
                                                         std::span<const std::uint64_t> positives,
                                                         std::uint64_t rows,
                                                         std::span<const std::string> names = {});
 
-/// How many rows are positive in each column.
+/// Returns the number of positive rows of each output.
 [[nodiscard]] std::vector<std::uint64_t> count_positives(const RowLabels& labels);
 
 }  // namespace hogwild::sgd

@@ -8,7 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Fastest first.
+/// The instruction sets and their names, fastest first.
 constexpr std::array<std::pair<InstructionSet, std::string_view>, 2> kInstructionSets{{
     {InstructionSet::kAvx2, "avx2"},
     {InstructionSet::kPortable, "portable"},
@@ -31,8 +31,8 @@ std::optional<InstructionSet> parse_instruction_set(std::string_view name) {
 
 bool is_available(InstructionSet instruction_set) {
   if (instruction_set == InstructionSet::kPortable) return true;
-// The vector paths read sums that the network thread writes with plain vector loads. The thread
-// sanitizer would report a race.
+// The AVX2 kernels use plain vector loads on sums that the network thread writes, which the thread
+// sanitizer would report as a race.
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
   return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
 #else

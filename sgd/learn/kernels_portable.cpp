@@ -39,8 +39,8 @@ struct Portable {
 
   static void load_sums(const std::int32_t* from, std::int32_t* to) {
     for (std::size_t i = 0; i < kTileSize; ++i) {
-      // Relaxed: an old value is one that a slower message would have given too. (atomic_ref of a
-      // const object is C++26; nothing is written.)
+      // Relaxed: a stale value has the same effect as a delayed message. The const_cast is needed
+      // because std::atomic_ref cannot refer to a const object before C++26.
       to[i] = std::atomic_ref(const_cast<std::int32_t&>(from[i])).load(std::memory_order_relaxed);
     }
   }

@@ -10,8 +10,9 @@
 
 namespace hogwild::sgd {
 
-/// The convex losses of a margin m = y·(w·x + b), for classes; and of a residual r = y − w·x − b,
-/// for numbers.
+/// The loss function of a model. Classification losses (hinge, logistic, squared hinge) take the
+/// margin m = y·(w·x + b). Regression losses (squared, Huber) take the residual r = y − w·x − b.
+/// The numeric values are part of the binary model format.
 enum class Loss : std::uint8_t {
   kHinge = 0,
   kLogistic = 1,
@@ -20,21 +21,21 @@ enum class Loss : std::uint8_t {
   kHuber = 4
 };
 
-/// Whether labels are numbers to predict, not classes.
+/// Returns true if `loss` is a regression loss, and false if it is a classification loss.
 [[nodiscard]] constexpr bool is_regression(Loss loss) {
   return loss == Loss::kSquared || loss == Loss::kHuber;
 }
 
-/// The flag's spellings, by the value of the enumerator.
+/// The values of --loss, indexed by the enumerator.
 inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic", "squared-hinge",
                                                             "squared", "huber"};
 
-/// The flag's spelling of a loss.
+/// Returns the name of `loss` as --loss spells it.
 [[nodiscard]] constexpr std::string_view to_string(Loss loss) {
   return kLossNames[static_cast<std::size_t>(loss)];
 }
 
-/// The loss that `name` spells, or nothing. `squared_error` is scikit-learn's word.
+/// Parses a value of --loss, or scikit-learn's `squared_error`. Returns nullopt for unknown names.
 [[nodiscard]] constexpr std::optional<Loss> parse_loss(std::string_view name) {
   if (name == "squared_error") return Loss::kSquared;
   for (std::size_t i = 0; i < kLossNames.size(); ++i) {
@@ -43,14 +44,14 @@ inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic",
   return std::nullopt;
 }
 
-/// Of a row of one of several classes the loss of a hinge is ℓ(own score − best other one) plus
-/// this much of what each class against the rest has. The first finds classes that lie between
-/// others, the second parts those better that lie apart.
+/// The weight of the one-vs-rest term in the multiclass hinge losses, which are
+/// ℓ(true score − best other score) + kOneVsRestWeight·Σ_c ℓ(±score_c). The first term can learn a
+/// class that lies between others, and the second improves well-separated classes.
 inline constexpr float kOneVsRestWeight = 0.25F;
 
-/// ℓ(m): hinge max(0, 1 − m), squared hinge its square, logistic ln(1 + e^−m) in a form that does
-/// not overflow. A margin that is not a number gives a loss that is none: nothing hides it.
-/// REQUIRES: !is_numeric(loss).
+/// Returns the classification loss ℓ(m) at margin m: max(0, 1 − m) for the hinge loss, its square
+/// for the squared hinge loss, and ln(1 + e^−m), without overflow, for the logistic loss.
+/// Returns NaN if the margin is NaN. REQUIRES: !is_regression(loss).
 [[nodiscard]] inline double loss_value(Loss loss, double margin) {
   if (loss == Loss::kLogistic) {
     return std::max(0.0, -margin) + std::log1p(std::exp(-std::abs(margin)));
@@ -59,19 +60,20 @@ inline constexpr float kOneVsRestWeight = 0.25F;
   return loss == Loss::kHinge ? gap : gap * gap;
 }
 
-/// −ℓ′(m), the factor of y·x in a step: in [0, 1] for hinge and logistic, 2·max(0, 1 − m) for the
-/// squared hinge. Hinge takes 1 at margins under 1.
+/// Returns −ℓ′(m) of a classification loss, the factor of y·x in a gradient step. It is in [0, 1]
+/// for the hinge and logistic losses, and 2·max(0, 1 − m) for the squared hinge loss.
 [[nodiscard]] inline float negative_derivative(Loss loss, float margin) {
   if (loss == Loss::kLogistic) return 1.0F / (1.0F + std::exp(margin));
   if (loss == Loss::kHinge) return margin < 1.0F ? 1.0F : 0.0F;
   return margin < 1.0F ? 2.0F * (1.0F - margin) : 0.0F;
 }
 
-/// A residual up to this size counts by its square with the Huber loss, a larger one by its size.
-/// In the unit of the target (target.hpp).
+/// The residual at which the Huber loss changes from quadratic to linear, in units of
+/// TargetScale::unit.
 inline constexpr float kHuberWidth = 0.5F;
 
-/// ½r², or h·(|r| − h/2) of the Huber loss where |r| is above h. REQUIRES: is_numeric(loss).
+/// Returns the regression loss of the residual r: ½r², or h·(|r| − h/2) for the Huber loss if |r|
+/// exceeds h = kHuberWidth. REQUIRES: is_regression(loss).
 [[nodiscard]] inline double residual_loss(Loss loss, double residual) {
   constexpr auto kWidth = static_cast<double>(kHuberWidth);
   const double size = std::abs(residual);

@@ -16,8 +16,8 @@ double ratio(std::uint64_t numerator, std::uint64_t denominator) {
   return denominator == 0 ? 0.0 : static_cast<double>(numerator) / static_cast<double>(denominator);
 }
 
-/// Classes that are neither present nor predicted do not count, but labels of sets do, as in
-/// scikit-learn.
+/// Returns the unweighted mean of `metric` over the labels. As in scikit-learn, it omits classes
+/// that are neither present nor predicted, except in multi-label data.
 template <typename Metric>
 double mean_over_labels(const Metrics& metrics, Metric metric) {
   double sum = 0.0;
@@ -38,7 +38,7 @@ void append(std::vector<double>& to, std::vector<double>&& from) {
   }
 }
 
-/// Adds a row with these scores, which it may change.
+/// Adds one row to `accumulator`. May overwrite `score`.
 void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
                  std::span<double> score, MetricsAccumulator& accumulator) {
   const auto positives = positive_outputs(rows, row);
@@ -151,7 +151,7 @@ void MetricsAccumulator::add_label(std::size_t label, bool is_actual, bool is_pr
 
 void MetricsAccumulator::add_probability(double probability) {
   const double loss = -std::log(std::max(probability, std::numeric_limits<double>::epsilon()));
-  // A score that is not a number, and only that, makes a loss that is none.
+  // The loss is non-finite only if the score was NaN.
   loss_ += std::isfinite(loss) ? static_cast<std::uint64_t>(std::llround(loss / kLogLossUnit)) : 0;
   ++loss_count_;
 }
@@ -202,8 +202,8 @@ double roc_auc(std::vector<double>& positive, std::vector<double>& negative) {
   if (positive.empty() || negative.empty()) return std::numeric_limits<double>::quiet_NaN();
   std::sort(positive.begin(), positive.end());
   std::sort(negative.begin(), negative.end());
-  // Twice the pairs in order, so that ties are whole numbers: at most 2·(n/2)², under 2⁶⁴ for the
-  // 2³¹ rows that there can be.
+  // Counts correctly ordered pairs twice and ties once, to stay in integers. The count is at most
+  // 2·(n/2)², which fits 64 bits for the maximum of 2³¹ rows.
   std::uint64_t twice = 0;
   auto below = negative.begin();
   auto not_above = negative.begin();
@@ -243,7 +243,7 @@ Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan 
   const std::size_t outputs = rows.output_count();
   const std::size_t count = calibration_rows.count();
   std::vector<double> score(outputs);
-  std::vector<double> scores(count * outputs);  // a column after the other
+  std::vector<double> scores(count * outputs);  // grouped by output
   const auto is_positive = std::make_unique<bool[]>(count * outputs);
   for (std::size_t i = 0; i < count; ++i) {
     const std::uint64_t row = calibration_rows.first + i;

@@ -16,91 +16,102 @@
 
 namespace hogwild::sgd {
 
-/// Most classes whose table of confusions is kept: it has a number for each pair.
+/// The maximum number of classes for which Metrics holds a confusion matrix.
 inline constexpr std::size_t kMaxConfusionClasses = 64;
 
-/// tp / (tp + fp); 0 where the label was never predicted, as scikit-learn's zero_division=0.
+/// Returns the precision tp / (tp + fp), or 0 if the label was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
-/// tp / (tp + fn); 0 where no row has the label.
+/// Returns the recall tp / (tp + fn), or 0 if no row has the label.
 [[nodiscard]] double compute_recall(const LabelCounts& counts);
 
-/// Measures of a model besides its accuracy. An accuracy of 97 % means little if 97 % of the rows
-/// are of one class.
+/// The detailed quality metrics of a model on a set of rows. Accuracy alone is misleading if the
+/// classes are unbalanced.
 ///
-/// Labels are in the order of a LabelEncoding: ascending, so that of two classes the second is the
-/// positive one. Labels that rows have and the model has not follow them: they are never predicted,
-/// and count in every measure, as scikit-learn has it.
+/// The model's labels are in ascending order, so the second of two classes is the positive class.
+/// Labels that occur in the rows but not in the model come last. They are never predicted, and
+/// count in every metric, as in scikit-learn.
 struct Metrics {
   std::uint64_t rows = 0;
   bool is_multilabel = false;
-  std::vector<LabelCounts> labels{};  ///< one a label
-  std::vector<float> unseen{};        ///< what the last of them are called: the model has them not
-  /// Of L classes, L at most kMostConfusedClasses: rows of class i that were predicted as class j
-  /// at i·L + j. Else empty.
+  std::vector<LabelCounts> labels{};  ///< The counts of each label; empty for regression.
+  std::vector<float> unseen{};  ///< The values of the labels that the model does not know.
+  /// The confusion matrix: entry i·labels.size() + j counts the rows of class i that were predicted
+  /// as class j. It is empty for multi-label data and for more than kMaxConfusionClasses classes.
   std::vector<std::uint64_t> confusion{};
-  /// Two classes: the probability that a positive row's score is above a negative one's, equal
-  /// ones counted half (Mann-Whitney). Exact. NaN where a class has no row.
+  /// The exact area under the ROC curve: the probability that a positive row scores higher than a
+  /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
+  /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
-  /// −mean ln P(what the row is), where scores are probabilities: over rows of known classes; over
-  /// rows and labels of a multi-label set. No probability counts as less than 2⁻⁵².
+  /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
+  /// probabilities. The mean is over the rows of known classes, and for multi-label data also over
+  /// the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
-  RegressionScores regression{};  ///< where labels are numbers: then all else but `rows` is unknown
+  RegressionScores regression{};  ///< For regression, this and `rows` are the only valid fields.
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
-  /// Whether the model has two classes, whatever the rows have.
+  /// Returns true if the model has exactly two classes, even if the rows contain others.
   [[nodiscard]] bool is_binary() const {
     return !is_multilabel && labels.size() == unseen.size() + 2;
   }
-  /// What always saying the most frequent class would get. REQUIRES: rows, not multi-label.
+  /// Returns the accuracy of always predicting the most frequent class. REQUIRES: !is_multilabel.
   [[nodiscard]] double majority_accuracy() const;
-  /// The mean of the recalls of the classes that have rows: 1/L for saying always the same.
+  /// Returns the mean recall of the L classes that have rows. A constant prediction scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;
-  /// Rows whose class won. REQUIRES: not multi-label.
+  /// Returns the fraction of rows whose class was predicted correctly. REQUIRES: !is_multilabel.
   [[nodiscard]] double accuracy() const;
-  /// How much is left of the errors (of numbers: of their squares) of always saying the same.
+  /// Returns the model's error rate divided by that of always predicting the majority class, or
+  /// 1 − R² for regression. 0 is perfect. Returns 1 for multi-label data or if there are no rows.
   [[nodiscard]] double relative_error() const;
-  /// Whether always giving the same answer is as good. A model that finds a rare class is better,
-  /// although its accuracy may be lower.
+  /// Returns true if a constant prediction is as good as the model. A model that detects a rare
+  /// class counts as better, even if its accuracy is lower. Returns false for multi-label data.
   [[nodiscard]] bool is_no_better_than_guessing() const;
-  /// Unweighted means over all labels. Classes that are neither actual nor predicted do not count.
+  /// Returns the unweighted mean precision of all classes that occur or are predicted.
   [[nodiscard]] double macro_precision() const;
+  /// Returns the unweighted mean recall of all classes that occur or are predicted.
   [[nodiscard]] double macro_recall() const;
+  /// Returns the unweighted mean F1 score of all classes that occur or are predicted.
   [[nodiscard]] double macro_f1() const;
 
   friend bool operator==(const Metrics&, const Metrics&) = default;
 };
 
-/// Gathers measures row by row, of parts of a set that are added up in any order with the same
-/// result to the bit: losses are summed as integers. Threads: one; each has its own.
-/// Cost: 8 bytes a row of two classes (their scores), which finish() sorts.
+/// Accumulates the Metrics of a classifier row by row.
+///
+/// Losses are summed as integers, so accumulators can be merged in any order with identical
+/// results. With two classes, it stores each row's score (8 bytes) for the ROC AUC.
+/// Not thread-safe: give each thread its own accumulator, and merge them with +=.
 class MetricsAccumulator {
  public:
-  /// Of a row that cannot be right, since it has not one label.
+  /// The true class of a row that does not have exactly one label. Such a row counts as an error.
   static constexpr std::uint32_t kNoLabel = LabelEncoding::kNoOutput;
 
   MetricsAccumulator() = default;
+  /// Creates an empty accumulator for a model with `labels` classes or labels.
   MetricsAccumulator(std::size_t labels, bool is_multilabel);
 
-  /// Adds a row of the class `actual`, which may be kNoLabel.
+  /// Adds a row, given the indices of its true and predicted class. `actual` may be kNoLabel.
   void add_prediction(std::uint32_t actual, std::uint32_t predicted);
-  /// The same of a row whose class the model has not.
+  /// Adds a row whose true label `actual` is unknown to the model. `predicted` is a class index.
   void add_unseen_class(float actual, std::uint32_t predicted);
-  /// A row of a multi-label set begins; its labels follow one by one.
+  /// Counts a multi-label row. Call add_label() for each label of the model afterwards.
   void add_row() { ++rows_; }
+  /// Records whether the current multi-label row has label index `label`, and if it was predicted.
   void add_label(std::size_t label, bool is_actual, bool is_predicted);
-  /// A label of the row that the model has not.
+  /// Records that the current multi-label row has a label that is unknown to the model.
   void add_unseen_label(float label) { ++unseen_[{label, 0}]; }
-  /// The score for the positive one of two classes. One that is not a number decides for the other
-  /// class, and counts as the lowest.
+  /// Records a binary classifier's score of one row, for the ROC AUC. Higher scores indicate the
+  /// positive class. NaN counts as the lowest score.
   void add_score(bool is_positive, double score) {
     (is_positive ? positive_scores_ : negative_scores_)
         .push_back(std::isnan(score) ? -std::numeric_limits<double>::infinity() : score);
   }
-  /// What the model gave for what was true.
+  /// Adds to the log loss. `probability` is the probability that the model gave the true outcome.
   void add_probability(double probability);
 
+  /// Adds the rows of `other`, which must belong to the same model.
   MetricsAccumulator& operator+=(MetricsAccumulator&& other);
+  /// Computes the metrics of all added rows, and consumes the accumulator.
   [[nodiscard]] Metrics finish() &&;
 
  private:
@@ -108,25 +119,27 @@ class MetricsAccumulator {
   std::uint64_t rows_ = 0;
   std::vector<LabelCounts> labels_;
   std::vector<std::uint64_t> confusion_;
-  /// Rows with a label that the model lacks, by label and prediction (0 for sets of labels).
+  /// The counts of rows with an unseen label, by label and predicted class (0 for multi-label).
   std::map<std::pair<float, std::uint32_t>, std::uint64_t> unseen_;
   std::vector<double> positive_scores_;
   std::vector<double> negative_scores_;
-  std::uint64_t loss_ = 0;  ///< in units of 2⁻²⁶: no sum of 2³¹ rows leaves its range
+  std::uint64_t loss_ = 0;  ///< In units of 2⁻²⁶, so that the sum of 2³¹ rows cannot overflow.
   std::uint64_t loss_count_ = 0;
 };
 
-/// Area under the curve of scores of either class, which are sorted. NaN where one is empty.
+/// Returns the ROC AUC of the scores of positive and negative rows, with ties counted as ½. Sorts
+/// both vectors in place. Returns NaN if either is empty.
 [[nodiscard]] double roc_auc(std::vector<double>& positive, std::vector<double>& negative);
 
-/// Measures a model of classes on rows, with `threads` threads, which the result does not depend
-/// on. `sigmoids` may be empty. REQUIRES: as many columns in all. Cost: that of evaluate(), and for
-/// two classes 8 bytes a row.
+/// Computes the Metrics of a classifier on `rows`. The result does not depend on `threads`.
+///
+/// `sigmoids` may be empty, and the log loss is then NaN. Takes O(nonzeros·outputs) time, and 8
+/// bytes per row with two classes. REQUIRES: all arguments have the same number of outputs.
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
                                const Sigmoids& sigmoids, unsigned threads);
 
-/// The sigmoids of a model by its scores on rows that it was not trained on: a column after the
-/// other. REQUIRES: one row at least.
+/// Fits one probability sigmoid per output (Platt scaling) to the scores of `calibration_rows`,
+/// which the model should not have been trained on. REQUIRES: `calibration_rows` is not empty.
 [[nodiscard]] Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows,
                                     RowSpan calibration_rows);
 

@@ -1,9 +1,9 @@
-# The model's bits must not depend on the compiler's mind about fused multiply-add.
+# All nodes must compute identical weights, so the compiler must not use fused multiply-add.
 sgd_weights_lib = static_library('hogwild_sgd_weights', ['model.cpp'],
   include_directories: root_include, cpp_args: ['-O3', '-ffp-contract=off'])
-# The kernels' loops become vectors only where no operation may set errno or trap.
+# The compiler vectorises the kernels only if no operation may set errno or trap.
 learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
-# Each compiles the same code for other instructions: never two in one unit.
+# These files compile the same templates for different instruction sets, so they must not share a unity build.
 sgd_kernels_lib = static_library('hogwild_sgd_kernels', ['kernels_avx2.cpp', 'kernels_portable.cpp'],
   include_directories: root_include, dependencies: [eigen, sgd_data_dep, threads], cpp_args: learn_args, override_options: ['unity=off'])
 sgd_learn_lib = static_library('hogwild_sgd_learn',

@@ -9,42 +9,42 @@
 
 namespace hogwild::sgd {
 
-/// A linear model on the rows as they are trained: scaled, features in the run's order.
+/// A dense linear model for the training rows, which are scaled and use the run's feature indices.
 ///
-/// A feature's weights lie together, one per column, so that one read of a row's entry serves the
-/// scores of all columns.
+/// The weights of a feature are adjacent, so that one pass over a row computes all its scores.
 struct Weights {
-  std::vector<double> w;           ///< of feature j, column c: w[j·K + c]
-  std::vector<double> bias = {0};  ///< one per column
-  double unit = 1.0;               ///< of numbers: see Target. Scores are in that of the labels.
-  /// With λ₁, else empty. One per weight, from −1 to 1: its sum over the threshold. It shows how
-  /// near a weight of 0 is to becoming another number.
+  std::vector<double> w;  ///< Feature j, output c is at w[j·output_count() + c].
+  std::vector<double> bias = {0};  ///< The intercept of each output.
+  /// TargetScale::unit, which the Huber loss needs. `w` and `bias` are already multiplied by it.
+  double unit = 1.0;
+  /// For each weight, its gradient sum divided by the L1 threshold and clamped to [−1, 1]. It shows
+  /// how close a zero weight is to becoming nonzero. Empty without L1 regularisation.
   std::vector<float> subgradient{};
 
-  /// K.
   [[nodiscard]] std::uint32_t output_count() const {
     return static_cast<std::uint32_t>(bias.size());
   }
 };
 
-/// The model that a state stands for; in each column c:
-/// w_jc = soft(S_jc·q, λ₁·t) / (δ + λ·t + sv_j·√(A_c + 1)), b_c = its increments (see Rule). Where
-/// labels are numbers both are then put into their unit.
+/// Computes the model from a snapshot of the gradient sums, by the formula in UpdateRule. For
+/// regression, the weights and intercepts are converted back to the unit of the targets.
 ///
-/// Every node computes it alike to the last bit from equal images: doubles, + × ÷ √ in this order,
-/// in a unit compiled without fused operations and never dispatched by instruction set.
-/// REQUIRES: image has rule.feature_count() sums a column.
+/// All nodes get the same bits from equal snapshots: the code uses doubles in a fixed order of
+/// operations, and is compiled once for all CPUs, without fused multiply-add.
+/// REQUIRES: `snapshot` has rule.feature_count() sums per output.
 [[nodiscard]] Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule);
 
-/// Weights that training starts from.
+/// The model from which a warm start (--init) begins.
 struct InitialWeights {
   Weights weights;
-  std::vector<double> mean_squared_gradient;  ///< the mean of ℓ′² of rows there, one per column
-  std::vector<float> preconditioner{};        ///< see RunInfo::old_metric
+  /// For each output, the mean of ℓ′² at `weights`. It determines the first step sizes.
+  std::vector<double> mean_squared_gradient;
+  /// Each feature's root mean square in the earlier data (--keep-state), or empty if unknown.
+  std::vector<float> preconditioner{};
 };
 
-/// The inverse of weights_of(): a state without examples whose weights
-/// are those of `start`, to within half a unit of its sums. Nothing if these cannot hold a weight.
+/// Returns the sums from which compute_weights() reproduces the weights of `start`, up to rounding
+/// of the sums. The update counter is 0. Returns nullopt if a weight is too large or not finite.
 [[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

@@ -60,7 +60,8 @@ void PendingDelta::drain(const Consumer& consume) {
   }
 }
 
-/// Moves what is there of a block into fresh_. Any cell may be 0, so no branch depends on that.
+/// Moves the nonzero sums of `tile` into tile_deltas_ and returns them. The loop has no branch on
+/// the values, because zeros are unpredictable.
 std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
   const std::uint32_t begin = tile * kTileSize;
   const std::uint32_t end = std::min(begin + kTileSize, layout_.sum_count());
@@ -74,7 +75,7 @@ std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
 
 void PendingDelta::reset() {
   std::fill(unsent_.begin(), unsent_.end(), 0);
-  for (std::uint32_t& version : version_) ++version;  // replicas that were built on it are stale
+  for (std::uint32_t& version : version_) ++version;  // makes local models rebuild their tiles
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
     merged_scalars_[cell].store(0, std::memory_order_relaxed);
     sent_scalars_[cell].store(0, std::memory_order_relaxed);

@@ -13,72 +13,78 @@
 
 namespace hogwild::sgd {
 
-/// What this node's workers learned and the node has not published yet (W).
+/// Accumulates the gradients that this node's workers have computed and that the node has not yet
+/// published (W in docs/algorithm.md).
 ///
-/// Workers merge integers into W stripe by stripe; the network thread takes what is there as the
-/// node's next deltas. What a crash loses is exactly W.
-/// Threads: a stripe of W is touched only by the thread that has claimed it; workers pass over a
-/// busy one. Scalars: add_scalar() from any thread, relaxed, since they are sums of independent
-/// additions.
-/// Invariant: Σ of everything collect() ever returned + W = everything that was merged.
+/// Workers add integers to it, and the network thread drains it to build the node's next deltas.
+/// Every integer is drained exactly once, unless the node crashes first.
+///
+/// Thread safety: the gradient sums are divided into stripes, each guarded by its own mutex.
+/// Counters and intercepts are relaxed atomics, because their additions are independent.
 class PendingDelta {
  public:
-  static constexpr std::uint32_t kStripeSize = 4096;  ///< positions a claim covers: 16 KiB, half an L1
+  /// The number of gradient sums that one mutex guards: 16 KiB, half of an L1 cache.
+  static constexpr std::uint32_t kStripeSize = 4096;
   static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
 
   explicit PendingDelta(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
-  /// First position of a stripe of sums, and how many it has.
+  /// Returns the index of the first gradient sum in `stripe`.
   [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const { return stripe * kStripeSize; }
+  /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
-  /// The right to touch one stripe; false where another thread has it.
+  /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
   using StripeLock = std::unique_lock<std::timed_mutex>;
 
-  /// Claims a stripe unless another thread has it. REQUIRES: the caller has not.
+  /// Tries to lock `stripe` without blocking. The result is false if another thread holds the lock.
+  /// REQUIRES: the caller does not hold this lock.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
     return {mutexes_[stripe], std::try_to_lock};
   }
-  /// Waits for a busy stripe. REQUIRES: the caller has no claim.
+  /// Locks `stripe`, and blocks until that is possible. REQUIRES: the caller holds no stripe lock.
   [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) { return StripeLock(mutexes_[stripe]); }
-  /// W of a claimed stripe. REQUIRES: the caller holds its claim.
+  /// Returns the unpublished gradient sums of `stripe`. REQUIRES: the caller holds its lock.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
-  /// Change counters of the blocks of a claimed stripe. Increase them after adding to unsent().
-  /// REQUIRES: the caller holds the stripe's claim.
+  /// Returns the change counters of the tiles of `stripe`. Increment a tile's counter after adding
+  /// to unsent(), or the tile is not drained. REQUIRES: the caller holds the stripe's lock.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
     return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
   }
 
-  /// Adds to a counter or intercept. Any thread.
+  /// Adds `value` to a counter or intercept cell (see SumsLayout). Any thread may call it.
   void add_scalar(std::uint32_t cell, std::int64_t value) {
     merged_scalars_[cell].fetch_add(value, std::memory_order_relaxed);
   }
-  /// What of a counter or intercept is merged here but not published. Any thread, perhaps stale.
+  /// Returns the unpublished part of a counter or intercept. Thread-safe, but may be stale.
   [[nodiscard]] std::int64_t unsent_scalar(std::uint32_t cell) const {
     return merged_scalars_[cell].load(std::memory_order_relaxed) -
            sent_scalars_[cell].load(std::memory_order_relaxed);
   }
-  /// Examples that this node has merged since it started. Any thread.
+  /// Returns the number of rows merged since construction or reset(). Any thread may call it.
   [[nodiscard]] std::uint64_t merged_updates() const {
     return static_cast<std::uint64_t>(
         merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));
   }
 
-  /// Takes what is new since the last call: adds it to `published` and appends it to `out`,
-  /// ascending by cell. A busy stripe is waited for up to a millisecond, else left for the next
-  /// call: small data are trained on hundreds of times between two calls, and sums that old beside
-  /// new counters are another model. Network thread only. Cost: one pass over the blocks that have
-  /// new work.
+  /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
+  ///
+  /// Waits up to 1 ms for each locked stripe, and then leaves it for the next call. The wait
+  /// matters for small data sets, which get hundreds of epochs between two calls: old sums combined
+  /// with new counters would give a different model. Network thread only. Reads only the tiles that
+  /// have changed.
   void collect(SharedSums& shared, std::vector<CellDelta>& out);
-  /// As collect(), but without adding to `published`. That happens when the round is committed.
+  /// Drains all pending values and appends them to `out` in cell order. Unlike collect(), it leaves
+  /// the shared sums unchanged, as a synchronous round needs until its commit. Network thread only.
   void take(std::vector<CellDelta>& out);
-  /// As collect(), for a node without peers: nothing is listed, which is 16 bytes a cell.
+  /// Drains all pending values and adds them to `shared`. Unlike collect(), it builds no list to
+  /// send, which saves a node without peers 16 bytes per cell. Network thread only.
   void publish_to(SharedSums& shared);
 
-  /// Forgets all work, as in a new process. REQUIRES: no worker is running.
+  /// Discards all pending values and resets the counters. REQUIRES: no worker is running.
   void reset();
 
  private:
@@ -89,17 +95,17 @@ class PendingDelta {
   // Fixed after construction.
   SumsLayout layout_;
   std::uint32_t stripe_count_;
-  // A stripe at a time, by its claimer.
+  // Each stripe of these vectors is guarded by its entry in mutexes_.
   std::vector<std::int32_t> unsent_;
-  std::vector<std::uint32_t> version_;  ///< one per block
+  std::vector<std::uint32_t> version_;  ///< One per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
-  // Any thread, relaxed.
+  // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
-  // Written by the network thread, read by any, relaxed.
+  // Written by the network thread and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
   // Network thread only.
-  std::vector<std::uint32_t> collected_version_;  ///< of version_ at the last collect()
-  std::array<CellDelta, kTileSize> tile_deltas_;           ///< of a block
+  std::vector<std::uint32_t> collected_version_;  ///< The values of version_ at the last drain.
+  std::array<CellDelta, kTileSize> tile_deltas_;  ///< The buffer of take_tile().
 };
 
 }  // namespace hogwild::sgd

@@ -7,47 +7,53 @@
 
 namespace hogwild::sgd {
 
-/// The figures and signals about speed that the network thread and the workers share.
+/// The settings and signals that a node's network thread shares with its worker threads.
 ///
-/// Threads: the comment of each member names its writer. All are relaxed, because an old value only
-/// means slightly older settings.
+/// Thread safety: the comment of each field names its writer. All accesses are relaxed, because a
+/// stale value only delays a change slightly.
 struct WorkerControl {
-  /// s_cluster: how much work the whole cluster does while this node does one unit of it. 1 alone.
-  /// Written by the network thread.
+  /// The cluster look-ahead s_cluster: the training rate of the whole cluster divided by that of
+  /// this node, or 1 for a single node. The network thread writes it.
   std::atomic<float> lookahead{1.0F};
-  /// How much a row counts here, beside 1 in the run's mean: rows of private parts come up more or
-  /// less often than those of others. Written by the network thread.
+  /// The factor by which this node multiplies its gradients. With --shard, it compensates for
+  /// shards whose rows are visited more or less often than average. The network thread writes it.
   std::atomic<float> row_weight{1.0F};
-  /// Set by a worker that computed a value that is not finite, or whose node's sums left their
-  /// range; all workers stop then. Read by the network thread.
+  /// True once a worker has computed a non-finite value or a sum has overflowed. All workers then
+  /// stop. Workers set it, and the network thread reads it.
   std::atomic<bool> has_overflowed{false};
-  /// Ranges popped from the queue at which more rows are asked for; the largest number: not at all.
-  /// Written by the network thread when it fills the queue, taken back by the worker that asks.
+  /// The value of RowQueue::popped() at which a worker requests more rows, or kNever. The network
+  /// thread sets it when it fills the queue, and the requesting worker resets it to kNever.
   std::atomic<std::uint64_t> refill_at{kNever};
-  /// Rows are wanted. Written by workers, taken back by the network thread.
+  /// True if the workers have requested more rows. Workers set it; the network thread clears it.
   std::atomic<bool> wants_rows{false};
-  /// Wakes the network thread, after wants_rows was set. Called by workers; must be callable from
-  /// any thread. Empty in `train`, which has no network thread.
+  /// Wakes the network thread after `wants_rows` was set. Workers call it, so it must be
+  /// thread-safe. It is empty in `hogwild train`, which has no network thread.
   std::function<void()> wake;
 
+  /// The value of `refill_at` that turns refill requests off.
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
 
-  /// Called after ranges were taken: `popped` so far.
+  /// Requests more rows, once, when `popped` (the value of RowQueue::popped()) reaches `refill_at`.
   void on_popped(std::uint64_t popped) {
     if (popped < refill_at.load(std::memory_order_relaxed)) return;
     if (refill_at.exchange(kNever, std::memory_order_relaxed) != kNever) request_rows();
   }
+  /// Sets `wants_rows` and wakes the network thread.
   void request_rows() {
     wants_rows.store(true, std::memory_order_relaxed);
     if (wake) wake();
   }
 };
 
-/// The look-ahead s where what the others publish is on the way for some time: their work of that
-/// time is as unseen as what they have not published yet. It is doubled from three flush intervals
-/// on.
+/// Returns the look-ahead (the multiplier of a node's own gradients), increased for network
+/// latency.
 ///
-/// Simple rather than exact, which would need a second array of what this node sent lately.
+/// Deltas in flight are as invisible as unpublished ones. So the share of the other nodes,
+/// lookahead − 1, is multiplied by 1 + latency_s/(3·interval_s), at most by 4. `interval_s` is the
+/// time between two flushes. Returns `lookahead` unchanged unless both times are positive.
+///
+/// An exact correction would need a second array with this node's recent deltas. This estimate
+/// raises the speed-up of 16 nodes at 20 ms latency from 10.7 to 14.2 (bench/cluster_bench).
 [[nodiscard]] inline double lookahead_with_latency(double lookahead, double latency_s,
                                                    double interval_s) {
   if (!(latency_s > 0) || !(interval_s > 0)) return lookahead;

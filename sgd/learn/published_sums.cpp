@@ -25,7 +25,7 @@ SharedSums::SharedSums(SumsLayout layout)
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
   std::uint64_t digest = 0;
-  std::optional<std::uint32_t> tile;  // a changed block whose counter was not increased yet
+  std::optional<std::uint32_t> tile;  // a changed tile whose version is not yet incremented
   for (const CellDelta& delta : deltas) {
     digest += digest_weight(delta.cell) * static_cast<std::uint64_t>(delta.value);
     if (delta.cell < layout_.scalar_count()) {
@@ -46,7 +46,7 @@ void SharedSums::install(const SumsSnapshot& snapshot) {
   assert(snapshot.sums.size() == layout_.sum_count());
   digest_ = compute_digest(snapshot);
   overflowed_index_ = -1;
-  // One store a cell: a worker that reads meanwhile sees an old or a new value, never a third.
+  // Each cell is stored once, so a concurrent reader sees either its old or its new value.
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
     std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_relaxed);
   }

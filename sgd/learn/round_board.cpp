@@ -14,7 +14,7 @@ void RoundBarrier::open(std::span<const RowRange> rows) {
   assert(!is_running());
   std::uint64_t total = 0;
   for (const RowRange& range : rows) total += range.count;
-  // Consecutive parts, equal but for one row.
+  // The workers get consecutive shares whose sizes differ by at most one row.
   std::size_t range_index = 0;
   std::uint32_t used = 0;
   for (std::size_t i = 0; i < assignments_.size(); ++i) {
@@ -38,7 +38,7 @@ void RoundBarrier::open(std::span<const RowRange> rows) {
   }
   is_closed_.store(false, std::memory_order_relaxed);
   running_.store(static_cast<std::uint32_t>(assignments_.size()), std::memory_order_relaxed);
-  // Release: a worker that sees the new round also sees its parts.
+  // Release: a worker that sees the new round also sees its assignment.
   round_.fetch_add(1, std::memory_order_release);
   round_.notify_all();
 }
@@ -91,7 +91,7 @@ std::optional<RowRange> RoundBarrier::next(std::uint32_t worker) {
 }
 
 void RoundBarrier::finish(std::uint32_t) {
-  // Release: the reader of the end of the round also sees what this worker merged and left.
+  // Release: a thread that sees the end of the round also sees this worker's writes.
   if (running_.fetch_sub(1, std::memory_order_acq_rel) == 1) on_finished_();
 }
 

@@ -12,57 +12,58 @@
 
 namespace hogwild::sgd {
 
-/// Where the workers of a node get their rows of a round, in synchronous runs.
+/// Divides the rows of a synchronous round among a node's workers, and detects when all are done.
 ///
-/// The network thread opens a round with rows that are shared out alike: worker i gets the i-th
-/// part, always the same for the same rows. Each worker trains its part, or as much of it as comes
-/// before the round is closed, merges what it learned, and parks. When the last one has, the round
-/// is over.
-/// Threads: open(), close(), left_over(), stop() from the network thread; await(), next(), finish()
-/// from worker i alone.
-/// Invariant: each row of a round is trained once or is in left_over().
+/// The network thread opens a round, and each worker gets an equal, consecutive share of its rows.
+/// A worker trains until its share is done or the round is closed, merges its gradients, and then
+/// waits for the next round. Each row is either trained once or returned by untrained_rows().
+///
+/// Thread safety: only the network thread may call open(), close(), stop() and untrained_rows().
+/// Each worker calls wait_for_round(), next() and finish() with its own index.
 class RoundBarrier {
  public:
-  /// Rows that a worker trains between two looks at the clock of others.
+  /// The maximum number of rows that a worker trains between two checks for the end of the round.
   static constexpr std::uint32_t kMaxBatchRows = 256;
 
-  /// `on_finished` is called by the last worker of a round; from any thread.
+  /// Creates a barrier for `workers` threads. The last worker of each round calls `on_finished`.
   RoundBarrier(std::uint32_t workers, std::function<void()> on_finished);
 
   // ── Network thread ──
-  /// Begins a round. REQUIRES: !is_running().
+  /// Starts a round on `rows` and wakes the workers. REQUIRES: !is_running().
   void open(std::span<const RowRange> rows);
-  /// The time is over: each worker ends with the piece that it is at.
+  /// Ends the round early. Each worker stops after its current batch of rows.
   void close() { is_closed_.store(true, std::memory_order_relaxed); }
-  /// Workers leave as soon as they have merged.
+  /// Closes the current round and makes the workers exit once they have merged their gradients.
   void stop();
-  /// True from open() until all workers have merged.
+  /// Returns true from open() until all workers have called finish().
   [[nodiscard]] bool is_running() const {
-    // Acquire: the reader then sees all that the workers wrote.
+    // Acquire: the caller then sees everything that the workers wrote.
     return running_.load(std::memory_order_acquire) > 0;
   }
-  /// Untrained rows of the last round, in order. REQUIRES: !is_running().
+  /// Returns the rows of the last round that no worker reached, in order. REQUIRES: !is_running().
   [[nodiscard]] std::vector<RowRange> untrained_rows() const;
 
-  // ── Worker i ──
-  /// Parks until a round begins that worker i has not seen. False: leave.
+  // ── Worker threads ──
+  /// Blocks until a new round starts. Returns false after stop(), when the worker should exit.
   [[nodiscard]] bool wait_for_round(std::uint32_t worker);
-  /// Its next rows, at most kPiece; nothing where its part is done or the round is closed.
+  /// Returns the next batch of at most kMaxBatchRows rows for `worker`, or nullopt if its share is
+  /// done or the round is closed.
   [[nodiscard]] std::optional<RowRange> next(std::uint32_t worker);
-  /// It has merged all that it learned.
+  /// Reports that the calling worker has merged all its gradients of this round.
   void finish(std::uint32_t worker);
 
  private:
+  /// One worker's share of the current round, and its progress.
   struct alignas(64) Assignment {
-    std::vector<RowRange> rows;  ///< written by the network thread between rounds
-    std::size_t range_index = 0;          ///< first range that is not done
-    std::uint32_t done = 0;      ///< rows of that range which are
-    std::uint64_t last_round = 0;      ///< rounds that this worker began
+    std::vector<RowRange> rows;  ///< Written by the network thread between rounds.
+    std::size_t range_index = 0;  ///< The first entry of `rows` that is not finished.
+    std::uint32_t done = 0;  ///< The number of rows already taken from that entry.
+    std::uint64_t last_round = 0;  ///< The value of round_ that this worker last saw.
   };
 
   std::vector<Assignment> assignments_;
   std::function<void()> on_finished_;
-  std::atomic<std::uint64_t> round_{0};  ///< workers wait for it to change
+  std::atomic<std::uint64_t> round_{0};  ///< Workers wait for this counter to change.
   std::atomic<std::uint32_t> running_{0};
   std::atomic<bool> is_closed_{false};
   std::atomic<bool> is_stopped_{false};

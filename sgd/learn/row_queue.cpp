@@ -23,7 +23,7 @@ bool RowQueue::push(RowRange range) {
   assert(range.count > 0);
   assert(range.count < (1U << kCountBits));
   const std::uint64_t tail = tail_.load(std::memory_order_relaxed);
-  // Acquire: a slot is written again only after its consumer moved the head past it.
+  // Acquire: a slot is reused only after its consumer has moved the head past it.
   if (tail - head_.load(std::memory_order_acquire) > mask_) return false;
   slots_[tail & mask_].store(range.first << kCountBits | range.count, std::memory_order_relaxed);
   // Release: a consumer that sees the new tail sees the slot.
@@ -36,7 +36,7 @@ std::optional<RowRange> RowQueue::pop() {
   std::uint64_t head = head_.load(std::memory_order_relaxed);
   while (state() != State::kStopped && head != tail_.load(std::memory_order_acquire)) {
     const std::uint64_t slot = slots_[head & mask_].load(std::memory_order_relaxed);
-    // A slot that was overwritten meanwhile means that the head moved: the exchange then fails.
+    // If the slot has been overwritten, the head has moved too, and the compare-exchange fails.
     if (head_.compare_exchange_weak(head, head + 1, std::memory_order_acq_rel,
                                     std::memory_order_relaxed)) {
       return decode_slot(slot);
@@ -51,7 +51,7 @@ bool RowQueue::wait() {
   const bool is_empty =
       head_.load(std::memory_order_acquire) == tail_.load(std::memory_order_acquire);
   if (now == State::kStopped || (now == State::kClosed && is_empty)) return false;
-  // Whatever came after `seen` was read has changed the signal, and wait() returns at once.
+  // Any push or state change after `seen` was read has changed the signal, so no wakeup is lost.
   if (is_empty) signal_.wait(seen, std::memory_order_acquire);
   return true;
 }

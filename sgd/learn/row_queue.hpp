@@ -8,7 +8,7 @@
 
 namespace hogwild::sgd {
 
-/// Consecutive rows of the training set.
+/// The consecutive training rows [first, first + count).
 struct RowRange {
   std::uint64_t first = 0;
   std::uint32_t count = 0;
@@ -16,36 +16,40 @@ struct RowRange {
   friend bool operator==(const RowRange&, const RowRange&) = default;
 };
 
-/// The rows that workers train on next: a bounded ring with one producer and many consumers.
+/// A bounded lock-free FIFO queue of row ranges, from which worker threads take their training
+/// rows.
 ///
-/// The producer decides order, sharing and pace; consumers only take. A consumer that finds it
-/// empty may park in wait(), which is how a throttled or a finished run costs nothing.
-/// Threads: push(), close(), stop() from the producer; pop(), wait() from any thread.
-/// Invariant: each range pushed is popped once, in order.
+/// The single producer decides which rows are trained, in which order and how fast. Consumers block
+/// in wait() while the queue is empty, so a throttled or finished run uses no CPU.
+///
+/// Thread safety: only the producer may call push(), close(), stop() and reopen(). Any thread may
+/// call pop() and wait().
 class RowQueue {
  public:
+  /// kClosed lets consumers drain the queue before they exit, and kStopped makes them exit at once.
   enum class State : std::uint8_t { kOpen, kClosed, kStopped };
 
-  /// REQUIRES: capacity is a power of two.
+  /// Creates an open queue for `capacity` ranges. REQUIRES: `capacity` is a power of two.
   explicit RowQueue(std::size_t capacity);
 
-  /// False when full: the caller keeps the range for later. REQUIRES: count in [1, 2²⁰).
+  /// Appends `range`, or returns false if the queue is full. REQUIRES: range.count is in [1, 2²⁰).
   [[nodiscard]] bool push(RowRange range);
-  /// Nothing more will come: consumers leave when it is empty.
+  /// Signals that no more ranges will be pushed. Consumers exit once the queue is empty.
   void close() { set_state(State::kClosed); }
-  /// Consumers leave now, whatever is queued.
+  /// Makes consumers exit at once, even if ranges remain in the queue.
   void stop() { set_state(State::kStopped); }
-  /// Open and empty again. REQUIRES: no consumer.
+  /// Empties the queue, opens it, and resets its counters. REQUIRES: no consumer is running.
   void reopen();
 
-  /// The oldest range, or nothing when it is empty or stopped. Lock-free.
+  /// Removes and returns the oldest range, or nullopt if the queue is empty or stopped. Lock-free.
   [[nodiscard]] std::optional<RowRange> pop();
-  /// Parks until something may have changed; may return early. False when the consumer should
-  /// leave: stopped, or closed and empty.
+  /// Blocks while the queue is open and empty, and may wake spuriously. Returns false if the
+  /// consumer should exit, because the queue is stopped, or closed and empty.
   [[nodiscard]] bool wait();
 
-  /// Ranges pushed, and popped, since the queue was made or reopened.
+  /// Returns the number of ranges pushed since construction or reopen().
   [[nodiscard]] std::uint64_t pushed() const { return tail_.load(std::memory_order_relaxed); }
+  /// Returns the number of ranges popped since construction or reopen().
   [[nodiscard]] std::uint64_t popped() const { return head_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::size_t capacity() const { return mask_ + 1; }
   [[nodiscard]] bool is_stopped() const { return state() == State::kStopped; }
@@ -57,8 +61,8 @@ class RowQueue {
 
   // Fixed after construction.
   std::size_t mask_;
-  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;  ///< first << 20 | count
-  // Any thread; a line each, since consumers and the producer write them all the time.
+  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;  ///< Each holds first << 20 | count.
+  // These are written constantly by different threads, so each counter has its own cache line.
   alignas(64) std::atomic<std::uint64_t> head_{0};
   alignas(64) std::atomic<std::uint64_t> tail_{0};
   alignas(64) std::atomic<std::uint32_t> signal_{0};

@@ -15,7 +15,7 @@ Sigmoid fit_sigmoid(std::span<const double> scores, std::span<const bool> is_pos
   const auto target = [&](std::size_t i) {
     return is_positive[i] ? (positives + 1.0) / (positives + 2.0) : 1.0 / (negatives + 2.0);
   };
-  // Σ t·z + ln(1 + e^−z) with z = slope·s + offset, in a form that does not overflow.
+  // The cross-entropy Σ t·z + ln(1 + e^−z) with z = slope·s + offset, computed without overflow.
   const auto objective = [&](const Eigen::Vector2d& point) {
     double sum = 0.0;
     for (std::size_t i = 0; i < scores.size(); ++i) {
@@ -28,7 +28,7 @@ Sigmoid fit_sigmoid(std::span<const double> scores, std::span<const bool> is_pos
   Eigen::Vector2d point(0.0, std::log((negatives + 1.0) / (positives + 1.0)));
   for (int iteration = 0; iteration < 100; ++iteration) {
     Eigen::Vector2d gradient = Eigen::Vector2d::Zero();
-    Eigen::Matrix2d hessian = 1e-12 * Eigen::Matrix2d::Identity();  // so that it can be inverted
+    Eigen::Matrix2d hessian = 1e-12 * Eigen::Matrix2d::Identity();  // keeps it invertible
     for (std::size_t i = 0; i < scores.size(); ++i) {
       const Eigen::Vector2d x(scores[i], 1.0);
       const double p = Sigmoid{point[0], point[1]}(scores[i]);
@@ -36,7 +36,7 @@ Sigmoid fit_sigmoid(std::span<const double> scores, std::span<const bool> is_pos
       hessian += p * (1.0 - p) * x * x.transpose();
     }
     if (gradient.lpNorm<Eigen::Infinity>() < 1e-5) break;
-    // Newton's step is halved until it gains enough.
+    // Halves the Newton step until it satisfies the Armijo condition.
     const Eigen::Vector2d direction = -hessian.inverse() * gradient;
     const double before = objective(point);
     const auto is_sufficient_decrease = [&](double step) {

@@ -5,24 +5,24 @@
 #include <cstddef>
 #include <cstdint>
 
-// Included as kernel_body.hpp is, after a unit has changed its target.
+// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {
 
-/// u[feature[0]] … u[feature[3]]
+/// Returns the vector u[feature[0]], …, u[feature[3]].
 inline __m128 load_four(const float* u, const std::uint32_t* feature) {
   const __m128 low = _mm_insert_ps(_mm_load_ss(u + feature[0]), _mm_load_ss(u + feature[1]), 0x10);
   const __m128 three = _mm_insert_ps(low, _mm_load_ss(u + feature[2]), 0x20);
   return _mm_insert_ps(three, _mm_load_ss(u + feature[3]), 0x30);
 }
 
-/// Σ value[i]·u(i), where four(i) loads u(i) … u(i + 3).
+/// Returns Σ value[i]·u(i) over `size` entries, where load(i) returns u(i), …, u(i + 3).
 ///
-/// Four loads and three inserts, not a gather: where the floats are in the first cache that takes
-/// 0.26 ns per entry against 0.40 to 0.48 of the gathers of 128, 256 and 512 bits (Zen 4, 3.5 GHz;
-/// 0.53 for all of them where they are in the second), and Intel's gathers are no faster.
-/// REQUIRES: kOverread entries behind the last one are readable and name features.
+/// Four scalar loads and three inserts are faster than a gather instruction. From the L1 cache they
+/// take 0.26 ns per entry, against 0.40 to 0.48 ns for gathers of any width (Zen 4, 3.5 GHz). From
+/// the L2 cache all take 0.53 ns. Intel's gathers are no faster.
+/// REQUIRES: kMaxOverread entries after the last one are readable and hold valid feature indices.
 template <typename LoadFour>
 inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& load) {
   __m128 even = _mm_setzero_ps();
@@ -32,7 +32,7 @@ inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& 
     even = _mm_fmadd_ps(load(i), _mm_loadu_ps(value + i), even);
     odd = _mm_fmadd_ps(load(i + 4), _mm_loadu_ps(value + i + 4), odd);
   }
-  // The rest with a mask: one branch a row that the processor cannot foresee, not three.
+  // Masked loads handle the tail, so each row has one unpredictable branch instead of three.
   alignas(32) static constexpr std::int32_t kMask[16] = {-1, -1, -1, -1, -1, -1, -1, -1};
   const std::int32_t* const mask = kMask + 8 - (size - i);
   const __m128i first = _mm_loadu_si128(reinterpret_cast<const __m128i*>(mask));
@@ -44,7 +44,7 @@ inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& 
   return _mm_cvtss_f32(_mm_add_ss(two, _mm_movehdup_ps(two)));
 }
 
-/// The dots of both paths with vectors.
+/// The sparse dot products of the AVX2 kernels. See kernel_body.hpp for their contracts.
 struct X86DotProducts {
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {

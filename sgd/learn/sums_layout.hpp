@@ -5,57 +5,62 @@
 
 namespace hogwild::sgd {
 
-/// Positions (see SumsLayout) that are looked at together when it is asked what changed: four cache
-/// lines of 32-bit sums.
+/// The number of consecutive gradient sums in a tile, the unit of change tracking. A tile fills
+/// four cache lines.
 inline constexpr std::uint32_t kTileSize = 64;
 
-/// How the replicated state of a run is laid out as one vector of integers, its cells.
+/// Maps the replicated state of a run to one vector of integers, called cells.
 ///
-/// A delta is "add these integers to these cells", whatever they mean:
+/// A delta adds integers to cells, whatever they mean. With K outputs, the cells are:
 ///
-///     cell 0                  examples processed (t)
-///     cell 1 + 4c             column c: Σ ℓ′², unit 2⁻⁸ (A)
-///     cell 2 + 4c             column c: the intercept, unit 2⁻²⁰
-///     cell 3 + 4c             column c: Σ ℓ of examples before their own update, unit 2⁻⁸
-///     cell 4 + 4c             column c: examples on the wrong side of it then
-///     cell 1 + 4·K + j·K + c  column c, feature j (in the run's feature order): S_j, unit 2⁻⁶
+///     cell 0                  the number of updates, t
+///     cell 1 + 4c             output c: the squared-gradient sum A = Σ ℓ′², unit 2⁻⁸
+///     cell 2 + 4c             output c: the intercept, unit 2⁻²⁰
+///     cell 3 + 4c             output c: Σ ℓ, each row measured before its own update, unit 2⁻⁸
+///     cell 4 + 4c             output c: the rows that were misclassified before their own update
+///     cell 1 + 4·K + j·K + c  output c: the gradient sum S_j of feature j, unit 2⁻⁶
 ///
-/// A run on two classes has one column; one-against-rest training has a column a class.
+/// Binary classification and regression have one output. Other models have one per class or label.
 class SumsLayout {
  public:
   static constexpr std::uint32_t kScalarsPerOutput = 4;
-  static constexpr std::uint32_t kUpdatesCell = 0;
+  static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
 
   constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
       : features_(features), outputs_(outputs) {}
 
   [[nodiscard]] constexpr std::uint32_t features() const { return features_; }
   [[nodiscard]] constexpr std::uint32_t outputs() const { return outputs_; }
-  /// Cells before the first feature: counters and intercepts, 64 bits wide.
+  /// Returns the number of 64-bit cells (counters and intercepts). They precede the gradient sums.
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
     return 1 + kScalarsPerOutput * outputs_;
   }
-  /// Cells of features, 32 bits wide.
+  /// Returns the number of 32-bit gradient sums, one per feature and output.
   [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
-  /// Blocks that the sums fill, the last one perhaps in part.
+  /// Returns the number of tiles that cover the gradient sums. The last tile may be partial.
   [[nodiscard]] constexpr std::uint32_t tile_count() const {
     return (sum_count() + kTileSize - 1) / kTileSize;
   }
-  /// Room for sums that are worked on block by block.
+  /// Returns sum_count() rounded up to whole tiles.
   [[nodiscard]] constexpr std::size_t padded_sum_count() const {
     return std::size_t{tile_count()} * kTileSize;
   }
+  /// Returns the number of all cells: scalars and gradient sums.
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
+  /// Returns the index of the cell that holds the squared-gradient sum Σ ℓ′² of `output`.
   [[nodiscard]] static constexpr std::uint32_t squared_gradient_cell(std::uint32_t output) {
     return 1 + kScalarsPerOutput * output;
   }
+  /// Returns the index of the cell that holds the intercept of `output`.
   [[nodiscard]] static constexpr std::uint32_t bias_cell(std::uint32_t output) {
     return 2 + kScalarsPerOutput * output;
   }
+  /// Returns the index of the cell that holds the summed training loss of `output`.
   [[nodiscard]] static constexpr std::uint32_t loss_cell(std::uint32_t output) {
     return 3 + kScalarsPerOutput * output;
   }
+  /// Returns the index of the cell that counts the misclassified training rows of `output`.
   [[nodiscard]] static constexpr std::uint32_t errors_cell(std::uint32_t output) {
     return 4 + kScalarsPerOutput * output;
   }
@@ -67,15 +72,15 @@ class SumsLayout {
   std::uint32_t outputs_;
 };
 
-/// Bytes that training takes a feature and column besides the rows, at its peak, when the model is
-/// written: the sums (published and own: 4 each), the metric of the run and of the rule and the
-/// features' numbers (4 each), weights and model (8 and 12), the file (17, and as much again while
-/// it grows); and for each worker its replica, what it was built as, and im (4 each), and what it
-/// knows of each block. Measured with 7.5 million features: 69, and 16 a worker.
+/// Peak memory of a node per feature and output, without its workers. The peak occurs while the
+/// model is written: shared and pending sums (4 bytes each), two copies of the preconditioner and
+/// the feature ids (4 each), Weights (8), LinearModel (12) and the file (17, doubled while its
+/// buffer grows). A measurement with 7.5 million features gave 69 bytes.
 inline constexpr std::uint64_t kSharedBytesPerCell = 72;
+/// Memory of one worker per feature and output: three floats, plus its state for each tile.
 inline constexpr std::uint64_t kWorkerBytesPerCell = 16;
 
-/// Bytes that training with `threads` workers needs besides the rows.
+/// Returns the peak memory in bytes that training with `threads` workers needs, without the rows.
 [[nodiscard]] constexpr std::uint64_t estimate_learner_bytes(std::uint64_t features, std::uint64_t outputs,
                                                     std::uint64_t threads) {
   return features * outputs * (kSharedBytesPerCell + kWorkerBytesPerCell * threads);

@@ -9,25 +9,26 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Numbers that are nearer to each other than this share of their size are all alike.
+/// The minimum unit as a fraction of the centre. Targets with less spread count as constant.
 constexpr double kMinRelativeSpread = 1e-5;
 
+/// Returns the upper median. Reorders `values`.
 double select_median(std::vector<float>& values) {
   const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
   std::nth_element(values.begin(), middle, values.end());
   return static_cast<double>(*middle);
 }
 
-/// The standard deviation of normal numbers is this multiple of their median deviation.
+/// The ratio of the standard deviation to the median absolute deviation of a normal distribution.
 constexpr double kMadToStddev = 1.4826;
-/// With a width of this many deviations, the Huber loss keeps 95 % of the efficiency of squares.
+/// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
 constexpr double kHuberTuningConstant = 1.345;
 
-/// The spread of the residuals of a Huber regression, by iteratively reweighted least squares.
+/// Returns the spread of the residuals of a Huber fit (iteratively reweighted least squares).
 /// REQUIRES: `x` has more rows than columns.
 double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
   constexpr int kIterations = 12;
-  // Residuals of the rows that were fitted are smaller than those of new rows.
+  // In-sample residuals are smaller than the residuals of new rows.
   const double optimism = std::sqrt(static_cast<double>(x.rows() + x.cols()) /
                                     static_cast<double>(x.rows() - x.cols()));
   Eigen::VectorXd residual = y;
@@ -39,7 +40,7 @@ double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd&
     const Eigen::VectorXd weight = (kHuberTuningConstant * spread / residual.array().abs()).min(1.0);
     const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
     Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
-    gram.diagonal() *= 1 + 1e-10;                                // columns may depend on each other
+    gram.diagonal() *= 1 + 1e-10;  // columns may be linearly dependent
     residual = y - x * gram.ldlt().solve(weighted.transpose() * y);
   }
 }
@@ -83,7 +84,7 @@ TargetStats compute_target_stats(const TrainingRows& rows) {
   }
   const double desired_width = kHuberTuningConstant * estimate_residual_spread(x, y);
   const double width = static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
-  // Powers of two, so that processors which round differently agree.
+  // Only powers of two are used, so that CPUs that round differently get the same result.
   while (stats.huber_halvings < kMaxHuberHalvings &&
          width / (1U << stats.huber_halvings) > std::sqrt(2.0) * desired_width) {
     ++stats.huber_halvings;
@@ -93,7 +94,7 @@ TargetStats compute_target_stats(const TrainingRows& rows) {
 
 TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {
   if (!is_regression(loss)) return {};
-  // Where more than half of the numbers are equal there is no median deviation.
+  // The median absolute deviation is 0 if more than half of the targets are equal.
   const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
   const double centre = is_robust ? stats.median : stats.mean;
   const double spread = is_robust ? kMadToStddev * stats.median_abs_deviation : stats.stddev;

@@ -26,12 +26,13 @@ constexpr std::uint32_t kInterceptFlag = 2;
 constexpr std::uint32_t kSigmoidFlag = 4;
 constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
-constexpr std::uint32_t kStateFlag = 32;  // the last one
+constexpr std::uint32_t kStateFlag = 32;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
 static_assert(sizeof(Sigmoid) == 2 * sizeof(double), "two numbers of the file");
 
+/// The fixed-size start of a binary model file.
 struct BinaryHeader {
   std::uint64_t magic = kMagic;
   std::uint32_t version = kVersion;
@@ -47,7 +48,7 @@ struct BinaryHeader {
   [[nodiscard]] std::uint64_t cells() const { return std::uint64_t{features} * outputs; }
 };
 
-/// Any change of one word changes the sum: each step is a bijection of both.
+/// Returns a checksum that detects any change to a single word, because each step is a bijection.
 std::uint64_t checksum(std::string_view bytes) {
   std::uint64_t sum = mix64(bytes.size());
   for (std::size_t at = 0; at < bytes.size(); at += sizeof(std::uint64_t)) {
@@ -75,7 +76,7 @@ bool is_finite(double value) { return std::isfinite(value); }
 
 bool has_valid_labels(const LinearModel& model) {
   if (model.loss && is_regression(*model.loss)) return model.labels.empty() && !model.is_multilabel;
-  const auto is_exact = [](float label) { return std::abs(label) < 0x1p24F; };  // false of NaN
+  const auto is_exact = [](float label) { return std::abs(label) < 0x1p24F; };  // false for NaN
   std::vector<float> labels = model.labels;
   if (labels.size() < 2 || !std::ranges::all_of(labels, is_exact)) return false;
   std::ranges::sort(labels);
@@ -93,7 +94,7 @@ void code_features(Codec& codec, const BinaryHeader& header, std::vector<std::ui
   }
 }
 
-/// `weights` has one per cell. The file has a bit per cell, and the weights that are not 0.
+/// Reads or writes `weights`, which the file stores as a bitmap followed by the nonzero values.
 void code_weights(Codec& codec, const BinaryHeader& header, std::vector<double>& weights) {
   std::vector<std::uint64_t> present((weights.size() + 63) / 64);
   std::vector<double> values;
@@ -103,7 +104,7 @@ void code_weights(Codec& codec, const BinaryHeader& header, std::vector<double>&
     values.push_back(weights[i]);
   }
   codec.raw(present, (header.cells() + 63) / 64);
-  const std::uint64_t used = header.cells() % 64;  // bits of the last word
+  const std::uint64_t used = header.cells() % 64;  // the valid bits of the last word
   codec.check([&] { return used == 0 || present.back() >> used == 0; });
   std::uint64_t count = 0;
   for (const std::uint64_t word : present) count += static_cast<std::uint64_t>(std::popcount(word));
@@ -136,7 +137,7 @@ void code_state(Codec& codec, const BinaryHeader& header, TrainingState& state) 
 
 }  // namespace
 
-/// All of the file before its checksum.
+/// Reads or writes the whole file except for its checksum.
 static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
@@ -179,8 +180,8 @@ std::string to_binary(const LinearModel& model) {
 }
 
 bool is_binary_model(std::string_view bytes) {
-  // The first byte of the magic number is enough, because no text begins with it. A shorter file
-  // was cut.
+  // No text starts with the first byte of the magic number. Checking only this byte also recognises
+  // a binary file that is truncated within the magic number.
   return bytes.starts_with('\x89');
 }
 

@@ -18,12 +18,12 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Lines that fit a screen.
+/// These limits make the table fit on one screen.
 constexpr std::size_t kMaxListedFeatures = 20;
 constexpr std::size_t kMaxFeaturesPerLabel = 10;
 constexpr std::size_t kMinFeaturesPerLabel = 3;
 
-/// On one line.
+/// Returns `name` with control characters replaced by spaces, and an empty category marked.
 std::string to_display_name(std::string_view name) {
   std::string text(name);
   if (name.ends_with('=')) text += "(empty)";
@@ -32,19 +32,19 @@ std::string to_display_name(std::string_view name) {
   return text;
 }
 
-/// What positive weights of the label's column speak for.
+/// Returns the name of label index `label`. Regression has the two labels "more" and "less".
 std::string output_name(const LinearModel& model, std::size_t label, const FeatureInfo& info) {
   if (model.is_regression()) return label == 0 ? "more" : "less";
   return format_label(model.labels[label], info.classes);
 }
 
-/// The effect of each weight of a feature with a name: weight times spread. A category is compared
-/// with the average of its column; otherwise all of them could predict one label.
+/// Holds the effect (weight times spread) of each named feature on each output. A category's weight
+/// is taken relative to the mean of its column; otherwise all categories could favour one label.
 class EffectMatrix {
  public:
   using Matrix = Eigen::Array<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 
-  /// `notes` must outlive it.
+  /// `info` must outlive this object.
   EffectMatrix(const LinearModel& model, const FeatureInfo& info)
       : info_(info),
         effects_(Matrix::Map(model.weight.data(), std::ssize(info.name), model.output_count())) {
@@ -76,7 +76,7 @@ class EffectMatrix {
     effects_.colwise() *= Eigen::ArrayXd::Map(info.spread.data(), effects_.rows());
   }
 
-  /// Of feature `i`, one per column of the model.
+  /// Returns the effects of feature `i`, one per output.
   [[nodiscard]] auto row(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
 
   [[nodiscard]] std::string name(std::size_t i) const {
@@ -86,7 +86,8 @@ class EffectMatrix {
     return (column->kind == ColumnKind::kDate ? "later " : "higher ") + name;
   }
 
-  /// The columns of the table that matter most; nothing unless there are several.
+  /// Returns the most important CSV columns, or an empty vector if there are fewer than two
+  /// columns.
   [[nodiscard]] std::vector<FeatureImportance> rank_columns() const {
     constexpr double kMinListedShare = 0.005;
     if (info_.columns.size() < 2) return {};
@@ -108,7 +109,7 @@ class EffectMatrix {
  private:
   const FeatureInfo& info_;
   Matrix effects_;
-  std::vector<const RecipeColumn*> column_;  ///< of the table, for each feature; perhaps null
+  std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
 };
 
 }  // namespace
@@ -153,7 +154,7 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
   std::vector<FeatureImportance> effects = all.rank_columns();
   std::size_t listed = 0;
   for (std::size_t label = 0; label < labels && listed < kMaxListedFeatures; ++label) {
-    // The second of two classes has what speaks against the first one.
+    // With a single output, negative effects favour the second label.
     const double sign = label < outputs ? 1.0 : -1.0;
     std::vector<std::pair<double, std::size_t>> found;
     for (std::size_t i = 0; i < info.name.size(); ++i) {
@@ -193,7 +194,7 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
     return text;
   }
   const std::string& name = effects.front().name;
-  // Texts are what models are made for.
+  // A text column is expected to determine the label, so it gets no warning.
   const auto is_word = [&](const FeatureImportance& effect) {
     return effect.name.starts_with(name + ':');
   };

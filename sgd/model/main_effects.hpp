@@ -10,39 +10,46 @@
 
 namespace hogwild::sgd {
 
-/// What makes weights readable: a name and a size for each of LinearModel::feature.
+/// The names and scales of a model's features, which are needed to explain its weights. The first
+/// three vectors are parallel to LinearModel::feature.
 struct FeatureInfo {
-  std::vector<std::string_view> name{};  ///< empty: unknown, so are the sizes
-  /// How far values are from zero, or from the mean if training centred them (root mean square).
+  std::vector<std::string_view> name{};  ///< If this is empty, `spread` is empty too.
+  /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
-  std::vector<double> frequency{};          ///< of categories: how many of the rows have each
-  std::vector<RecipeColumn> columns{};  ///< of the table; empty: there is none
-  std::vector<std::string> classes{};   ///< names of the labels 1, 2, …
+  std::vector<double> frequency{};  ///< For a category, the fraction of rows that have it.
+  std::vector<RecipeColumn> columns{};  ///< The columns of the CSV input; empty for other input.
+  std::vector<std::string> classes{};  ///< The class names of the labels 1, 2, …
 };
 
-/// `id,weight` and a line for each weight that is not zero; an intercept has the id 0. With several
-/// columns `id,weight,label`. With names `id,weight,name,label,effect`: a positive weight speaks
-/// for the label, and the effect is the weight times the spread; the largest effects come first.
+/// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
+///
+/// The columns are `id,weight`, or `id,weight,label` if the model has several outputs. If `info`
+/// has feature names, they are `id,weight,name,label,effect`, with the largest effects first. A
+/// positive weight favours the label, and the effect is the weight times the feature's spread.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
 
-/// A feature that matters much, and the class that it speaks for; or a column of the table.
+/// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {
-  std::string name{};  ///< `higher COLUMN`, `later COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or a word
-  std::string label{};  ///< of numbers "more" or "less"; empty: of a column as a whole
-  /// Weight times spread, so that all features compare; above 0. Of a column its share in what the
-  /// predictions vary by, as if columns had nothing to do with each other.
+  /// A column name, `higher COLUMN`, `later COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or a word.
+  std::string name{};
+  /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
+  std::string label{};
+  /// For a feature, the magnitude of its weight times its spread. For a whole column, its fraction
+  /// of the variance of the scores, assuming that columns are independent.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;
 };
 
-/// The columns of a table that matter most. Then the features with the largest effects on each
-/// label: 10 for each of two labels, fewer if there are more labels. Nothing without names.
+/// Returns the most important CSV columns, followed by the features with the largest effects on
+/// each label: up to 10 per label, and fewer if there are more than two labels. Returns an empty
+/// vector if `info` has no feature names.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
                                                    const FeatureInfo& info);
-/// The same as a table for people; nothing if there are none. `errors_left` is the share of the
-/// errors of always guessing the largest class that the model still makes on test rows: if it
-/// makes nearly none, and one column is why, the text asks whether that column can be known.
+/// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
+///
+/// `relative_error` is Metrics::relative_error() on the test rows. If it is close to 0 and one
+/// column dominates, the text ends with a warning that this column may leak the label.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
                                        double relative_error = 1.0);
 

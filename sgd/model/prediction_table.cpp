@@ -15,7 +15,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// As many digits as a float has: more mean nothing.
+/// Reformats `number` with the precision of a float, because further digits are meaningless.
 std::string format_as_float(std::string_view number, char decimal_separator) {
   std::string text = format_number(parse_number<float>(number).value_or(0.0F));
   std::ranges::replace(text, '.', decimal_separator);
@@ -31,12 +31,12 @@ PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recip
       records_(recipe, text) {
   std::vector<std::string> names = records_.header();
   const auto add = [&names](std::string name) {
-    while (std::ranges::find(names, name) != names.end()) name += '_';  // it was predicted before
+    while (std::ranges::find(names, name) != names.end()) name += '_';  // avoids duplicate names
     names.push_back(std::move(name));
   };
   add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
   const bool has_scores = predictor.format() == PredictionFormat::kScores;
-  // The score of two classes speaks for the first one.
+  // Two classes have a single score, which belongs to the first class.
   const std::size_t score_columns = predictor.format() == PredictionFormat::kLabels || is_regression_ ? 0
                               : has_scores ? predictor.model().output_count()
                                            : predictor.model().labels.size();

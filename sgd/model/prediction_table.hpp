@@ -11,19 +11,23 @@
 
 namespace hogwild::sgd {
 
-/// The table that was predicted, with the predictions as further columns: `predicted_LABEL`, and
-/// with scores or probabilities one for each class. It has the delimiter and the decimal mark of
-/// the table that was read. Threads: one.
+/// Appends predictions to the rows of a CSV input as new columns.
+///
+/// The first new column is `predicted_` plus the name of the label column. Columns for scores or
+/// probabilities follow if the predictor writes them. The output uses the delimiter and the decimal
+/// separator of the input. Not thread-safe.
 class PredictionTable {
  public:
-  /// Between the fields of a line that the predictor gives.
+  /// The field separator that the Predictor must use (the ASCII unit separator).
   static constexpr char kSeparator = '\x1f';
 
-  /// `recipe` and `text` must outlive it. REQUIRES: a recipe for CSV that has read `text`; a
-  /// predictor that separates fields by kSeparator, and is not multi-label.
+  /// Prepares to copy the CSV input `text`. `recipe` and `text` must outlive the table.
+  /// REQUIRES: `recipe` is a CSV recipe that has parsed `text` without error. `predictor` uses
+  /// kSeparator, and its model is not multi-label.
   PredictionTable(const Predictor& predictor, const Recipe& recipe, const TextBuffer& text);
 
-  /// The lines of the table for the next `lines` of predictions, with the header before the first.
+  /// Returns the next CSV rows, each extended by one of the Predictor's output `lines`. The first
+  /// call also returns the header.
   [[nodiscard]] std::string join(std::string_view lines);
 
  private:
@@ -35,11 +39,11 @@ class PredictionTable {
   bool is_regression_;
   TableReader records_;
   TableRecord record_;
-  std::string header_;  ///< until it is written
+  std::string header_;  ///< Empty after the first call to join().
 };
 
-/// One warning for each categorical column of the table `text` with values that `model` has no
-/// weight for. Cost: one pass over the table. REQUIRES: `recipe` has read `text`.
+/// Returns a warning for each categorical column of the CSV input `text` that has values for which
+/// `model` has no weight. Reads the input once. REQUIRES: `recipe` has parsed `text` without error.
 [[nodiscard]] std::vector<std::string> find_unknown_categories(const LinearModel& model,
                                                           const Recipe& recipe, const TextBuffer& text);
 

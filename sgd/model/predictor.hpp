@@ -1,5 +1,19 @@
 #pragma once
 
+// sgd/model/ holds the trained model as users see it: its files, its predictions and its
+// explanation. Feature ids and units are those of the user's data, and not those of training.
+//
+//   LinearModel         is a sparse model with its labels, probability sigmoids and feature recipe.
+//                       model_file.hpp reads and writes it in LIBLINEAR's text format, and
+//                       binary_model.hpp in a compact format with a checksum.
+//   Predictor           scores rows in parallel, and writes one line per row in input order. If the
+//                       rows have labels, it also returns PredictionStats.
+//   PredictionTable     appends the Predictor's lines to the CSV input as new columns.
+//   FeatureImportance   describes the features and columns that affect predictions most.
+//
+// sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets
+// the model from load_model(), and a node's HTTP API from its current weights.
+
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -15,84 +29,94 @@
 
 namespace hogwild::sgd {
 
-/// How predictions compare with the labels that rows have.
+/// The statistics of a prediction pass, which compare the predictions with the rows' true labels.
 struct PredictionStats {
-  std::uint64_t rows = 0;
-  std::uint64_t labelled = 0;        ///< rows with a label
-  std::uint64_t correct = 0;         ///< rows predicted as they are labelled; see Predictor
-  std::uint64_t unknown_labels = 0;  ///< that the model lacks
-  MetricsAccumulator metrics{};           ///< of labelled rows; of all rows of a multi-label model
-  RegressionAccumulator regression{};      ///< of labelled rows, if the model predicts numbers
+  std::uint64_t rows = 0;  ///< All rows that were predicted.
+  std::uint64_t labelled = 0;  ///< Rows that have a true label.
+  std::uint64_t correct = 0;  ///< Rows that were classified correctly; see Predictor.
+  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that the model does not know.
+  MetricsAccumulator metrics{};  ///< Covers the labelled rows, or all rows if multi-label.
+  RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
 
   PredictionStats& operator+=(PredictionStats&& other);
 };
 
-/// What a line shows of a row beside its label.
+/// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
 
-/// Why the scores of a model are no probabilities; empty if they can be made some.
+/// Checks that `model` can predict probabilities, which needs the logistic loss or fitted sigmoids.
+/// Returns an error message if it cannot.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(const LinearModel& model);
 
-/// Why predicting ended early. The lines of all rows before that were written.
+/// An error that stopped Predictor::predict(). The output of earlier chunks of rows was written.
 struct PredictionError {
-  bool is_data_error = false;  ///< the rows cannot be used; else the lines cannot be written
+  bool is_data_error = false;  ///< True if the input is invalid; false if writing failed.
   std::string message{};
 };
 
+/// The statistics of a complete prediction pass, or the error that stopped it.
 using PredictionResult = std::expected<PredictionStats, PredictionError>;
 
-/// Predicts rows with a model. Any number of threads gives the same. Threads: const, any.
+/// Applies a LinearModel to rows, and writes one line of text per row.
 ///
-/// A row gives a line:
+///   model         kLabels               kScores
+///   two classes   LABEL                 LABEL SCORE
+///   multiclass    LABEL                 LABEL LABEL:SCORE …
+///   multi-label   LABEL,LABEL… or ""    LABEL,LABEL… LABEL:SCORE …
+///   regression    PREDICTION            PREDICTION
 ///
-///   one column    LABEL, with scores LABEL SCORE
-///   more classes  LABEL, with scores LABEL LABEL:SCORE … in the model's order
-///   multi-label   LABEL,LABEL… or nothing, with scores these and LABEL:SCORE …
-///   numbers       PREDICTION
+/// kProbabilities appends LABEL:PROBABILITY for every label, also with two classes. The pairs are
+/// in the model's label order. The lines of a multi-label model are valid svmlight text.
 ///
-/// so that the lines of a multi-label model are svmlight text themselves. With probabilities each
-/// has LABEL:PROBABILITY … of all labels in the model's order, two classes as well.
-///
-/// A row is correct if its one label is the predicted one; with a multi-label model, if its set of
-/// labels is. So a label that the model lacks makes a row wrong. Unknown features are skipped.
+/// Unknown features are ignored. A row counts as correct if its set of labels equals the predicted
+/// set, so a row with an unknown label is always wrong.
+/// Thread safety: all methods are const, and may be called concurrently.
 class Predictor {
  public:
-  /// The model must outlive it. Labels 1, 2, … are written as `names`, if there are so many.
-  /// `separator` makes lines of fields: it is before each score, which then has no label.
-  /// REQUIRES: sigmoids of the model, if `form` is kProbabilities.
+  /// Creates a predictor for `model`, which must outlive it.
+  ///
+  /// The labels 1, 2, … are written as `names`, if these are given. If `separator` is not '\0',
+  /// each score is preceded by it instead of by " LABEL:".
+  /// REQUIRES: validate_probability_support(model) succeeds if `format` is kProbabilities.
   Predictor(const LinearModel& model, PredictionFormat format, std::span<const std::string> names = {},
             char separator = '\0');
 
-  /// Cost: for each entry one addition per column, in double, in the order of the row.
+  /// Predicts `rows` with `threads` threads, and passes the lines to `write` in row order. The
+  /// output does not depend on `threads`. Returns an error if `write` fails. Takes
+  /// O(nonzeros·outputs) time.
   [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
                                   const ByteSink& write) const;
-  /// The same for svmlight text, of which each thread holds one block. Error, too: a bad line.
+  /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread
+  /// holds only one block of text in memory. Returns an error if the input is invalid or `write`
+  /// fails.
   [[nodiscard]] PredictionResult predict(LineReader&& blocks, unsigned threads,
                                   const ByteSink& write) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   [[nodiscard]] PredictionFormat format() const { return format_; }
-  /// The model's labels in the order of measures.
+  /// Returns the model's labels in ascending order, which is the order of Metrics::labels.
   [[nodiscard]] const std::vector<float>& ascending_labels() const { return ascending_.labels; }
+  /// Returns the text that is written for model().labels[index].
   [[nodiscard]] const std::string& label_name(std::size_t index) const { return label_names_[index]; }
 
  private:
   class ChunkPredictor;
 
-  /// The weights of a feature, one per column; null if it has none.
+  /// Returns the weights of `feature`, one per output, or null if the model has none.
   [[nodiscard]] const double* find_weights(std::uint32_t feature) const;
 
   const LinearModel& model_;
   PredictionFormat format_;
   char separator_;
-  Sigmoids sigmoids_;  ///< empty if the scores are no probabilities
+  Sigmoids sigmoids_;  ///< Empty if the model has no probabilities.
   std::size_t output_count_;
-  /// Where the model has each feature. Empty if ids are so wide that they are better searched.
+  /// Maps a feature to its index in model_.feature. It is empty if the ids are too sparse for a
+  /// table, and binary search is then used.
   std::vector<std::uint32_t> feature_positions_;
-  std::vector<std::string> label_names_;       ///< of the model's labels
-  LabelEncoding ascending_;              ///< the place of a label there is its rank
-  std::vector<std::uint32_t> sorted_index_;   ///< each label of the model
-  std::vector<std::uint32_t> model_index_;  ///< the inverse
+  std::vector<std::string> label_names_;  ///< The text of each label of the model.
+  LabelEncoding ascending_;  ///< The model's labels in ascending order.
+  std::vector<std::uint32_t> sorted_index_;  ///< Maps indices of model_.labels to ascending_.
+  std::vector<std::uint32_t> model_index_;  ///< The inverse of sorted_index_.
 };
 
 }  // namespace hogwild::sgd

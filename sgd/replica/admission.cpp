@@ -11,14 +11,15 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// All parts of a member's first status arrive within this time.
+/// The time within which all fragments of a member's first heartbeat are expected to arrive.
 constexpr milliseconds kHeartbeatFragmentWait{200};
-/// How long a new run waits for the status of a live member.
+/// How long the creation of a run waits for the first heartbeat of a live member.
 constexpr seconds kMaxSilenceWait{10};
-/// How long requests for a private part may fail until the run begins without it.
+/// How long requests for a member's data summary may fail before the run starts without its shard.
 constexpr seconds kSummaryFetchTimeout{60};
 
-/// Of two runs in one cluster, a finished one wins, then clearly more work, then the lower id.
+/// Decides between two runs in one cluster. A finished run wins, then a run that is clearly ahead
+/// in updates, then the run with the lower id.
 struct RunPriority {
   RunId run;
   Phase phase;
@@ -58,8 +59,8 @@ bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instan
   if (current != nullptr && RunPriority{current->spec.id, current->phase, current->updates()}.wins_over(heartbeat)) {
     return false;
   }
-  // Otherwise the statuses of two runs would take turns, and neither would ever be asked for its
-  // state.
+  // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
+  // target, and no snapshot would ever be fetched.
   for (const auto& [id, other] : local_.peers) {
     const RunPriority priority{other.heartbeat.run, other.heartbeat.phase, other.heartbeat.updates};
     if (priority.run == target_run_ && priority.phase >= Phase::kTraining && priority.wins_over(heartbeat)) {
@@ -72,7 +73,8 @@ bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instan
 
 // ── Settings ──
 
-// Rows are laid out for one shape, columns are centred for one kind of penalty and intercept.
+// Settings that affected loading cannot change. The rows were built for one shape, and the columns
+// were centred for one combination of --bias and --l1.
 std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
   const auto find_role = [this](PeerId id) {
     const Peer* peer = local_.peers.find(id);
@@ -94,7 +96,8 @@ std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
 
 namespace {
 
-/// How the data here differ from those of `others`. REQUIRES: the ids of their split texts differ.
+/// Returns a message on how the local text input differs from that of `other_name`.
+/// REQUIRES: the text ids `local` and `other` differ.
 std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
                                 const std::string& other_name) {
   if (local != 0 && other != 0)
@@ -150,12 +153,11 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
 
 }  // namespace
 
-// The options of this node must match the run.
 std::expected<void, std::string> validate_compatibility(const LocalMember& local, const RunSpec& spec) {
   for (const auto& [name, value] : spec.settings.items()) {
     const auto setting = local.options.explicit_settings.find(name);
     if (setting == local.options.explicit_settings.end() || setting->second == value) continue;
-    // Data is the same when its content is, whatever it is called.
+    // Data sets are compared by fingerprint, not by file name.
     if (name == "train" || name == "test") continue;
     return std::unexpected(format_difference(name, setting->second, value) + " in the run");
   }
@@ -183,7 +185,7 @@ bool Bootstrap::is_awaited(const Peer& peer, Instant now) const {
   if (peer.heartbeat.phase >= Phase::kTraining) {
     return now - peer.failing_since.value_or(now) < kTaskTimeout;
   }
-  // See members_awaited(), which has no limit of time.
+  // A --shard run waits for its members without a time limit; see missing_member_count().
   if (local_.options.settings.is_sharded && peer.heartbeat.has_checkpoint) return true;
   return (peer.heartbeat.run != 0 || peer.heartbeat.has_checkpoint) &&
          now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) < kTaskTimeout;
@@ -207,15 +209,16 @@ bool Bootstrap::can_be_initial_member(PeerId id, const Peer& peer, Instant now) 
   return !peer.heartbeat.has_shard || (is_responsive && !incompatible_.contains(id));
 }
 
-// The members that would begin a run with this one, in the order of the ranking. Empty if fewer
-// members than expected have loaded their data, or if a member may have a run.
+// Returns the initial members of a new run, including this member, in ranking order. Returns an
+// empty list if fewer than `expected` members have loaded their data, or if a member may have a
+// run.
 std::vector<PeerId> Bootstrap::find_initial_members(std::uint32_t expected, Instant now) const {
   std::uint32_t ready = 1;
   std::vector<PeerId> initial_members = {local_.id};
   for (const auto& [id, peer] : local_.peers) {
     if (is_awaited(peer, now)) return {};
     if (!peer.has_heartbeat || peer.heartbeat.run != 0 || !peer.heartbeat.is_loaded) continue;
-    if (has_different_text(peer)) continue;  // it leaves
+    if (has_different_text(peer)) continue;  // that member will exit
     ++ready;
     if (can_be_initial_member(id, peer, now)) initial_members.push_back(id);
   }
@@ -237,7 +240,7 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   std::vector<PeerId> initial_members = find_initial_members(merged->settings.expect, now);
   if (initial_members.empty()) return std::nullopt;
   std::vector<PeerId> summarizers = initial_members;
-  if (local_.data->text_id != 0) {  // later members change no share of the survey
+  if (local_.data->text_id != 0) {  // members beyond --expect must not change the shares
     summarizers.resize(std::clamp<std::size_t>(merged->settings.expect, 1, initial_members.size()));
     if (!assign_shares(summarizers)) return std::nullopt;
   }
@@ -259,8 +262,8 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   return std::move(*spec);
 }
 
-// Each surveyor reads one share of the text. Returns true if all have, and this member is one of
-// them.
+// Assigns one share of the text to each of `readers` for the statistics pass. Returns true if all
+// readers have finished, and this member is one of them.
 bool Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
   const auto count = static_cast<std::uint32_t>(readers.size());
   assigned_share_ = {};
@@ -309,7 +312,7 @@ std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged
   return spec;
 }
 
-// A run of private parts has constants of all of them; they are asked for one after the other.
+// Chooses the next member whose summary must be fetched. Returns true if no summary is missing.
 bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
   if (!local_.data->summary) return true;
   std::erase_if(summaries_, [&](const auto& entry) {
@@ -327,21 +330,22 @@ bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
 }
 
 bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
-  if (local_.data->text_id != 0) {                         // follow_survey() checks the share
-    if (local_.data->has_test) summary.test_fingerprint = 0;  // other test data are refused at joining
+  if (local_.data->text_id != 0) {  // assign_shares() validates the share
+    // Different test data is detected when the member joins.
+    if (local_.data->has_test) summary.test_fingerprint = 0;
     summaries_.insert_or_assign(member, std::move(summary));
     return true;
   }
   const auto both = merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.shape);
   if (!both || summary.assignment.count != 0) {
-    incompatible_.insert(member);  // its owner gets the reason when it joins
+    incompatible_.insert(member);  // the member learns the reason when it tries to join
     return false;
   }
   summaries_.insert_or_assign(member, std::move(summary));
   return true;
 }
 
-// ── Going on from a checkpoint ──
+// ── Resuming a checkpoint ──
 
 // --expect is the only setting of a resumed run that may change, because a host may be gone.
 std::uint32_t Bootstrap::expected_members() const {

@@ -11,10 +11,10 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The number of epochs that a member without own blocks looks ahead in one call.
+/// The number of epochs that one call of next() searches for a block before it gives up.
 constexpr int kMaxEpochsAhead = 4;
-/// So many rows may come from a disk, which is twice as fast if they are read in order. They are
-/// shuffled already, so only the first block differs from epoch to epoch.
+/// Data sets of this size may be read from disk, where sequential reads are twice as fast. The rows
+/// are already shuffled, so only the starting block varies from epoch to epoch.
 constexpr std::uint64_t kMinRowsForSequentialOrder = 250'000;
 
 }  // namespace
@@ -56,17 +56,17 @@ void BlockSampler::begin_epoch(std::uint64_t epoch) {
     if (member == self_key_) rank = members;
     ++members;
   }
-  // Pieces go round: a member that is late may miss many short epochs, and those must not all lack
-  // the same rows.
+  // Partitions rotate among the members. A late member may miss many short epochs, and these should
+  // not all miss the same rows.
   const std::uint64_t slot = (rank + epoch) % members;
   partition_ = {block_count_ * slot / members, block_count_ * (slot + 1) / members};
   partition_position_ = 0;
   order_key_ = members == 1 ? 1 : self_key_;
 }
 
-// While members disagree about the roster, two pieces may overlap. Each member takes its blocks in
-// an order of its own, so two members rarely train the same block twice. The order of a single
-// member follows from the seed alone.
+// While members disagree about the participants, two partitions may overlap. Each member visits its
+// blocks in a different order, so two members rarely train on the same block. With a single member,
+// the order depends only on the seed and the epoch.
 std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
                                      std::uint64_t size) const {
   const std::uint64_t key = mix64(order_key_ ^ mix64(seed_ ^ mix64(epoch)));
@@ -119,7 +119,7 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
 }
 
 void BlockSampler::requeue(std::span<const RowRange> rows) {
-  // Workers may have taken blocks between these.
+  // `rows` may not be consecutive in taken_, because workers may have taken blocks in between.
   for (auto block = taken_.end(); !rows.empty();) {
     assert(block != taken_.begin());
     if ((--block)->index * rows_per_block(rows_) != rows.back().first) continue;

@@ -1,5 +1,22 @@
 #pragma once
 
+// sgd/sampling/ decides which node trains on which rows, without any messages of its own.
+//
+// The goal is sampling without replacement across the cluster: in each epoch, every row is trained
+// on exactly once, although members differ in speed, join and fail. The unit of work is a block of
+// 64 to 256 consecutive rows of the shuffled training set.
+//
+//   BlockSampler    the default, where every member has all rows; fast members cover for slow ones
+//   SegmentSampler  for --split, where each member reads only the segments of the data that it owns
+//   BlockCounts     how often the cluster has trained on each block in recent epochs
+//
+// The caller (RowFeeder on a node) takes row ranges from a sampler's next() and queues them for the
+// workers. It adds the blocks from take_finished() to the node's next delta. Every replica applies
+// that delta to its BlockCounts, so the counts converge on all members just as the model does. The
+// samplers read the counts to skip trained blocks and to find blocks that no member trained on.
+//
+// See docs/protocol.md, "Who trains on what".
+
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -15,70 +32,91 @@ namespace hogwild::sgd {
 
 /// Chooses the rows that this member trains on, so that the cluster samples without replacement.
 ///
-/// The shuffled rows are cut into blocks of block_rows(), and the blocks into one piece per member.
-/// A member goes through its piece in a new order in each epoch. No member waits at the end of an
-/// epoch: when the first one has finished its piece, slow ones skip the rest of theirs. When all
-/// have passed an epoch, they share the blocks that no member trained on. BlockTally has the same
-/// content on all members, so this needs no messages. Threads: network thread only.
+/// The shuffled rows are cut into blocks, and the blocks into one partition per member. A member
+/// visits its partition in a new order in each epoch. There is no barrier between epochs: when the
+/// fastest member finishes its partition, slow members skip the rest of theirs. Once all members
+/// have passed an epoch, they divide up its leftover blocks, which no member trained on.
+/// BlockCounts is replicated, so this needs no messages.
+///
+/// Not thread-safe.
 class BlockSampler {
  public:
-  /// Another member, as it is known here.
+  /// The progress of one of the members that divide the blocks among them, as last seen here.
   struct Participant {
-    std::uint64_t first_epoch = 0;
-    std::uint64_t epoch = 0;  ///< see BlockPlan::epoch()
+    std::uint64_t first_epoch = 0;  ///< the first epoch in which the member has a partition
+    std::uint64_t epoch = 0;  ///< the member's current epoch; see BlockSampler::epoch()
   };
-  using Participants = std::map<std::uint64_t, Participant>;  ///< by their keys
+  /// Maps member keys to their progress. A key is any number that is unique to a member and that
+  /// all members agree on; the order of keys determines the order of partitions.
+  using Participants = std::map<std::uint64_t, Participant>;
 
-  /// `self` is this member's key. REQUIRES: rows > 0.
+  /// Creates a sampler over `rows` training rows for the member with the key `self`. All members
+  /// must use the same `rows` and `seed`.
+  /// REQUIRES: rows > 0.
   BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self);
 
-  /// Begins with `epoch`, which is shared with `sharers`. This member need not be one of them.
+  /// Starts sampling at `epoch`, dividing the blocks with `participants`. This member is added to
+  /// them automatically.
   void start(std::uint64_t epoch, Participants participants);
   [[nodiscard]] bool has_started() const { return !participants_.empty(); }
-  /// Sets the members that share the blocks, and their progress.
+  /// Updates the participants and their progress. Partitions change from the next epoch on.
   void set_participants(Participants participants);
-  /// The run ends after `epochs`. A member that is through with them takes blocks that slower ones
-  /// have not trained on yet, so that all rows count alike. Two members may take the same block.
+  /// Enables work stealing once this member has finished `epochs` epochs, the length of the run. It
+  /// then takes blocks of the last two epochs that slower members have not trained on yet, so that
+  /// all rows get equal weight. Two members may steal the same block. Has no effect with 250,000
+  /// rows or more.
   void steal_work_after(double epochs) { steal_after_epochs_ = epochs; }
 
-  /// The next block of this member, or nothing if it has none in the coming epochs. Skips blocks
-  /// that `tally` contains. REQUIRES: has_started().
+  /// Returns the rows of this member's next block, skipping blocks that `counts` shows as trained.
+  /// Returns nullopt if the member has no block in the next few epochs.
+  /// REQUIRES: has_started().
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts = BlockCounts());
-  /// Returns untrained results of next(), in their order. They come again.
+  /// Gives back blocks that were not trained on, so that next() returns them again first.
+  /// REQUIRES: `rows` are unreported results of next(), in their original order.
   void requeue(std::span<const RowRange> rows);
-  /// The epoch of the fastest member, if this one is behind it by more than `most` blocks and more
-  /// than an eighth of a piece.
+  /// Returns the epoch of the fastest member if this member lags behind the start of that epoch by
+  /// more than `max_lag_blocks` and by more than an eighth of a partition. Otherwise returns
+  /// nullopt.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to(double max_lag_blocks) const;
-  /// Goes on with a later epoch, and leaves out what is left of its own pieces before it.
+  /// Jumps ahead to `epoch`, abandoning the rest of this member's partitions in earlier epochs.
+  /// REQUIRES: `epoch` is later than the epoch that is being sampled.
   void skip_to(std::uint64_t epoch);
-  /// A member's part of something that is shared out: the units from `first` on, of `all`.
+  /// One member's proportional share of some work: the interval [first, first + count) out of
+  /// `total` units. The intervals of all members are disjoint.
   struct WorkShare {
     std::uint64_t first = 0;
     std::uint64_t count = 0;
     std::uint64_t total = 0;
   };
-  /// Takes this member's share of the blocks that are left of epochs that all members have passed.
-  /// `share_of` returns which part of an epoch's trained blocks this member trained.
-  /// REQUIRES: `tally` has all blocks that the members trained in these epochs. If it lacks some of
-  /// this member's own, `tallied` is the first epoch that they may be of.
+  /// Queues this member's share of the leftover blocks of each epoch that all members have passed.
+  /// `compute_share(epoch)` returns this member's share of the blocks trained in that epoch, and
+  /// the leftovers are divided in the same proportion.
+  /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
+  /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
   void claim_leftovers(const BlockCounts& counts,
                       const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
                       std::optional<std::uint64_t> first_uncounted_epoch = {});
+  /// A trained block, in the form in which a delta reports it to BlockCounts::add().
   struct FinishedBlock {
-    std::uint64_t index = 0;
-    std::uint8_t increment = 0;
+    std::uint64_t index = 0;  ///< see BlockCounts::block_index()
+    std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
   };
-  /// Finished blocks since the last call, ascending, for BlockTally::add(). The last `unfinished`
-  /// results of next() are not finished yet.
+  /// Returns the blocks that were trained since the previous call, sorted by index. All results of
+  /// next() count as trained, except for the most recent `unfinished` ones.
   [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t unfinished);
 
-  /// The first epoch with blocks of this member that are not trained or not reported yet.
+  /// Returns the earliest epoch in which this member still has assigned blocks to train on or to
+  /// report through take_finished().
   [[nodiscard]] std::uint64_t epoch() const;
+  /// Returns the epoch that was passed to start().
   [[nodiscard]] std::uint64_t first_epoch() const { return first_epoch_; }
 
+  /// Returns the number of blocks per epoch.
   [[nodiscard]] std::uint64_t block_count() const { return block_count_; }
-  /// 64 to 256, so that a data set has at least 2,000 blocks if possible.
+  /// Returns the block size for a data set of `rows` rows: 64, 128 or 256. It is the largest size
+  /// that gives at least 512 blocks, if there is one.
   [[nodiscard]] static std::uint32_t rows_per_block(std::uint64_t rows);
+  /// Returns the number of blocks in a data set of `rows` rows. The last block may be partial.
   [[nodiscard]] static std::uint64_t count_blocks(std::uint64_t rows);
 
  private:
@@ -93,7 +131,7 @@ class BlockSampler {
   };
 
   void begin_epoch(std::uint64_t epoch);
-  /// The i-th of `size` places in this member's own order of an epoch.
+  /// Returns element `i` of a permutation of [0, size) that depends on the epoch and the member.
   [[nodiscard]] std::uint64_t permute_index(std::uint64_t epoch, std::uint64_t i,
                                           std::uint64_t size) const;
   void claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share);
@@ -105,18 +143,18 @@ class BlockSampler {
   std::uint64_t seed_;
   std::uint64_t self_key_;
   std::uint64_t block_count_;
-  // Network thread only.
+  // Sampling state.
   Participants participants_;
   std::uint64_t first_epoch_ = 0;
   std::uint64_t epoch_ = 0;
-  Partition partition_;                      ///< this member's of epoch_
-  std::uint64_t partition_position_ = 0;  ///< blocks
-  std::uint64_t order_key_ = 0;          ///< the key of drawn_place() in epoch_
-  std::uint64_t leftover_epoch_ = 0;     ///< the first one of which nothing was shared out
-  double steal_after_epochs_ = 0;           ///< see help_after(); 0: never
-  std::uint64_t steal_position_ = 0;  ///< among the blocks of the last two epochs
-  std::deque<Block> queued_;           ///< before what is left of piece_: put back, or left over
-  std::deque<Block> taken_;          ///< by next(), and not reported yet
+  Partition partition_;  ///< this member's blocks in epoch_
+  std::uint64_t partition_position_ = 0;  ///< the number of blocks visited in partition_
+  std::uint64_t order_key_ = 0;  ///< seeds permute_index() in epoch_
+  std::uint64_t leftover_epoch_ = 0;  ///< the first epoch with unclaimed leftovers
+  double steal_after_epochs_ = 0;  ///< see steal_work_after(); 0 disables it
+  std::uint64_t steal_position_ = 0;  ///< a cursor over the last two epochs' blocks
+  std::deque<Block> queued_;  ///< requeued and leftover blocks; served first
+  std::deque<Block> taken_;  ///< returned by next(), but not yet reported
 };
 
 }  // namespace hogwild::sgd

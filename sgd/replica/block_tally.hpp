@@ -9,80 +9,96 @@
 
 namespace hogwild::sgd {
 
-/// Counts how often the cluster trained on each block of the latest epochs.
+/// Counts how often the cluster has trained on each block of rows in recent epochs.
 ///
-/// Each delta names the blocks that it was trained on, as entries past the cells of the state
-/// (sgd/replica/delta.hpp). So a tally is a function of the applied deltas, like the sums, and part
-/// of snapshots. BlockPlan uses it. An epoch is closed when no member has blocks of it any more.
-/// Later deltas still correct it while it is kept.
-/// Threads: network thread only. Memory: one byte per block of each kept epoch.
+/// Each delta lists the blocks that it was trained on (sgd/replica/delta.hpp). Like the model, the
+/// counts are therefore a function of the applied deltas, and they are part of snapshots. The
+/// samplers read them to find untrained blocks.
+///
+/// An epoch is closed once no member is expected to train on it any more. Only closed epochs count
+/// towards missed_blocks() and repeated_blocks(). Late deltas still correct a closed epoch until it
+/// is evicted.
+///
+/// Takes one byte per block of each stored epoch. Not thread-safe.
 class BlockCounts {
  public:
-  /// Of an epoch. With more, nothing is counted.
+  /// The maximum number of blocks per epoch. With more blocks, counting is disabled.
   static constexpr std::uint64_t kMaxBlocksPerEpoch = std::uint64_t{1} << 26U;
 
-  /// Epochs whose blocks are counted from `first_epoch` on. 0 blocks: nothing is counted.
+  /// Creates empty counts that start at `first_epoch`. If `blocks_per_epoch` is 0, counting is
+  /// disabled.
   explicit BlockCounts(std::uint64_t blocks_per_epoch = 0, std::uint64_t first_epoch = 0);
 
-  /// Names a block by its place in an epoch's order. Of epochs that are far apart some blocks have
-  /// the same index.
+  /// Returns the index that identifies block number `position` of `epoch` in a delta. Indices have
+  /// 31 bits and wrap around, so epochs that are far apart share indices.
   [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
                                               std::uint64_t blocks_per_epoch);
-  /// The values of an entry: the block was in this member's own piece, or left over.
+  /// The increment for a block that a member trained on as part of its own partition.
   static constexpr std::uint8_t kAssigned = 1;
+  /// The increment for a block that a member trained on in place of the member it was assigned to.
   static constexpr std::uint8_t kLeftover = 16;
-  /// Adds an entry, a sum of the values above. Returns the epoch of the block, or nothing if that
-  /// epoch is not kept.
+  /// Records training on the block with this block_index(). `increment` is a sum of kAssigned and
+  /// kLeftover values. Returns the block's epoch, or nullopt if counting is disabled or the epoch
+  /// is evicted or implausibly far ahead.
   std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t increment);
-  /// Whether a member trained on a block, or its epoch is no longer kept.
+  /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
+  /// been evicted.
   [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
-  /// Whether no member trained on a block as part of its own piece. This does not change once the
-  /// epoch is over. REQUIRES: the epoch is kept.
+  /// Returns true if no member trained on block `position` as part of its own partition. The result
+  /// no longer changes once all members have passed the epoch.
+  /// REQUIRES: has_epoch(epoch).
   [[nodiscard]] bool is_leftover(std::uint64_t epoch, std::uint64_t position) const;
+  /// Returns true if the counts of `epoch` are stored, that is, it has begun and is not evicted.
   [[nodiscard]] bool has_epoch(std::uint64_t epoch) const {
     return epoch >= first_ && epoch < end_epoch();
   }
-  /// The epoch after the newest one that has a trained block.
+  /// Returns the epoch after the newest stored one, or the first epoch if none is stored.
   [[nodiscard]] std::uint64_t end_epoch() const { return first_ + epochs_.size(); }
+  /// The cluster's position in training: an epoch, and how much of that epoch is done.
   struct Progress {
     std::uint64_t epoch = 0;
-    std::uint64_t blocks = 0;  ///< of this epoch that were trained on
+    std::uint64_t blocks = 0;  ///< the number of trained blocks in `epoch`
     friend bool operator==(const Progress&, const Progress&) = default;
   };
-  /// The newest epoch that was begun, or the next one if it is complete.
+  /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
+  /// complete.
   [[nodiscard]] Progress progress() const;
-  /// All epochs before this one are over.
+  /// Closes all epochs before `epoch`, and evicts all but the last 8 closed epochs.
   void close_before(std::uint64_t epoch);
-  /// All members have reached `epoch`. Closes the earlier epochs that are complete, and very old
-  /// ones.
+  /// Records that all members have reached `epoch`. Closes the earlier epochs that are complete,
+  /// and those that are more than 32 epochs old.
   void advance_to(std::uint64_t epoch);
-  /// Sets the number of closed epochs from the final record.
+  /// Overrides the number of closed epochs with the value from the run's final record, so that all
+  /// members report the same statistics.
   void set_closed_epochs(std::uint64_t closed_epochs);
 
   [[nodiscard]] std::uint64_t blocks_per_epoch() const { return blocks_; }
-  /// The number of closed epochs, and how many of their blocks no member, or more than one, trained
-  /// on.
+  /// Returns the number of epochs that have been closed since counting started.
   [[nodiscard]] std::uint64_t closed_epochs() const { return closed_ - base_; }
+  /// Returns the number of blocks in closed epochs that no member trained on.
   [[nodiscard]] std::uint64_t missed_blocks() const;
+  /// Returns the number of blocks in closed epochs that were trained on more than once.
   [[nodiscard]] std::uint64_t repeated_blocks() const;
 
+  /// Encodes or decodes `counts`, depending on the direction of `codec`.
   friend void code(Codec& codec, BlockCounts& counts);
 
  private:
   struct Epoch {
-    /// By position: how often as kOwn, and as kLeftOver; 15 at most.
+    /// One byte per block. The low 4 bits count kAssigned, the high 4 bits count kLeftover. Both
+    /// saturate at 15.
     std::vector<std::uint8_t> counters;
-    std::uint64_t trained = 0;
-    std::uint64_t repeated = 0;
+    std::uint64_t trained = 0;  ///< blocks trained on at least once
+    std::uint64_t repeated = 0;  ///< blocks trained on at least twice
   };
   [[nodiscard]] std::size_t max_stored_epochs() const;
   [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);
   void evict_oldest_epoch();
 
-  std::uint64_t blocks_ = 0;
+  std::uint64_t blocks_ = 0;  ///< per epoch; 0 if counting is disabled
   std::uint64_t base_ = 0;    ///< the first epoch that was counted
-  std::uint64_t closed_ = 0;  ///< epochs before it are over
-  std::uint64_t first_ = 0;   ///< of epochs_
+  std::uint64_t closed_ = 0;  ///< the first epoch that is not closed
+  std::uint64_t first_ = 0;  ///< the epoch of epochs_.front()
   std::deque<Epoch> epochs_;
   std::uint64_t evicted_missed_ = 0;
   std::uint64_t evicted_repeated_ = 0;

@@ -20,7 +20,7 @@ std::expected<DeltaHeader, Rejection> read_header(ByteReader& reader) {
   return header;
 }
 
-/// Cells and blocks together.
+/// The number of addresses that the cells of the state and the block indices share.
 constexpr std::uint64_t kCellSpace = std::uint64_t{1} << 32U;
 constexpr std::uint32_t kGroupCells = 16;
 
@@ -28,7 +28,7 @@ std::size_t varint_bytes(std::uint64_t value) {
   return static_cast<std::size_t>(std::bit_width(value | 1U) + 6) / 7;
 }
 
-/// The entries of the group that the first one is of.
+/// Returns the leading entries that belong to the same group of 16 cells as the first entry.
 std::span<const CellDelta> first_group(std::span<const CellDelta> entries) {
   const std::uint32_t group = entries.front().cell / kGroupCells;
   std::size_t count = 1;
@@ -36,7 +36,7 @@ std::span<const CellDelta> first_group(std::span<const CellDelta> entries) {
   return entries.first(count);
 }
 
-/// Appends the entries of one group in the shorter form; returns the cell after them.
+/// Appends the entries of one group in the shorter encoding. Returns the new value of `next`.
 std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next,
                           ByteWriter& writer) {
   const std::uint64_t first = entries.front().cell;
@@ -59,8 +59,9 @@ std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next
   return (group + 1) * kGroupCells;
 }
 
-/// A group whose values take a byte each: nearly all do, and such a value of a sum is in range.
-/// False, and nothing read, where some take more.
+/// Decodes a group of gradient sums whose values take one byte each, which is nearly always the
+/// case. Such values need no range check. Returns false, and consumes nothing, if this fast path
+/// does not apply.
 bool append_one_byte_group(ByteReader& reader, std::uint64_t first, std::uint32_t present,
                   std::vector<CellDelta>& entries) {
   static_assert(kMaxSumDelta >= 64);
@@ -82,7 +83,7 @@ bool is_value_in_range(const SumsLayout& layout, CellDelta entry) {
   if (entry.cell >= layout.cell_count()) return entry.value > 0 && entry.value <= kMaxBlockDelta;
   const std::int64_t limit = max_delta_magnitude(layout, entry.cell);
   if (entry.value == 0 || entry.value > limit || entry.value < -limit) return false;
-  // Counters only grow; the intercept (2 + 4c) goes both ways, as the sums do.
+  // Counters only grow. The intercept (cell 2 + 4c) and the gradient sums may also decrease.
   const bool is_counter =
       entry.cell < layout.scalar_count() && (entry.cell == SumsLayout::kUpdatesCell ||
                                              (entry.cell - 1) % SumsLayout::kScalarsPerOutput != 1);
@@ -129,7 +130,7 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
   const auto header = read_header(reader);
   if (!header) return header;
   if (reader.remaining() == 0) return std::unexpected(Rejection::kEmpty);
-  std::uint64_t next = 0;  // the smallest cell that may come
+  std::uint64_t next = 0;  // the smallest cell that the next item may have
   while (reader.remaining() > 0) {
     const std::uint64_t prefix = reader.varint();
     if (prefix == 0 && reader.ok() && !entries.empty()) {
@@ -139,7 +140,7 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
     const std::uint64_t gap = prefix / 2;
     const bool is_group = prefix % 2 == 1;
     std::uint32_t present =
-        is_group ? reader.u16() : 1;  // which cells from `first` on have a value
+        is_group ? reader.u16() : 1;  // bit i: cell `first + i` has a value
     if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
     if (gap == 0 || gap > kCellSpace || present == 0) {
       return std::unexpected(Rejection::kCellOutOfRange);

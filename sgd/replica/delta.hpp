@@ -12,82 +12,94 @@
 
 namespace hogwild::sgd {
 
-/// One datagram of deltas: "add these integers", by itself, in any order, once.
+/// The header of a delta. A delta is one datagram that says "add these integers to these cells" of
+/// the replicated state. Deltas are self-contained and commute, and each is applied exactly once.
 ///
-///     u8       1 (kDelta)
+/// Wire format:
+///
+///     u8       1 (MessageType::kDelta)
 ///     u64      run
-///     u64      origin: the process that learned it, whoever sends the datagram
-///     varint   seq: the origin's number of this datagram, from 1
-///     items    ascending, each of one of two forms, in which `next` is the cell after the item
-///              before, 0 at first:
-///              one cell: varint 2·(cell − next + 1), zigzag varint value
-///              a group, cells 16g to 16g + 15: varint 2·(g − ⌊next / 16⌋ + 1) + 1, u16 with the
-///              bit of each that has a value, then their values as zigzag varints
-///     fill     zero bytes until the end: a datagram that is full has kLargestPayload bytes, so
-///              that the kernel can send many in one call
+///     u64      origin
+///     varint   seq
+///     items    in ascending order of cell. `next` is the cell after the previous item, initially
+///              0. An item has one of two encodings:
+///              single cell: varint 2·(cell − next + 1), then the value as a zigzag varint
+///              group of cells 16g to 16g + 15: varint 2·(g − ⌊next / 16⌋ + 1) + 1, a u16 bitmap
+///              of the cells that have a value, then these values as zigzag varints
+///     padding  zero bytes. Full datagrams are padded to kMaxPayloadBytes, because the kernel can
+///              send many datagrams of equal size in one system call
 ///
-/// A value is never 0. The sender picks the shorter form of a group.
+/// Values are never 0. The sender picks the shorter encoding for each group. Features are numbered
+/// by descending document frequency, so most gaps between cells fit in one byte.
 ///
-/// Cells are those of SumsLayout. An entry past them is no part of the state: "trained value times
-/// on the block" cell − cell count of the run's walk (sgd/replica/block_tally.hpp). Features are
-/// numbered by descending document frequency, so that gaps take one byte. Whether a datagram is
-/// acceptable depends on it and on the run's layout alone, never on what arrived before: so all
-/// nodes judge alike.
+/// SumsLayout defines the cells. An entry past the last cell is not part of the model: it reports
+/// training on the block with index `cell − cell_count()` (sgd/sampling/block_counts.hpp).
+///
+/// The validity of a delta depends only on its bytes and on the run's layout, never on earlier
+/// deltas, so all nodes accept the same deltas.
 struct DeltaHeader {
   RunId run = 0;
-  OriginId origin = 0;
-  std::uint64_t seq = 0;
+  OriginId origin = 0;  ///< the process that produced the delta, which may not be its sender
+  std::uint64_t seq = 0;  ///< the origin's sequence number for this delta, starting at 1
 };
 
-/// Largest magnitude of an entry for a feature (2²⁴ units), for an intercept or a sum of losses
-/// (2⁵⁰), and for the examples (2²⁴): a run has 2⁴⁷ at most.
+/// The maximum magnitude of a delta entry for the gradient sum of a feature.
 inline constexpr std::int64_t kMaxSumDelta = std::int64_t{1} << 24;
+/// The maximum magnitude of a delta entry for a scalar cell, such as an intercept or a loss sum.
 inline constexpr std::int64_t kMaxScalarDelta = std::int64_t{1} << 50;
+/// The maximum value of a delta entry for the update counter. A run has at most 2⁴⁷ updates.
 inline constexpr std::int64_t kMaxUpdatesDelta = std::int64_t{1} << 24;
-/// That of a cell of the state.
+/// Returns the maximum magnitude that one delta may add to `cell`.
 [[nodiscard]] constexpr std::int64_t max_delta_magnitude(const SumsLayout& layout, std::uint32_t cell) {
   if (cell == SumsLayout::kUpdatesCell) return kMaxUpdatesDelta;
   return cell < layout.scalar_count() ? kMaxScalarDelta : kMaxSumDelta;
 }
-/// Largest value of an entry for a block.
+/// The maximum value of a delta entry that reports a trained block; see BlockCounts::add().
 inline constexpr std::int64_t kMaxBlockDelta = 255;
 
-/// The updates that a delta is of. REQUIRES: entries not empty, ascending by cell.
+/// Returns the number of updates (trained rows) that a delta with these entries represents.
+/// REQUIRES: `entries` is not empty and is sorted by cell.
 [[nodiscard]] inline std::uint64_t count_updates(std::span<const CellDelta> entries) {
   return entries.front().cell == SumsLayout::kUpdatesCell
              ? static_cast<std::uint64_t>(entries.front().value)
              : 0;
 }
 
-/// Appends one datagram to `out`, with as many of `entries` as fit into kLargestPayload, groups of
-/// 16 whole; returns how many did. REQUIRES: entries not empty, ascending by cell, values within
-/// the bounds and not 0.
+/// Encodes the longest prefix of `entries` that fits in kMaxPayloadBytes as one datagram, and
+/// appends it to `out`. Never splits a group of 16 cells. Returns the number of entries encoded.
+/// REQUIRES: `entries` is not empty and is sorted by cell. Values are nonzero and within
+/// max_delta_magnitude().
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries, Bytes& out);
 
-/// Reads run, origin and seq only. The type byte was checked by the caller.
+/// Decodes and validates only the header of a delta.
+/// REQUIRES: the caller has checked the type byte.
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta_header(
     std::span<const std::byte> datagram);
 
-/// Reads and checks a whole datagram; `entries` is overwritten, and of no use after an error.
+/// Decodes and validates a whole delta. Replaces the contents of `entries` and returns the header.
+/// After an error, the contents of `entries` are unspecified.
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta(
     std::span<const std::byte> datagram, const SumsLayout& layout, std::vector<CellDelta>& entries);
 
-/// Datagrams one after the other in one array: those of a flush, without an allocation for each.
+/// A list of datagrams stored back to back in one buffer, to avoid an allocation per datagram. To
+/// add a datagram, append its bytes to buffer() and call end_datagram().
 class DatagramBatch {
  public:
-  /// Where the next one is to be appended, before end_datagram().
+  /// Returns the buffer to which the bytes of the next datagram must be appended.
   [[nodiscard]] Bytes& buffer() { return bytes_; }
-  /// Makes what was appended since the last call a datagram; gives it, until the next is begun.
+  /// Ends the datagram that was appended since the previous call, and returns it. The span is valid
+  /// until the buffer next changes.
   std::span<const std::byte> end_datagram() {
     ends_.push_back(bytes_.size());
     return (*this)[ends_.size() - 1];
   }
 
   [[nodiscard]] bool empty() const { return ends_.empty(); }
+  /// Returns the number of datagrams.
   [[nodiscard]] std::size_t size() const { return ends_.size(); }
-  /// Of all datagrams together.
+  /// Returns the combined size of all datagrams.
   [[nodiscard]] std::size_t total_bytes() const { return ends_.empty() ? 0 : ends_.back(); }
-  /// REQUIRES: index < size().
+  /// Returns the datagram at `index`. REQUIRES: index < size().
   [[nodiscard]] std::span<const std::byte> operator[](std::size_t index) const {
     const std::size_t begin = index == 0 ? 0 : ends_[index - 1];
     return std::span(bytes_).subspan(begin, ends_[index] - begin);

@@ -7,16 +7,18 @@ namespace {
 
 using std::chrono::seconds;
 
-/// How long the end waits for members to stop and to hold the same datagrams.
+/// How long the leader waits for all members to stop with the same deltas.
 constexpr seconds kMaxBarrierWait{10};
-/// How long a confirmed member waits for the others.
+/// How long a member that has confirmed the final state waits for the others to confirm it.
 constexpr seconds kMaxConfirmationWait{15};
-/// The same for a member without a run. A short run may be over before that member has heard of it.
+/// How long a confirmed member waits for a member without a run to join. A short run may end before
+/// that member has learned of it.
 constexpr seconds kMaxJoinWait{2};
-/// How long a finished member waits for the links of the upload, and for others to know them.
+/// How long a finished member waits for the upload links.
 constexpr seconds kMaxUploadWait{60};
+/// The additional time that a member with the links waits for the others to fetch them.
 constexpr seconds kMaxLinkSpreadWait{3};
-/// A resumed run does not end before this time, because others may have saved more of it.
+/// A resumed run does not end before this time, because other members may have newer checkpoints.
 constexpr seconds kMinTimeAfterResume{10};
 
 }  // namespace
@@ -38,11 +40,11 @@ bool Termination::is_barrier_complete() const {
                                     : run_.phase == Phase::kStopped && have_all_stopped();
 }
 
-// This member has all deltas of the others, and the sets of applied deltas are equal. By then,
-// repair has delivered the missing deltas of dead members. Deltas that no live member has are void.
+// Returns true if all members have stopped and have applied the same set of deltas. Equal sets
+// imply that the deltas of dead members have been retransmitted, unless no live member has them.
 bool Termination::have_all_stopped() const {
   const Replica& replica = run_.replica;
-  // In synchronous runs, a border must also have counted the deltas.
+  // In a synchronous run, the deltas must also be committed.
   const auto has_deltas = [&](OriginId origin, std::uint64_t last) {
     if (!run_.rounds) return replica.cumulative_ack(origin) >= last;
     return run_.is_at_reproducible_end() || replica.applied_through(origin) >= last;
@@ -51,7 +53,7 @@ bool Termination::have_all_stopped() const {
   return std::ranges::all_of(run_.local.peers, [&](const auto& entry) {
     const Peer& peer = entry.second;
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat) return false;  // it may be in the run: nothing was heard of it yet
+    if (!peer.has_heartbeat) return false;  // the member may be in the run
     if (!run_.local.peers.is_in_run(peer) || heartbeat.phase < Phase::kTraining) return true;
     const bool has_record = heartbeat.final_record_id != 0 && heartbeat.final_record_id != abandoned_record_id_;
     return heartbeat.phase >= Phase::kStopped && !has_record &&
@@ -60,14 +62,14 @@ bool Termination::have_all_stopped() const {
   });
 }
 
-// The final state is measured when all members have stopped, or that takes too long.
+// The final state is evaluated when all members have stopped, or when that wait times out.
 bool Termination::is_ready_to_evaluate(Instant now) const {
   if (run_.evaluator.is_busy()) return false;
   if (run_.resumed && run_.resumed->has_other_origins && now < run_.resumed->at + kMinTimeAfterResume) {
     return false;
   }
   if (now - run_.phase_since > run_.local.timeouts().extended(kMaxBarrierWait)) return true;
-  // A run that goes on from a checkpoint may be over before the rows to measure it with are read.
+  // A resumed run may reach its end before the test rows are loaded.
   if (run_.spec.constants.test_fingerprint != 0 && !run_.can_evaluate()) return false;
   if (stop_rules_.best_model_source() != 0) return false;
   return have_all_stopped() || run_.local.peers.any_in_run([&](const Peer& peer) {
@@ -79,12 +81,12 @@ bool Termination::is_ready_to_evaluate(Instant now) const {
 
 void Termination::on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome,
                       Instant now, RunOutbox& out) {
-  if (run_.final_record) return;  // another member's arrived meanwhile
+  if (run_.final_record) return;  // another member's record arrived in the meantime
   Evaluator& evaluator = run_.evaluator;
   const std::optional<BestModel>& best_model = evaluator.best_model();
   const bool is_best_model = outcome.kind == EvaluationKind::kBestModel;
   if (!is_best_model) {
-    // A state that was measured already, just before the stop, gets no second row.
+    // A state that was already evaluated just before the stop gets no second history row.
     const auto& history = evaluator.history();
     if (history.empty() || history.back().updates != outcome.point.updates) {
       evaluator.append(outcome.point, outcome.sums.scalars, out);
@@ -160,7 +162,9 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
                                 run_.final_record->is_superseded_by(heartbeat.updates, heartbeat.final_record_id));
 }
 
-// The finisher may die before any other member has the state that its record names.
+// Drops the final record if no live member has held its state for some time. That happens if the
+// leader dies before any other member has the state. The remaining members then create a new
+// record.
 void Termination::abandon_orphaned_record(bool is_fetching, Instant now) {
   const std::uint64_t id = run_.final_record->id();
   const auto has_state = [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); };
@@ -176,7 +180,7 @@ void Termination::abandon_orphaned_record(bool is_fetching, Instant now) {
   run_.set_phase(Phase::kStopped, now);
 }
 
-// The run is done when all live members hold the final state, or that takes too long.
+// Enters kDone when all live members have confirmed the final state, or when that wait times out.
 void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
   const Peers& peers = run_.local.peers;
   const std::uint64_t final_record_id = run_.final_record->id();
@@ -223,8 +227,8 @@ bool Termination::can_exit(Instant now) const {
   if (run_.phase != Phase::kDone) return false;
   const auto since = now - run_.phase_since;
   if (!run_.links) return !is_uploader_ && since > run_.local.timeouts().extended(kMaxUploadWait);
-  // The member that has the links stays until the others know them. While a member still loads, one
-  // stays, so that it does not train a model of its own.
+  // Stay until the other members have the links. Also stay while a member is still loading, because
+  // it would otherwise find no run and train a model of its own.
   return std::ranges::none_of(run_.local.peers, [&](const auto& entry) {
     const Peer& peer = entry.second;
     if (!run_.local.peers.is_in_run(peer)) {

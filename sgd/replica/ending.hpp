@@ -10,36 +10,48 @@
 
 namespace hogwild::sgd {
 
-/// The end of a run: a barrier over the live members, one final record, the upload, and when a
-/// member may exit. Threads: network thread only.
+/// Ends a run after the stop order, so that all members export the same model.
+///
+/// It waits until all live members have stopped with the same deltas. The leader then evaluates
+/// that state and creates the FinalRecord, and every member confirms that it holds the recorded
+/// state. Finally one member uploads the results. Every wait has a timeout.
+///
+/// Thread safety: network thread only.
 class Termination {
  public:
   /// All arguments must outlive this object.
   Termination(RunContext& run, const StopRules& stop_rules, AntiEntropy& anti_entropy, RowFeeder& feeder)
       : run_(run), stop_rules_(stop_rules), anti_entropy_(anti_entropy), feeder_(feeder) {}
 
-  /// Takes the next step of a member that has stopped. `is_fetching`: a state may be on its way.
+  /// Advances a stopped member through the final evaluation, the confirmation and the upload.
+  /// `is_fetching` is true while a snapshot is being downloaded.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
-  /// This member has measured the last state, or the kept one that turned out to be better.
+  /// Handles the result of the final evaluation. If an earlier model had a lower test loss,
+  /// evaluates that model next. Otherwise creates the final record and adopts it.
   void on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
                 RunOutbox& out);
-  /// Takes `record` if it counts. Of two records, which a partition can make, the one with more
-  /// updates counts. No record replaces a state with clearly more. `kept` is the model that it
-  /// names.
+  /// Adopts `record` as the run's final record, unless the current record wins over it or the local
+  /// state is clearly ahead of it. A partition can produce two records, of which the record with
+  /// more updates wins. If `record` has a best_row, `best_model` must be the model of that row.
   void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now, RunOutbox& out);
-  /// Confirms the final record if this member has its state, and else asks for that state.
+  /// Enters kConfirmed if the local state equals the state in the final record, and otherwise
+  /// requests a snapshot. Does nothing unless this member has stopped and has a final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
 
-  /// See Status::sees_all.
+  /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
+  /// members have confirmed the final state (in kDone).
   [[nodiscard]] bool is_barrier_complete() const;
-  /// Whether a member has a record that counts here, or links that are missing here.
+  /// Returns true if the sender of `heartbeat` has a final record that this member should adopt, or
+  /// upload links that this member is missing.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
-  /// Members that may not have the final state: they did not confirm it in time, or fell silent
-  /// without leaving.
+  /// Returns the members that may not have the final state, because they did not confirm it in time
+  /// or fell silent without leaving. Empty before kDone.
   [[nodiscard]] const std::vector<PeerId>& unreached() const { return unreached_; }
-  /// Members that hold the final state, this one among them. 0 before kDone.
+  /// Returns the number of members that hold the final state, including this member; 0 before
+  /// kDone.
   [[nodiscard]] std::size_t confirmed_count() const { return confirmed_count_; }
-  /// Whether no other member needs this one any more.
+  /// Returns true if the run is done and this process may exit, because no other member needs
+  /// anything from it or the wait has timed out.
   [[nodiscard]] bool can_exit(Instant now) const;
 
  private:
@@ -56,8 +68,10 @@ class Termination {
   std::vector<PeerId> unreached_;
   std::size_t confirmed_count_ = 0;
   bool is_uploader_ = false;
-  std::uint64_t abandoned_record_id_ = 0;              ///< a final record whose state no member has
-  std::optional<Instant> orphaned_since_;  ///< no member has the final state
+  /// The id of a final record that was rejected or whose state no member has.
+  std::uint64_t abandoned_record_id_ = 0;
+  /// The time since which no live member has held the final state.
+  std::optional<Instant> orphaned_since_;
 };
 
 }  // namespace hogwild::sgd

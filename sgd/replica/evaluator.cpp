@@ -18,7 +18,7 @@ bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
   if (is_busy() || !can_add_history_point(history_, updates)) return false;
   if (spec_.to_epochs(updates) >= next_mark_) return true;
   if (spec_.settings.loss_interval.in_updates) return updates >= next_updates_;
-  // A clock would make runs differ that should be equal.
+  // A reproducible run must not depend on the clock.
   return !spec_.settings.is_reproducible() && now >= next_at_;
 }
 
@@ -69,7 +69,7 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
 
 bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {
   if (history_.size() >= kMaxHistoryPoints) return false;
-  // Members that went on from checkpoints do not agree on when the run began.
+  // Members that resumed from checkpoints disagree on when the run began.
   if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
   history_.push_back(point);
   scalars_ = std::move(scalars);
@@ -85,7 +85,7 @@ void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::
 }
 
 void Evaluator::offer_best_model(BestModel best_model) {
-  // After a partition, the history has rows of both sides, and each side has its own best state.
+  // After a partition, the history has rows from both sides, and each side has its own best model.
   const auto loss = [this](const BestModel& state) { return history_[state.row].test_loss; };
   if (matches_history(best_model) && !(best_model_ && matches_history(*best_model_) && loss(*best_model_) < loss(best_model))) {
     set_best_model(std::move(best_model));

@@ -10,38 +10,42 @@
 
 namespace hogwild::sgd {
 
+/// A point in time on the monotonic clock. Protocol code receives it as a parameter.
 using Instant = std::chrono::steady_clock::time_point;
 
+/// Returns `to - from` in seconds. The result is negative if `to` is earlier.
 [[nodiscard]] inline double seconds_between(Instant from, Instant to) {
   return std::chrono::duration<double>(to - from).count();
 }
 
-/// 64 bits that name something; 0 names nothing. The compiler refuses an id of another kind.
+/// A 64-bit identifier, where 0 means "none". The tag type `Kind` prevents mixing up different
+/// kinds of ids.
 template <typename Kind>
 struct Id {
   constexpr Id() = default;
   constexpr explicit Id(std::uint64_t number) : bits(number) {}
-  /// For literals, such as 0. No variable of type int holds an id.
+  /// Converts implicitly from `int`, so that literals such as 0 can be used as ids.
   constexpr Id(std::same_as<int> auto literal) : bits(static_cast<std::uint64_t>(literal)) {}
   friend constexpr auto operator<=>(Id, Id) = default;
 
   std::uint64_t bits = 0;
 };
 
-/// A member of the cluster, as membership names it in packets: 64 bits of its id.
+/// Identifies a member of the cluster in packets. It is 64 bits of the membership id.
 using PeerId = Id<struct PeerKind>;
-/// A fresh random number for each process that publishes deltas; never used twice.
+/// Identifies a source of deltas: one process in one run. It is random and never reused.
 using OriginId = Id<struct OriginKind>;
-/// A fresh random number for each run.
+/// Identifies one training run. It is drawn at random when the run is created.
 using RunId = Id<struct RunKind>;
 
-/// An id, digest or fingerprint as people see it.
+/// Formats an id, digest or fingerprint as 16 lowercase hexadecimal digits.
 [[nodiscard]] inline std::string hex(std::uint64_t value) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text(16, '0');
   for (std::size_t i = 16; i-- > 0; value >>= 4U) text[i] = kDigits[value & 15U];
   return text;
 }
+/// Formats a run id as 16 lowercase hexadecimal digits.
 [[nodiscard]] inline std::string hex(RunId run) { return hex(run.bits); }
 
 }  // namespace hogwild::sgd

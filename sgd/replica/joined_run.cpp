@@ -7,7 +7,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How long all deltas are kept for founders that have not joined yet.
+/// How long a new run expects its missing initial members, and keeps all deltas for them.
 constexpr std::chrono::seconds kInitialMemberTimeout{10};
 
 RoundOptions round_options(const Interval& interval) {
@@ -75,7 +75,7 @@ void RunContext::set_phase(Phase next, Instant now) {
 
 void RunContext::request_stop(std::string reason, Instant now, RunOutbox& out) {
   if (stop) return;
-  // Cut between two letters: in UTF-8 the bytes after the first of a letter are 10xxxxxx.
+  // Truncate at a character boundary. UTF-8 continuation bytes have the form 10xxxxxx.
   std::size_t length = std::min(reason.size(), StopOrder::kMaxReasonBytes);
   while (length < reason.size() && length > 0 && (reason[length] & 0xC0) == 0x80) --length;
   reason.resize(length);
@@ -173,7 +173,7 @@ std::string_view RunContext::find_met_stop_rule(Instant now) const {
   return is_late && updates() > 0 ? "max_time" : "";  // a slow start must not leave an empty model
 }
 
-// Datagrams that no live member has are void.
+// Deltas that no live member has are lost for good, and are not counted.
 std::uint64_t RunContext::divergence() const {
   std::uint64_t sum = 0;
   for (const Gap& gap : replica.gaps()) {

@@ -7,7 +7,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Members besides the nominee that keep the best state, for the time when it dies.
+/// The number of members besides the leader that keep the best model, in case the leader dies.
 constexpr int kBestModelBackups = 2;
 
 }  // namespace
@@ -48,7 +48,8 @@ bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   const std::size_t known = run_.evaluator.history().size();
   if (run_.final_record || heartbeat.history_size <= known) return true;
   if (heartbeat.first_recent_row > known) {
-    run_.local.peers.find(from)->last_active_at = now;  // the row that is due here may be among them
+    // The missing rows may include the evaluation that is due, so do not take over.
+    run_.local.peers.find(from)->last_active_at = now;
     return false;
   }
   copy_rows(heartbeat.first_recent_row, heartbeat.recent_rows, now, out);
@@ -72,7 +73,7 @@ PeerId StopRules::best_model_source() const {
   for (const auto& [id, peer] : run_.local.peers.in_run()) {
     const std::optional<std::uint64_t>& row = peer.heartbeat.best_row;
     if (!row || *row < min_row) continue;
-    if (*row >= run_.evaluator.history().size()) continue;  // not known here yet
+    if (*row >= run_.evaluator.history().size()) continue;  // the row has not arrived yet
     min_row = *row + 1;
     source = id;
   }

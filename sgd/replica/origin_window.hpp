@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// Sequence numbers first..last, both included.
+/// An inclusive range of sequence numbers.
 struct SeqRange {
   std::uint64_t first = 0;
   std::uint64_t last = 0;
@@ -15,52 +15,57 @@ struct SeqRange {
   friend bool operator==(const SeqRange&, const SeqRange&) = default;
 };
 
-/// Which of one origin's datagrams were applied: all up to contiguous(), and some after it.
+/// The set of sequence numbers received from one origin. As in TCP, it consists of a cumulative ack
+/// (all numbers up to it were received) and of selective acks for numbers past the first gap.
 ///
-/// Invariant: contiguous() + 1 is not applied; nothing past contiguous() + kWindow is.
+/// Invariant: the set contains neither cumulative_ack() + 1 nor any number above cumulative_ack() +
+/// kSize.
 class SeqWindow {
  public:
-  /// How far past the first gap a datagram is still taken: 5.6 MB of datagrams.
+  /// How far past the cumulative ack a number may be. This many full datagrams are 4.8 MB.
   static constexpr std::uint64_t kSize = 4096;
 
-  /// Nothing applied.
+  /// Creates an empty set.
   SeqWindow() = default;
-  /// Everything up to `contiguous` applied, and `beyond` it. Ranges outside the window are cut off.
+  /// Creates the set of all numbers up to `cumulative_ack` and in `selective_acks`. Numbers outside
+  /// the window are ignored.
   SeqWindow(std::uint64_t cumulative_ack, const std::vector<SeqRange>& selective_acks);
 
   [[nodiscard]] bool contains(std::uint64_t seq) const {
     return seq <= cumulative_ack_ || (seq - cumulative_ack_ <= kSize && bits_[seq % kSize]);
   }
-  /// Whether `seq` is not applied, and within the window.
+  /// Returns true if `seq` is not yet in the set and lies within the window.
   [[nodiscard]] bool can_insert(std::uint64_t seq) const {
     return !contains(seq) && seq - cumulative_ack_ <= kSize;
   }
-  /// Marks `seq` as applied. REQUIRES: accepts(seq). Cost: O(seqs that become contiguous).
+  /// Adds `seq` and advances the cumulative ack, in time proportional to that advance.
+  /// REQUIRES: can_insert(seq).
   void insert(std::uint64_t seq);
 
-  /// Whether nothing is in it.
   [[nodiscard]] bool is_empty() const { return cumulative_ack_ == 0 && out_of_order_count_ == 0; }
+  /// Returns the largest n such that the set contains all of 1 to n.
   [[nodiscard]] std::uint64_t cumulative_ack() const { return cumulative_ack_; }
-  /// The largest applied number.
+  /// Returns the largest number in the set, or 0 if the set is empty.
   [[nodiscard]] std::uint64_t highest() const { return highest_; }
-  /// Applied ranges past contiguous(), ascending, at most `most`.
+  /// Returns the first `max_ranges` received ranges past the cumulative ack, in ascending order.
   [[nodiscard]] std::vector<SeqRange> selective_acks(std::size_t max_ranges) const;
-  /// Ranges after `after` up to `last` that are not applied, ascending, at most `most`, within the
-  /// window.
+  /// Returns the first `max_ranges` ranges in (after, last] that were not received, in ascending
+  /// order. Numbers past the window are omitted.
   [[nodiscard]] std::vector<SeqRange> missing_ranges(std::uint64_t last, std::size_t max_ranges,
                                               std::uint64_t after = 0) const;
-  /// How many up to `last` are not applied, past the window included.
+  /// Returns how many numbers up to `last` were not received, including numbers past the window.
+  /// REQUIRES: last >= highest().
   [[nodiscard]] std::uint64_t missing_count(std::uint64_t last) const;
 
  private:
-  /// Ranges of (after, last] past contiguous whose bit is `wanted`.
+  /// Returns the ranges in (after, last] past the cumulative ack whose bit equals `is_received`.
   [[nodiscard]] std::vector<SeqRange> find_ranges(std::uint64_t after, std::uint64_t last, bool is_received,
                                              std::size_t max_ranges) const;
 
   std::uint64_t cumulative_ack_ = 0;
   std::uint64_t highest_ = 0;
-  std::uint64_t out_of_order_count_ = 0;  ///< bits that are set
-  std::bitset<kSize> bits_;         ///< a ring, by seq mod kWindow
+  std::uint64_t out_of_order_count_ = 0;  ///< the number of set bits in bits_
+  std::bitset<kSize> bits_;  ///< a ring buffer, indexed by seq % kSize
 };
 
 }  // namespace hogwild::sgd

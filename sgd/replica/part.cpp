@@ -11,7 +11,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// What find_labels() returns for a set with these labels.
+/// Returns the encoding that find_labels() would choose for a data set with these labels.
 LabelEncoding make_label_encoding(const std::set<float>& labels, bool is_multilabel) {
   LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
   if (encoding.labels.size() == 1) {
@@ -22,7 +22,8 @@ LabelEncoding make_label_encoding(const std::set<float>& labels, bool is_multila
   return encoding;
 }
 
-/// As if the numbers were one set, but for the medians.
+/// Merges the target statistics. The mean and standard deviation are exact; the median and its
+/// deviation are approximations.
 TargetStats merge_target_stats(std::span<const DataSummary* const> summaries, std::uint64_t rows) {
   const auto weighted_mean = [&](const auto& get_value) {
     double mean = 0.0;
@@ -45,10 +46,11 @@ TargetStats merge_target_stats(std::span<const DataSummary* const> summaries, st
 struct FeatureSum {
   std::uint32_t feature = 0;
   std::uint64_t rows = 0;
-  double squares = 0.0;  ///< of all values
+  double squares = 0.0;  ///< the sum of the feature's squared values
 };
 
-/// Adds the features of a part to `sums`, which ascend. Cost: linear, if those of the part do, too.
+/// Merges the features of `summary` into `sums`, which stays sorted by feature id. Takes linear
+/// time if the summary's features are sorted too.
 void add_feature_sums(const DataSummary& summary, std::vector<FeatureSum>& sums) {
   const auto known = std::ssize(sums);
   for (std::size_t i = 0; i < summary.features.size(); ++i) {
@@ -71,7 +73,8 @@ void add_feature_sums(const DataSummary& summary, std::vector<FeatureSum>& sums)
   sums.resize(kept);
 }
 
-/// Sets order, metric and changes of the features. Of several factors, the smallest one counts.
+/// Sets the feature order, standardization and preconditioner in `constants`. If members disagree
+/// on a feature's scale factor, the smallest factor wins.
 void set_features(std::vector<FeatureSum> sums, std::span<const DataSummary* const> summaries,
                   RunConstants& constants) {
   std::map<std::uint32_t, FeatureScaling> scalings;
@@ -97,7 +100,7 @@ void set_features(std::vector<FeatureSum> sums, std::span<const DataSummary* con
   constants.preconditioner = compute_preconditioner(mean_square, constants.rows);
 }
 
-/// The segments of all shares, in the order of the text.
+/// Returns the segments of all summaries, in the order of the text.
 std::vector<SegmentSummary> merge_segments(std::span<const DataSummary> summaries) {
   std::map<std::uint64_t, SegmentSummary> by_index;
   for (const DataSummary& summary : summaries) {
@@ -124,7 +127,7 @@ DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerp
   for (const std::uint32_t index : shard.rows.sparse().all_features()) ++frequency[index];
   const double unscaled = std::ldexp(1.0, -2 * summary.scale_exponent);
   for (std::uint32_t index = 0; index < shard.feature_index.size(); ++index) {
-    if (frequency[index] == 0) continue;  // declared, and in no row
+    if (frequency[index] == 0) continue;  // declared, but occurs in no row
     summary.features.push_back(shard.feature_index.to_feature(index));
     summary.frequency.push_back(frequency[index]);
     summary.mean_square.push_back(shard.mean_square[index] * unscaled);
@@ -150,7 +153,7 @@ void code(Codec& codec, DataSummary& summary) {
   const auto is_valid_scaling = [](const FeatureScaling& scaling) {
     return std::isnormal(scaling.factor) && scaling.factor > 0 && std::isfinite(scaling.mean);
   };
-  // A share may be empty: there may be more members than segments.
+  // A summary of text may have no rows, because there may be more members than segments.
   const bool has_valid_rows =
       summary.assignment.count == 0
           ? summary.rows > 0 && !summary.features.empty() && summary.segments.empty() && summary.scalings.empty()
@@ -166,7 +169,7 @@ void code(Codec& codec, DataSummary& summary) {
 
 std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> all_summaries,
                                                       const DeclaredSchema& shape) {
-  // Sums of doubles depend on their order.
+  // Sort the summaries, because floating-point sums depend on the order of their terms.
   std::vector<const DataSummary*> summaries;
   for (const DataSummary& summary : all_summaries) {
     if (summary.rows > 0) summaries.push_back(&summary);
@@ -197,7 +200,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   }
   constants.segments = merge_segments(all_summaries);
   if (!constants.segments.empty()) {
-    constants.train_fingerprint = 0;  // the same for any number of shares
+    constants.train_fingerprint = 0;  // recomputed, so that it is independent of the member count
     for (const SegmentSummary& segment : constants.segments) {
       constants.train_fingerprint = mix64(constants.train_fingerprint) + segment.fingerprint;
     }
@@ -231,7 +234,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
       !std::ranges::all_of(constants.preconditioner, is_valid_entry)) {
     return std::unexpected("the members report numbers of rows or values that no data can have");
   }
-  constants.positives.assign(constants.labels.output_count(), 0);  // summaries do not have them
+  constants.positives.assign(constants.labels.output_count(), 0);  // not in the summaries
   return constants;
 }
 

@@ -6,7 +6,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How long a member's status counts as recent.
+/// The age up to which a heartbeat counts as recent.
 constexpr std::chrono::seconds kHeartbeatFreshness{2};
 
 }  // namespace
@@ -24,7 +24,7 @@ bool Peer::has_any_delta(OriginId origin, std::span<const SeqRange> ranges) cons
 void Peer::acknowledge(OriginId origin, std::uint64_t seq) {
   unanswered_requests = 0;
   if (seq <= cumulative_ack(origin)) return;
-  // The next status brings the ranges after a gap again.
+  // This drops the ranges beyond a gap. The next heartbeat restores them.
   version_vector.insert_or_assign(origin, VersionVectorEntry{origin, seq, {}});
 }
 
@@ -38,7 +38,7 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
   for (const MemberView& member : members) {
     auto known = change.departed.extract(member.id);
     if (member.is_lost) {
-      // A founder may have entered the run unheard.
+      // An initial member may have entered the run before any of its heartbeats said so.
       const bool was_in_run = !known.empty() && (is_in_run(known.mapped()) ||
                                                    is_missing_initial_member(member.id, known.mapped()));
       if (was_in_run) lost_.insert(member.id);
@@ -70,7 +70,7 @@ void Peers::enter_run(RunId run, std::vector<PeerId> initial_members) {
 
 bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now) {
   Peer& peer = live_.at(from);
-  // A newer status has arrived before. If that is long ago, the number may be forged.
+  // Ignore reordered heartbeats, but not for long, because the higher number may have been forged.
   if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now)) return false;
   measure_round_trip(peer, heartbeat, now);
   if (peer.heartbeat.origin != heartbeat.origin) {

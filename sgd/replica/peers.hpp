@@ -20,59 +20,79 @@
 
 namespace hogwild::sgd {
 
-/// A member of the cluster, as membership sees it.
+/// The membership protocol's information about one other member, as passed to Run::set_members().
 struct MemberView {
   PeerId id = 0;
-  std::uint64_t start_time = 0;  ///< Unix time in ms at which its process started
-  std::uint64_t name_key = 0;    ///< a hash of its name, which chooses its rows in synchronous runs
-  bool is_lost = false;          ///< dead only because of its silence; it may be alive and cut off
+  /// The start of the member's process, as Unix time in milliseconds.
+  std::uint64_t start_time = 0;
+  /// A hash of the member's name. It selects the member's rows in synchronous runs and with
+  /// --split.
+  std::uint64_t name_key = 0;
+  /// True if the member was declared dead only for its silence, so it may just be partitioned.
+  bool is_lost = false;
 };
 
-/// Another live member: its latest status, and how reliable it is.
+/// The protocol state that this member tracks for one other live member.
 struct Peer {
-  std::uint64_t start_time = 0;
-  std::uint64_t name_key = 0;
-  Instant joined_at{};  ///< when it became a member
+  std::uint64_t start_time = 0;  ///< See MemberView::start_time.
+  std::uint64_t name_key = 0;  ///< See MemberView::name_key.
+  Instant joined_at{};  ///< The time at which this member learned of the peer.
   bool has_heartbeat = false;
-  Heartbeat heartbeat;  ///< the newest one, without points and coverage
+  /// The newest heartbeat, without its history rows, settings and version vector.
+  Heartbeat heartbeat;
+  /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
-  Instant last_heartbeat_at{};                    ///< its newest status
-  Instant last_active_at{};                   ///< its newest status with is_at_work
-  std::optional<Instant> first_seen_in_run_at;     ///< when it first named a run
-  std::optional<Instant> failing_since;  ///< no request was answered since
-  Instant retry_at{};                   ///< for a run that only it is known to have
-  RejectionCounts rejections{};
-  /// The shortest round trip that its statuses have shown.
+  Instant last_heartbeat_at{};
+  Instant last_active_at{};  ///< The arrival of the newest heartbeat with has_leader_task.
+  /// The arrival of the first heartbeat that named a run.
+  std::optional<Instant> first_seen_in_run_at;
+  /// The start of the current series of failed TCP requests.
+  std::optional<Instant> failing_since;
+  Instant retry_at{};  ///< Until this time, the peer's heartbeats cause no attempt to join its run.
+  RejectionCounts rejections{};  ///< The number of rejected messages from the peer, by reason.
+  /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
-  std::uint64_t requested_ack = 0;        ///< it waits for an Ack of its deltas up to this number
-  std::uint32_t unanswered_requests = 0;  ///< for an Ack, since it was last heard
-  /// Limits the datagrams that are sent to it again. An honest member needs fewer.
+  /// The sequence number for which the peer awaits an Ack; 0 if there is none.
+  std::uint64_t requested_ack = 0;
+  /// The number of ack requests sent since the peer's last ack or heartbeat.
+  std::uint32_t unanswered_requests = 0;
+  /// Limits the deltas per second that are retransmitted to the peer. A correct peer needs fewer.
   TokenBucket retransmit_limit{10'000, 2'000};
 
-  /// The number up to which it has all of an origin's datagrams.
+  /// Returns the sequence number up to which the peer is known to have all deltas of `origin`.
   [[nodiscard]] std::uint64_t cumulative_ack(OriginId origin) const;
-  /// Whether it has any of these datagrams of an origin.
+  /// Returns true if the peer is known to have at least one delta of `origin` in `ranges`.
   [[nodiscard]] bool has_any_delta(OriginId origin, std::span<const SeqRange> ranges) const;
-  /// Records that it has all of an origin's datagrams up to `seq`.
+  /// Records that the peer has all deltas of `origin` up to `seq`.
   void acknowledge(OriginId origin, std::uint64_t seq);
 };
 
-/// The number of members that stand for all others in flow control and congestion control.
+/// The maximum number of witnesses. A member's witnesses are the few peers whose acknowledgements
+/// it uses for flow control and congestion control, so that the cost is independent of cluster
+/// size.
 inline constexpr std::size_t kMaxWitnesses = 8;
 
-/// The other members of the cluster, their runs, and which one to ask for something.
-/// Threads: network thread only.
+/// The table of the other live members, with their newest heartbeats. It also remembers members
+/// that fell silent, measures round-trip times, and chooses which peer to send a request to.
+/// Iteration yields (PeerId, Peer) pairs in the order of the ids.
+///
+/// Thread safety: network thread only.
 class Peers {
  public:
+  /// The members that a call to set_members() added and removed.
   struct Changes {
     std::vector<PeerId> joined;
     std::map<PeerId, Peer> departed;
   };
-  /// Sets the live and the lost members.
+  /// Replaces the set of other members by `members`, which lists both live and lost members.
+  /// Returns the members that joined and departed.
   Changes set_members(const std::vector<MemberView>& members, Instant now);
-  /// This member is in `run` now, with these founders.
+  /// Records that this member has entered `run`, and forgets the lost members of any earlier run.
+  /// REQUIRES: `initial_members` is sorted.
   void enter_run(RunId run, std::vector<PeerId> initial_members);
-  /// Records a status, and the round trip that it shows. Returns false if a newer one was heard.
+  /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
+  /// stores nothing, if a newer heartbeat arrived recently.
+  /// REQUIRES: contains(from).
   bool record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now);
 
   [[nodiscard]] auto begin() const { return live_.begin(); }
@@ -80,30 +100,33 @@ class Peers {
   [[nodiscard]] std::size_t size() const { return live_.size(); }
   [[nodiscard]] bool empty() const { return live_.empty(); }
   [[nodiscard]] bool contains(PeerId id) const { return live_.contains(id); }
-  /// Null if it is not alive.
+  /// Returns the live member `id`, or null if there is none.
   [[nodiscard]] const Peer* find(PeerId id) const;
   [[nodiscard]] Peer* find(PeerId id);
 
-  /// Returns the live member of this run that publishes as `origin`, or 0.
+  /// Returns the live member of this run that publishes deltas as `origin`, or 0 if there is none.
   [[nodiscard]] PeerId find_owner(OriginId origin) const;
-  /// Returns the timers that suit these members and the delays of their statuses.
+  /// Returns the timeouts, which are adapted to the cluster's size and its round-trip times.
   [[nodiscard]] const Timeouts& timeouts() const { return timeouts_; }
-  /// Returns true if the member's latest status is recent.
+  /// Returns true if the last heartbeat of `peer` is less than 2 seconds old (more under load).
   [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;
 
+  /// Returns true if the newest heartbeat of `peer` names the run that this member is in.
   [[nodiscard]] bool is_in_run(const Peer& peer) const {
     return run_ != 0 && peer.has_heartbeat && peer.heartbeat.run == run_;
   }
-  /// The members that are in this member's run, or joining it, with their ids.
+  /// Returns a view of the (PeerId, Peer) pairs of the peers that are in this member's run or are
+  /// joining it.
   [[nodiscard]] auto in_run() const {
     return live_ |
            std::views::filter([this](const auto& entry) { return is_in_run(entry.second); });
   }
-  /// The last status of a live member of this run, or nullptr.
+  /// Returns the newest heartbeat of member `id`, or null unless it is alive and in this run.
   [[nodiscard]] const Heartbeat* find_heartbeat(PeerId id) const;
-  /// A founder that is not in the run yet.
+  /// Returns true if member `id` is one of the run's initial members but has not yet reported that
+  /// it holds the run's state.
   [[nodiscard]] bool is_missing_initial_member(PeerId id, const Peer& peer) const;
-  /// The ids of the members for which `wanted(peer)` is true.
+  /// Returns the ids of the peers for which `predicate(peer)` is true.
   [[nodiscard]] std::vector<PeerId> filter(auto&& predicate) const {
     std::vector<PeerId> found;
     for (const auto& [id, peer] : live_) {
@@ -111,8 +134,8 @@ class Peers {
     }
     return found;
   }
-  /// Returns the first `count` members after `id`, in the ring of ids, for which
-  /// `wanted(id, peer)` is true.
+  /// Returns up to `count` peers for which `predicate(peer_id, peer)` is true. The search starts
+  /// after `id` and wraps around, treating the member ids as a ring.
   [[nodiscard]] std::vector<PeerId> successors(PeerId id, std::size_t count, auto&& predicate) const {
     std::vector<PeerId> found;
     auto next = live_.upper_bound(id);
@@ -122,49 +145,53 @@ class Peers {
     }
     return found;
   }
-  /// Returns the ids of the members of in_run() for which `wanted(peer)` is true.
+  /// Returns the ids of the peers in this member's run for which `predicate(peer)` is true.
   [[nodiscard]] std::vector<PeerId> filter_in_run(auto&& predicate) const {
     return filter([&](const Peer& peer) { return is_in_run(peer) && predicate(peer); });
   }
-  /// Whether `holds(peer)` for a member of in_run().
+  /// Returns true if `predicate(peer)` is true for any peer in this member's run.
   [[nodiscard]] bool any_in_run(auto&& predicate) const {
     return std::ranges::any_of(in_run() | std::views::values, predicate);
   }
-  /// Members of the run that fell silent, see MemberView::is_lost.
+  /// Returns the members of the run that were declared dead for their silence. They may be training
+  /// on the other side of a partition.
   [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }
-  /// Adds a member that fell silent before this one joined, unless it is alive here.
+  /// Adds `id` to lost(), unless it is alive. A joiner uses this for the members that its snapshot
+  /// lists as lost.
   void add_lost(PeerId id) {
     if (!contains(id)) lost_.insert(id);
   }
-  /// Whether a lost member may still return. It then needs the newer deltas.
+  /// Returns true if a silent member of the run may still return, so deltas must be kept for it.
   [[nodiscard]] bool is_lost_member_expected() const { return is_lost_member_expected_; }
 
-  /// Chooses one of `candidates` to ask for something, or returns 0 if there are none. Peers that
-  /// were heard lately come first, and those whose last request failed last.
+  /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
+  /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
+  /// heartbeat.
   [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
-  /// Notes whether a member answered a request. The longer it fails, the more rarely it is asked
-  /// for its run.
+  /// Records the success or failure of a TCP request to `from`. After a failure, attempts to join
+  /// that peer's run back off by a quarter of the time for which its requests have been failing.
   void record_response(PeerId from, bool is_success, Instant now);
-  /// Whether the process of an origin is alive, so that its own status counts.
+  /// Returns true if the member that publishes as `origin` is alive and has a recent heartbeat.
   [[nodiscard]] bool has_fresh_owner(OriginId origin, Instant now) const;
 
-  /// Counts something that `from` sent and that is not used.
+  /// Counts a rejected message from `from`. Pass 0 if the sender is unknown.
   void record_rejection(PeerId from, Rejection reason);
-  /// Rejected messages of all members since the start of the process.
+  /// Returns the number of rejected messages from all members since the process started, by reason.
   [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
-  /// Rejected messages of one member; zeros if it is not alive.
+  /// Returns the number of rejected messages from member `id`, by reason; zeros if it is not alive.
   [[nodiscard]] RejectionCounts rejections_from(PeerId id) const;
 
  private:
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
 
   std::map<PeerId, Peer> live_;
-  std::map<OriginId, PeerId> owners_;  ///< the origin in the latest status of each live member
+  /// The live member that announces each origin in its heartbeats.
+  std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
   std::set<PeerId> lost_;
   bool is_lost_member_expected_ = false;
   RunId run_ = 0;
-  std::vector<PeerId> initial_members_;  ///< ascending
+  std::vector<PeerId> initial_members_;  ///< Sorted.
   RejectionCounts rejections_{};
 };
 

@@ -8,39 +8,45 @@
 
 #include "sgd/replica/ids.hpp"
 
-// One member does each of these tasks for all: creating the run, coordinating its rounds, measuring
-// it, finishing it, and uploading its files. Members sort each other by Rank, and the first one,
-// the nominee, does a task at once. The next one steps in if it sees no work for
-// Timeouts::leader_timeout(), the one after it waits twice as long, and so on.
+// Leader selection. One member does each of these tasks for all members: creating the run,
+// coordinating its rounds, evaluating the model, creating the final record, and uploading the
+// result. Every member sorts all members by LeaderRank. The first member is the leader, and does a
+// task at once. The second takes over if it sees no activity for Timeouts::leader_timeout(), the
+// third waits twice as long, and so on.
 //
-// No member is elected or deposed, because a task may be done twice: of two runs or final records
-// one wins, and borders merge. Only a member that would do the task worse must not step in.
-// Tests: ranking_test.cpp.
+// There is no election, because doing a task twice is safe. Of two runs or two final records, one
+// wins deterministically, and round commits merge. The only restriction is that a member with less
+// data than the leader must not take over early, because its result would be worse.
 
 namespace hogwild::sgd {
 
-/// How long members wait for one evaluation, one transfer, or the loading of data.
+/// The maximum time that members wait for one long task, such as an evaluation, a transfer or the
+/// loading of data.
 inline constexpr std::chrono::minutes kTaskTimeout{10};
 
-/// A member's place in the ranking: the smallest comes first. Before a run, all flags are false.
+/// The sort key that selects the leader. Fields are compared in order, and the member with the
+/// smallest key leads. Before there is a run, all flags are false.
 struct LeaderRank {
-  bool is_not_record_author = false;  ///< another member made the final record
-  bool is_behind = false;       ///< at the end: another member has clearly more updates
-  bool is_missing_test = false;
-  bool is_missing_train = false;
-  bool is_not_coordinator = false;  ///< another member coordinates, and so has the newest state
-  std::uint64_t start_time = 0;
+  bool is_not_record_author = false;  ///< True if another member created the final record.
+  /// True if the run has stopped and another member has clearly more updates.
+  bool is_behind = false;
+  bool is_missing_test = false;  ///< True if the member has no test rows.
+  bool is_missing_train = false;  ///< True if the member cannot train.
+  /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
+  bool is_not_coordinator = false;
+  std::uint64_t start_time = 0;  ///< See MemberView::start_time. Older members come first.
   PeerId id = 0;
 
   friend auto operator<=>(const LeaderRank&, const LeaderRank&) = default;
 };
 
-/// The members that come before this one.
+/// This member's position in the order of succession for the leader. Construct it with the local
+/// rank, then add() the rank of every other member.
 class LeaderRanking {
  public:
   explicit LeaderRanking(const LeaderRank& local) : local_(local), leader_(local) {}
 
-  /// Adds another member, which last reported work on a task at `worked_at`.
+  /// Adds another member, which last reported activity on a leader task at `last_active_at`.
   void add(const LeaderRank& rank, Instant last_active_at) {
     if (local_ < rank) return;
     ++members_ahead_;
@@ -48,14 +54,15 @@ class LeaderRanking {
     last_active_at_ = std::max(last_active_at_, last_active_at);
   }
 
+  /// Returns the member with the smallest rank, which may be this member.
   [[nodiscard]] PeerId leader() const { return leader_.id; }
-  /// How many members come before this one.
+  /// Returns the number of members that rank before this member; 0 if this member leads.
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
-  /// Whether this member has the data that the nominee has.
+  /// Returns true if this member has test and training rows wherever the leader has them.
   [[nodiscard]] bool has_equal_data() const {
     return local_.is_missing_test <= leader_.is_missing_test && local_.is_missing_train <= leader_.is_missing_train;
   }
-  /// When one of the members before this one last reported work.
+  /// Returns the last time at which a member ahead of this member reported activity on a task.
   [[nodiscard]] Instant last_active_at() const { return last_active_at_; }
 
  private:
@@ -65,12 +72,15 @@ class LeaderRanking {
   Instant last_active_at_{};
 };
 
-/// Measures how long a task has waited for the members before this one.
+/// Decides when this member takes over a leader task that the members ahead of it leave undone.
 class TakeoverTimer {
  public:
-  /// Returns true if this member should do the task. Call it on each tick while the task is due.
-  /// A member that is not able to do it as well as the nominee assumes that the others work.
-  /// `timeout` is the wait for each member ahead that shows no work.
+  /// Returns true if this member should do the task now. Call it on every tick while the task is
+  /// due.
+  ///
+  /// The leader gets true at once. Other members get true when the members ahead have been inactive
+  /// for `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead.
+  /// If `is_capable` is false, this member would do the task worse, and always waits that maximum.
   [[nodiscard]] bool try_take_task(const LeaderRanking& ranking, bool is_capable,
                                std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
@@ -79,7 +89,7 @@ class TakeoverTimer {
                                                   due_at_ + ranking.members_ahead() * kTaskTimeout);
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
-  /// The task is done. The next one has its own time.
+  /// Restarts the wait, because the task is done and the next task begins.
   void restart(Instant now) { due_at_ = now; }
 
  private:

@@ -10,19 +10,21 @@
 
 namespace hogwild::sgd {
 
-/// A limit per second, and at once.
-/// Source: token bucket.
+/// A rate limiter that refills at `per_second` tokens per second and holds at most `burst` tokens.
+/// It starts full. Not thread-safe.
 class TokenBucket {
  public:
   constexpr TokenBucket(double per_second, double burst) : per_second_(per_second), burst_(burst) {}
 
-  /// What may be spent now; negative if more than that was spent.
+  /// Refills the bucket up to `now` and returns the number of tokens. The result is negative if
+  /// spend() overdrew the bucket.
   [[nodiscard]] double available(Instant now) {
     tokens_ = std::min(tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
     return tokens_;
   }
+  /// Removes `amount` tokens, even if that overdraws the bucket.
   void spend(double amount) { tokens_ -= amount; }
-  /// Spends one and returns true, if that much is left.
+  /// Removes one token and returns true, or returns false if less than one token is available.
   [[nodiscard]] bool try_spend_one(Instant now) {
     if (available(now) < 1) return false;
     spend(1);
@@ -36,9 +38,11 @@ class TokenBucket {
   Instant refilled_at_{};
 };
 
-/// How fast a counter grew over the last second.
+/// Measures how fast a counter grows, over a sliding window of about one second.
 class RateMeter {
  public:
+  /// Records that the counter has the value `total` at `now`. Ignores a sample that comes within 50
+  /// ms of the previous one.
   void add(Instant now, std::uint64_t total) {
     if (!samples_.empty() && now - samples_.back().first < kSampleInterval) return;
     samples_.emplace_back(now, total);
@@ -46,7 +50,8 @@ class RateMeter {
   }
   void clear() { samples_.clear(); }
 
-  /// A second's growth; 0 until a fifth of a second was seen.
+  /// Returns the counter's growth per second. Returns 0 if the samples span less than 0.2 s, or if
+  /// the counter decreased.
   [[nodiscard]] double per_second() const {
     if (samples_.size() < 2) return 0.0;
     const auto [begin, first] = samples_.front();

@@ -8,21 +8,22 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// The origin is asked this often, then any member that has the missing deltas.
+/// The first requests for a missing delta go to its origin, and later requests to any member that
+/// has it.
 constexpr std::uint32_t kTriesAtOrigin = 3;
-/// After this many failed tries, about a second, a snapshot is cheaper.
+/// After this many failed requests, which take about a second, a snapshot is cheaper.
 constexpr std::uint32_t kTriesBeforeSnapshot = 25;
-/// Datagrams sent again for one request.
+/// The maximum number of deltas that are retransmitted for one Nack.
 constexpr std::size_t kMaxRetransmitsPerNack = 256;
-/// After a restart of all, a member keeps its deltas for this time: others may start later.
+/// A resumed member keeps all deltas for this time, because other members may restart later.
 constexpr std::chrono::minutes kRestartRetention{10};
-/// The pause between two snapshots that replace repair. It doubles while they do not help.
+/// The bounds of the delay between two snapshots. The delay doubles while snapshots do not help.
 constexpr milliseconds kMinSnapshotBackoff{500};
 constexpr seconds kMaxSnapshotBackoff{30};
-/// How long members look for one that loses nothing by taking another one's state.
+/// How long members wait for a snapshot that loses no work, before one of them accepts a loss.
 constexpr seconds kLosslessMergeTimeout{4};
-/// One call of forget_stable() looks at so many origins, because each takes a pass over the
-/// members.
+/// The number of origins that one call of trim_delta_log() handles. Each origin takes a pass over
+/// all members.
 constexpr std::size_t kOriginsPerPass = 32;
 
 }  // namespace
@@ -31,7 +32,8 @@ void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant 
   Replica& replica = run_.replica;
   for (const VersionVectorEntry& entry : heartbeat.version_vector) {
     const std::uint64_t highest = entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
-    // A live origin speaks for itself. At the end its statuses may be too rare to wait for.
+    // Believe only the origin's own heartbeats while they arrive. After the stop, they may be too
+    // infrequent to wait for.
     const bool is_secondhand = highest > replica.highest_known(entry.origin) &&
                             run_.phase < Phase::kStopped &&
                             run_.local.peers.has_fresh_owner(entry.origin, now);
@@ -91,7 +93,7 @@ PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant n
   if (request.retries < kTriesAtOrigin && peers.has_fresh_owner(request.origin, now)) {
     return peers.find_owner(request.origin);
   }
-  // The sender of the newest border has its deltas, before its next status shows that.
+  // The sender of the newest commit has its deltas, even if no heartbeat has shown that yet.
   if (run_.rounds && request.retries % 2 == 0 && peers.contains(run_.rounds->source())) {
     return run_.rounds->source();
   }
@@ -99,7 +101,7 @@ PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant n
     return peer.has_any_delta(request.origin, request.missing);
   };
   std::vector<PeerId> sources = peers.filter_in_run(has_some);
-  // In a large cluster, statuses are too rare to show who has a recent delta.
+  // In a large cluster, heartbeats are too infrequent to show which member has a recent delta.
   if (const PeerId owner = peers.find_owner(request.origin); sources.empty()) return owner;
   return peers.choose_source(std::move(sources), run_.local.random);
 }
@@ -111,7 +113,8 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
     const PeerId source = choose_repair_source(request, now);
     if (source == 0) continue;  // no live member has it
     if (request.retries >= kTriesBeforeSnapshot && !needs_snapshot_ && now >= next_snapshot_at_) {
-      const bool has_helped = run_.replica.cumulative_ack(stalled_origin_) > stalled_ack_;  // the last state
+      // by the previous snapshot
+      const bool has_helped = run_.replica.cumulative_ack(stalled_origin_) > stalled_ack_;
       snapshot_backoff_ = has_helped ? kMinSnapshotBackoff
                           : std::clamp<std::chrono::nanoseconds>(2 * snapshot_backoff_, kMinSnapshotBackoff,
                                                                  kMaxSnapshotBackoff);
@@ -134,8 +137,8 @@ void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
   if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
 }
 
-// A datagram that every live member of the run has need not be kept, unless others are only cut
-// off.
+// Drops the deltas that every live member of the run has, unless an absent member may still need
+// them.
 void AntiEntropy::trim_delta_log(Instant now) {
   const bool is_recently_resumed = run_.resumed && now < run_.resumed->at + kRestartRetention;
   if (run_.local.peers.is_lost_member_expected() || is_recently_resumed) return;
@@ -162,8 +165,8 @@ void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& o
   out.events.push_back({RunEventType::kFellBehind, source});
 }
 
-// Once the end is fixed, only members with exactly the final state can help. Before that, those
-// that have the missing datagrams.
+// With a final record, only members that hold the final state can help. Before that, prefer the
+// members that have the missing deltas.
 std::vector<PeerId> AntiEntropy::donors() const {
   const Peers& peers = run_.local.peers;
   if (!needs_snapshot_) return {};
@@ -179,18 +182,19 @@ std::vector<PeerId> AntiEntropy::donors() const {
   return preferred.empty() ? peers.filter_in_run(has_state) : preferred;
 }
 
-// A member that still keeps all that the other state lacks ends up with the union of both. If no
-// member can do that in time, the one with fewer updates gives in.
+// A member whose log still has all deltas that the snapshot is missing ends up with the union of
+// both states. If neither member can do that in time, the member with fewer updates yields.
 bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
   Replica& replica = run_.replica;
   needs_snapshot_ = false;
   if (!run_.final_record && !state.final_record) {
-    if (!replica.would_gain_deltas(state.replica)) return false;  // the missing deltas came meanwhile
+    // the missing deltas have arrived in the meantime
+    if (!replica.would_gain_deltas(state.replica)) return false;
     const bool should_yield =
         behind_since_ && now - *behind_since_ > run_.local.timeouts().extended(kLosslessMergeTimeout) &&
         std::pair(run_.updates(), run_.local.id) < std::pair(state.replica.sums.updates(), donor);
     if (!should_yield && replica.would_lose_deltas(state.replica)) {
-      snapshot_backoff_ = {};  // soon another member may have more
+      snapshot_backoff_ = {};  // retry soon, because another donor may have more
       return false;
     }
   }
@@ -201,7 +205,8 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   }
   run_.local.has_heartbeat_changes = true;
   if (run_.final_record) return true;
-  // Numbers that no member has would hold up all later ones forever, so a new origin begins.
+  // A gap that no member can fill would block all later deltas of this origin, so start a new
+  // origin.
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.events.push_back(
         {RunEventType::kWorkLost, 0, std::to_string(lost) + " datagrams that no node has kept"});

@@ -9,34 +9,47 @@
 
 namespace hogwild::sgd {
 
-/// Makes up for lost deltas. It asks for them again and answers such requests. If that does not
-/// help, and at the end, it takes another member's whole state. Threads: network thread only.
+/// Repairs the local replica after lost deltas, and helps other members repair theirs. It sends and
+/// serves Nacks and Acks, and trims the delta log. If retransmission fails, or the local state
+/// differs from the final state, it falls back to another member's snapshot.
+///
+/// Thread safety: network thread only.
 class AntiEntropy {
  public:
   /// `run` must outlive this object.
   explicit AntiEntropy(RunContext& run) : run_(run) {}
 
   // ── Deltas ──
-  /// Learns which deltas exist, and compares digests.
+  /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Emits
+  /// kDigestMismatch once if the sender has the same deltas but different sums.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  /// Retransmits the requested deltas that are still in the log, within the rate limit for `from`.
   void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
-  /// Records an acknowledgement of this member's deltas, or a request for one.
+  /// Records an acknowledgement of this member's deltas, or handles a request for an
+  /// acknowledgement.
   void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
-  /// Sends the acknowledgement that the owner of `origin` has requested, if its deltas are here.
+  /// Sends the Ack that the owner of `origin` has requested, if all requested deltas have arrived.
   void send_requested_ack(OriginId origin, RunOutbox& out);
-  /// Asks for the missing deltas that are due.
+  /// Requests the missing deltas whose timers have expired. Falls back to a snapshot if 25 requests
+  /// for the same deltas have failed.
   void send_nacks(Instant now, RunOutbox& out);
-  /// Forgets what no member needs any more. `keeps_deltas`: a member still reads an older state.
+  /// Drops the logged deltas that all members have, and forgets origins that exist only in old
+  /// heartbeats. Pass `should_keep_deltas` while another member is downloading a snapshot.
   void collect_garbage(bool should_keep_deltas, Instant now);
 
-  // ── States ──
-  /// Whether a state is needed: exactly the final one, if there is a final record.
+  // ── Snapshots ──
+  /// Sets whether this member must fetch a snapshot. If there is a final record, the snapshot must
+  /// be of the final state.
   void set_needs_snapshot(bool is_needed) { needs_snapshot_ = is_needed; }
-  /// Missing deltas are not kept any more. `source` is the member that was asked for them.
+  /// Gives up on retransmission, so that a snapshot is fetched, and emits kFellBehind. `source` is
+  /// the member that was asked for the missing deltas.
   void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
-  /// The members to ask for a state; none if no state is needed.
+  /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed.
   [[nodiscard]] std::vector<PeerId> donors() const;
-  /// Takes the state of `donor`, unless that gains nothing or loses work. Returns true if it did.
+  /// Installs the snapshot `state` from `donor`, and reapplies the logged deltas that it is
+  /// missing. Returns false if the snapshot is invalid, has no new deltas, or would lose local
+  /// deltas. After 4 seconds without a lossless snapshot, the member with fewer updates accepts the
+  /// loss.
   [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
 
  private:
@@ -44,12 +57,14 @@ class AntiEntropy {
   void trim_delta_log(Instant now);
 
   RunContext& run_;
-  bool has_mismatch_ = false;       ///< kDigestMismatch was reported
-  std::size_t next_trim_index_ = 0;  ///< where forget_stable() continues among the origins
+  bool has_mismatch_ = false;  ///< True once kDigestMismatch has been emitted.
+  /// The index of the origin at which trim_delta_log() continues.
+  std::size_t next_trim_index_ = 0;
   bool needs_snapshot_ = false;
-  std::optional<Instant> behind_since_;  ///< repair does not help, and no state was taken since
-  OriginId stalled_origin_ = 0;                      ///< what is missing
-  std::uint64_t stalled_ack_ = 0;         ///< what was there of it
+  /// The time at which retransmission was given up. Absent once the replica has caught up.
+  std::optional<Instant> behind_since_;
+  OriginId stalled_origin_ = 0;  ///< The origin whose deltas could not be retransmitted.
+  std::uint64_t stalled_ack_ = 0;  ///< The cumulative ack of stalled_origin_ at that time.
   std::chrono::nanoseconds snapshot_backoff_{};
   Instant next_snapshot_at_{};
 };

@@ -5,9 +5,10 @@
 namespace hogwild::sgd {
 namespace {
 
-/// by_age_ is cleaned when it has this many entries more than twice the kept datagrams.
+/// by_age_ is compacted when its size exceeds twice the number of datagrams by this many keys.
 constexpr std::size_t kMaxStaleKeys = 1024;
-constexpr std::size_t kMaxPinnedFactor = 4;  ///< times the bound
+/// Pinned datagrams may grow the log to this multiple of its limit.
+constexpr std::size_t kMaxPinnedFactor = 4;
 
 }  // namespace
 
@@ -20,7 +21,8 @@ void DeltaLog::insert(OriginId origin, std::uint64_t seq, std::span<const std::b
   if (bytes_ > std::max(max_bytes_, next_eviction_bytes_)) evict();
 }
 
-// If many datagrams are held, they are only checked again when there is a sixteenth more.
+// If pinned datagrams keep the log over its limit, the next scan waits until the log has grown by a
+// sixteenth of the limit. Otherwise every insert() would scan all of them.
 void DeltaLog::evict() {
   for (std::size_t remaining = by_age_.size(); remaining > 0 && bytes_ > max_bytes_; --remaining) {
     const Key key = by_age_.front();
@@ -52,7 +54,7 @@ void DeltaLog::discard_through(OriginId origin, std::uint64_t seq) {
   auto at = datagrams_.lower_bound({origin, 0});
   while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
     at = erase(at);
-  // One old datagram at the front would otherwise keep the entries of all forgotten ones.
+  // Drop stale keys. evict() removes them only from the front, and only if the log is full.
   if (by_age_.size() > 2 * datagrams_.size() + kMaxStaleKeys) {
     std::erase_if(by_age_, [this](const Key& key) { return !datagrams_.contains(key); });
   }

@@ -14,30 +14,34 @@
 
 namespace hogwild::sgd {
 
-/// Datagrams that some member may still lack, kept to be sent again.
+/// A bounded in-memory log of delta datagrams, kept for retransmission to members that missed them.
 ///
-/// Every node keeps the datagrams of all origins, up to a limit in bytes. If that is reached, the
-/// oldest ones go first. Datagrams that all live members have are forgotten. Those of `is_held` go
-/// last, and may take four times the limit. Memory comes from a pool.
-/// Invariant: bytes() <= the limit, or 4 times that with `is_held`.
+/// Every node logs the datagrams of all origins, and discards a datagram once all live members have
+/// it. When the log exceeds its limit, the oldest datagrams are evicted. Pinned datagrams are
+/// evicted only when the log exceeds four times the limit.
+///
+/// Memory comes from a pool, so a log in steady state does not allocate. Not thread-safe.
 class DeltaLog {
  public:
-  /// A datagram's memory beyond its own bytes: its entries in the maps, and rounding by the pool.
+  /// The memory charged per datagram on top of its size, for index entries and pool rounding.
   static constexpr std::size_t kOverheadBytes = 160;
 
+  /// Returns true if the datagram with this origin and sequence number should be evicted last.
   using PinPredicate = std::function<bool(OriginId, std::uint64_t)>;
 
+  /// Creates a log that is limited to `max_bytes`. Without `is_pinned`, no datagram is pinned.
   explicit DeltaLog(std::size_t max_bytes, PinPredicate is_pinned = {})
       : max_bytes_(max_bytes), is_pinned_(std::move(is_pinned)) {}
 
-  /// Keeps a copy. Evicts the oldest datagrams to stay within the limit. A datagram larger than the
-  /// limit is not kept.
+  /// Stores a copy of `datagram`, and evicts old datagrams if the log is over its limit. Ignores a
+  /// duplicate, and a datagram that alone exceeds the limit.
   void insert(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram);
-  /// The datagram, until the next call that is not const; empty when it is not kept (any more).
+  /// Returns the stored datagram, or an empty span if it is not in the log. The span is valid until
+  /// the next non-const call.
   [[nodiscard]] std::span<const std::byte> find(OriginId origin, std::uint64_t seq) const;
-  /// Forgets an origin's datagrams up to and including `seq`.
+  /// Removes the datagrams of `origin` up to and including `seq`.
   void discard_through(OriginId origin, std::uint64_t seq);
-  /// Calls `visit(seq)` for each of an origin's datagrams, ascending.
+  /// Calls `visit(seq)` for each stored datagram of `origin`, in ascending order.
   void for_each(OriginId origin, const auto& visit) const {
     for (auto it = datagrams_.lower_bound({origin, 0});
          it != datagrams_.end() && it->first.first == origin; ++it) {
@@ -45,24 +49,25 @@ class DeltaLog {
     }
   }
 
-  /// Memory in use, overhead included.
+  /// Returns the memory in use, including kOverheadBytes per datagram.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
   using Key = std::pair<OriginId, std::uint64_t>;
   using DatagramMap = std::pmr::map<Key, std::pmr::vector<std::byte>>;
 
-  /// The datagram after it.
+  /// Removes a datagram and returns the iterator to the next one.
   DatagramMap::iterator erase(DatagramMap::iterator at);
   void evict();
 
   std::size_t max_bytes_;
   PinPredicate is_pinned_;
-  std::size_t next_eviction_bytes_ = 0;  ///< bytes; held datagrams were already checked below it
+  /// If pinned datagrams keep the log over its limit, the size at which evict() runs again.
+  std::size_t next_eviction_bytes_ = 0;
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;
   DatagramMap datagrams_{&pool_};
-  std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may name datagrams that were forgotten
+  std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may hold keys of discarded datagrams
 };
 
 }  // namespace hogwild::sgd

@@ -11,73 +11,90 @@
 
 namespace hogwild::sgd {
 
-/// One member's line in a border.
+/// One member's entry in the roster of a RoundCommit.
 struct RosterEntry {
   OriginId origin = 0;
   PeerId peer = 0;
-  bool is_trainer = false;
-  std::uint64_t last_seq = 0;  ///< its deltas up to this number are part of the state
+  bool is_trainer = false;  ///< True if rounds wait for a contribution from this member.
+  /// The commit includes this member's deltas up to this sequence number.
+  std::uint64_t last_seq = 0;
 
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 
-/// The border between two rounds: which deltas make up the state that all members train from next.
+/// The coordinator's message that ends a synchronous round. It lists, for each member, the deltas
+/// that make up the state from which all members train next.
 ///
-/// Borders merge: a member that applies two of them, in any order, has all deltas that either
-/// counts. So two coordinators at once do no harm; the border with the higher number is followed.
+/// Commits merge. A member that applies two commits, in either order, has every delta that either
+/// commit includes. Two simultaneous coordinators are therefore harmless, and members follow the
+/// commit with the higher number.
 struct RoundCommit {
-  std::uint64_t number = 0;  ///< grows with each border and with each sign of life
-  std::uint64_t term = 0;    ///< grows when another member coordinates
-  std::uint64_t round = 0;
-  std::uint64_t round_us = 0;       ///< how long members train in the next round
-  bool has_started = false;             ///< false while the run still waits for its founders
-  std::vector<RosterEntry> roster;  ///< the first member coordinates
+  /// Increases with each broadcast, including the coordinator's keep-alives.
+  std::uint64_t number = 0;
+  std::uint64_t term = 0;  ///< Increases when the coordinator changes.
+  std::uint64_t round = 0;  ///< The number of the round that this commit ends.
+  std::uint64_t round_us = 0;  ///< The training time of the next round, in microseconds.
+  bool has_started = false;  ///< False while the first round still waits for the initial members.
+  /// The members of the rounds. The first entry is the coordinator.
+  std::vector<RosterEntry> roster;
 
+  /// Returns the member that coordinates the next round, or 0 if the roster is empty.
   [[nodiscard]] PeerId coordinator() const { return roster.empty() ? 0 : roster.front().peer; }
+  /// Returns true if this commit has a higher number than `other`. Coordinator ids break ties.
   [[nodiscard]] bool is_newer_than(const RoundCommit& other) const {
     return std::pair(number, coordinator()) > std::pair(other.number, other.coordinator());
   }
-  /// Null if the roster does not list `origin`.
+  /// Returns the roster entry of `origin`, or null if there is none.
   [[nodiscard]] const RosterEntry* find(OriginId origin) const;
   friend bool operator==(const RoundCommit&, const RoundCommit&) = default;
 };
 
-/// What a member has done. It goes to the coordinator, directly or through another member.
+/// A member's report of its progress in the synchronous rounds. It goes to the coordinator, either
+/// directly or relayed by another member.
 struct RoundReport {
   PeerId peer = 0;
   OriginId origin = 0;
-  bool is_trainer = false;
-  bool is_leaving = false;
-  std::uint64_t commit_number = 0;       ///< of the newest border that the member has heard of
-  std::uint64_t contributed_round = 0;  ///< its part of this round is complete …
-  std::uint64_t last_seq = 0;      ///< … with its deltas up to this number
+  bool is_trainer = false;  ///< True if the member contributes to rounds.
+  bool is_leaving = false;  ///< True if the member asks to be removed from the roster.
+  /// The number of the newest commit that the member has received.
+  std::uint64_t commit_number = 0;
+  /// The last round for which the member has published all of its deltas.
+  std::uint64_t contributed_round = 0;
+  std::uint64_t last_seq = 0;  ///< The sequence number of the last delta of that contribution.
 };
 
-/// A datagram about rounds: a report, or one part of a border. Long rosters need several parts.
+/// A datagram of the synchronous rounds. It holds either a RoundReport or one fragment of a
+/// RoundCommit, whose roster may be too long for one datagram.
 struct RoundMessage {
   RunId run = 0;
-  std::uint8_t fragment_count = 0;  ///< of the border; 0: this is a report
+  std::uint8_t fragment_count = 0;  ///< The number of fragments of the commit; 0 for a report.
   std::uint8_t fragment_index = 0;
-  RoundCommit commit{};
-  RoundReport report{};
+  RoundCommit commit{};  ///< Has only this fragment's slice of the roster. Unused in a report.
+  RoundReport report{};  ///< Used only if fragment_count is 0.
 };
 
-/// Puts a border together from its datagrams.
+/// Reassembles a RoundCommit from its datagrams. It buffers the fragments of one commit at a time.
 class CommitAssembler {
  public:
-  /// Returns the border if `message` completes it. REQUIRES: message.parts > 0.
+  /// Stores one fragment from member `from`. Returns the whole commit if no fragment is missing any
+  /// more.
+  /// REQUIRES: message.fragment_count > 0.
   [[nodiscard]] std::optional<RoundCommit> add(PeerId from, const RoundMessage& message);
 
  private:
   std::vector<std::optional<RoundCommit>> fragments_;
-  std::pair<PeerId, std::uint64_t> key_;  ///< sender and number of the border in parts_
+  /// The sender and the number of the commit in fragments_.
+  std::pair<PeerId, std::uint64_t> key_;
 };
 
-/// Members that a roster can list.
+/// The maximum number of members in the roster of a synchronous run.
 inline constexpr std::size_t kMaxRosterSize = 1024;
 
+/// Encodes `commit` as one or more RoundMessage datagrams of at most kLargestPayload bytes.
 [[nodiscard]] std::vector<Bytes> encode_commit(RunId run, const RoundCommit& commit);
+/// Encodes `report` as one RoundMessage datagram.
 [[nodiscard]] Bytes encode_round_report(RunId run, const RoundReport& report);
+/// Encodes or decodes a message, depending on the direction of `codec`.
 void code(Codec& codec, RoundCommit& commit);
 void code(Codec& codec, RoundMessage& message);
 

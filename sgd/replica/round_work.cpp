@@ -7,14 +7,15 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The rows per second that are assumed until a node's speed is measured.
+/// The assumed speed of the workers until it has been measured.
 constexpr double kInitialRowsPerSecond = 1e6;
 
 }  // namespace
 
-// Early rounds move the model far, so all nodes together add at most half of the updates so far.
-// Late rounds add at most the rest of the run. Where rounds do not wait for all, half of the
-// contributions may arrive after the others have finished the run (Rounds::is_time_over).
+// Early rounds change the model a lot, so one round of all members adds at most half of the updates
+// so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, half
+// of the contributions may arrive after the others have finished the run
+// (Rounds::is_round_expired).
 RoundDriver::BatchLimit RoundDriver::compute_batch_limit(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
@@ -48,10 +49,10 @@ void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
   const Rounds& rounds = *run_.rounds;
   const std::uint64_t next = rounds.last_commit().round + 1;
   BatchLimit batch = compute_batch_limit(now);
-  if (batch.rows == 0) return;  // all is done; the order to stop comes
+  if (batch.rows == 0) return;  // the limit is reached, and the stop order will follow
   const double tokens = feeder_.refill_tokens(batch.rows, now);
   if (static_cast<double>(batch.rows) > tokens) {
-    if (run_.is_reproducible()) return;  // a round has its rows whatever time they take
+    if (run_.is_reproducible()) return;  // wait, because the batch size must not depend on time
     batch = {static_cast<std::uint64_t>(std::max(0.0, tokens)), false};
   }
   const std::vector<RowRange> rows = feeder_.take(batch.rows, now);
@@ -64,7 +65,7 @@ void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
   barrier.open(rows);
 }
 
-// Takes back the rows that the parked workers have left, and measures their speed.
+// Requeues the rows that the parked workers did not reach, and measures the workers' speed.
 void RoundDriver::collect(RoundBarrier& barrier, Instant now) {
   const std::vector<RowRange> left = barrier.untrained_rows();
   feeder_.requeue(left);
@@ -86,10 +87,10 @@ void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_s
   }
   if (active_) {
     if (!std::exchange(active_->is_collected, true)) collect(barrier, now);
-    // A part that is as large as it may be need not wait for the round's time.
+    // A batch that has its maximum size need not wait for the round's deadline.
     if (!(is_over || active_->is_capped) || !can_send) return;
     contribute(pending, active_->round, now, out);
-    // This may have ended the round. The caller first gives the workers the new look-ahead.
+    // This may have ended the round. Return, so that the caller sets the new look-ahead first.
     if (run_.is_reproducible()) return;
   }
   if (!must_end && !run_.stop) start_round(barrier, now);
@@ -114,7 +115,7 @@ void RoundDriver::update_inputs(Instant now) {
   const auto initial_members = std::ranges::count_if(run_.spec.initial_members, [this](PeerId id) {
     return id == run_.local.id || run_.local.peers.contains(id);
   });
-  // Reproducible rounds wait for a member that still lays out its rows.
+  // Reproducible rounds also wait for a member that is still converting its rows.
   const bool is_trainer = run_.is_reproducible() ? run_.will_train() : run_.can_train();
   run_.rounds->set_inputs(
       {.is_trainer = is_trainer && !run_.local.leaving_since,
@@ -136,7 +137,8 @@ void RoundDriver::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out)
   std::ranges::move(round_outbox.datagrams, std::back_inserter(out.datagrams));
   for (const RunEvent& event : round_outbox.events) {
     if (event.type == RunEventType::kRoundCommitted) {
-      if (!run_.final_record) anti_entropy_.set_needs_snapshot(false);  // the missing deltas have come
+      // The missing deltas have arrived.
+      if (!run_.final_record) anti_entropy_.set_needs_snapshot(false);
       on_round_committed(now, out);
       run_.check_overflow(now, out);
       stop_rules_.on_tick(now, out);  // before the next round changes the state
@@ -161,7 +163,7 @@ void RoundDriver::on_round_committed(Instant now, RunOutbox& out) {
   summary.updates = run_.updates() - std::min(run_.updates(), updates_);
   updates_ = run_.updates();
   const Instant before = std::exchange(last_at_, now);
-  // The first border that a member applies also counts all earlier rounds.
+  // Skip the first commit that this member applies, because it also covers all earlier rounds.
   if (summary.contributors == 0 || before == Instant{}) return;
   summary.seconds = seconds_between(before, now);
   last_ = summary;

@@ -11,52 +11,62 @@
 
 namespace hogwild::sgd {
 
-/// A committed round, as one member saw it.
+/// The statistics of one committed synchronous round, as this member observed it.
 struct RoundSummary {
   std::uint64_t round = 0;
-  std::uint64_t contributors = 0;  ///< members whose work it counts
-  std::uint64_t updates = 0;      ///< that it counts
-  double seconds = 0;              ///< since the one before
+  std::uint64_t contributors = 0;  ///< The number of members whose deltas the round committed.
+  std::uint64_t updates = 0;  ///< The number of updates that the round committed.
+  double seconds = 0;  ///< The time since the previous commit.
 };
 
-/// Connects Rounds with the rest of a synchronous run. It gives the workers their rows of each
-/// round, and publishes their part. Threads: network thread only.
+/// Drives this member's workers in a synchronous run. It gives them a batch of rows for each round,
+/// publishes their contribution, and passes the events of Rounds on to the other steps.
+///
+/// Thread safety: network thread only.
 class RoundDriver {
  public:
-  /// All arguments must outlive this object. REQUIRES: run.rounds.
+  /// All arguments must outlive this object.
+  /// REQUIRES: run.rounds is not null.
   RoundDriver(RunContext& run, RowFeeder& feeder, StopRules& stop_rules, AntiEntropy& anti_entropy)
       : run_(run), feeder_(feeder), stop_rules_(stop_rules), anti_entropy_(anti_entropy) {}
 
-  /// Calls `step(rounds, outbox)`, and acts on what the rounds report.
+  /// Calls `step(Rounds&, RunOutbox&)`, then handles the resulting events and forwards the
+  /// datagrams to `out`. Does nothing once this member has confirmed the final state.
   void with_rounds(Instant now, RunOutbox& out, const auto& step) {
     if (run_.phase > Phase::kStopped) return;
     RunOutbox round_outbox;
     step(*run_.rounds, round_outbox);
     dispatch(round_outbox, now, out);
   }
-  /// The members or their origins have changed.
+  /// Passes the current live members and their origins to Rounds.
   void on_members_changed(Instant now);
+  /// Refreshes the RoundInputs, and runs the timers of Rounds if they are due.
   void on_tick(Instant now, RunOutbox& out);
-  /// See Run::work_round().
+  /// Advances the workers through the current round. It starts a batch on `barrier`, ends the batch
+  /// at the deadline, and publishes `pending` as the contribution if `can_send` is true.
   void drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now, RunOutbox& out);
-  /// Publishes this member's part of `round`.
+  /// Publishes `pending` as this member's contribution to `round`, and reports it to the
+  /// coordinator.
   void contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out);
 
-  /// Returns true if the workers get no rows until another border has come.
+  /// Returns true if the workers are idle until the next commit arrives.
   [[nodiscard]] bool is_waiting_for_commit() const { return !active_ && !can_start(); }
-  /// When the time of the workers' round is over. Instant::max() if they are in none.
+  /// Returns the time at which the workers must end their batch, or Instant::max() if there is
+  /// none.
   [[nodiscard]] Instant deadline() const { return active_ ? active_->deadline : Instant::max(); }
-  /// The newest round that trained.
+  /// Returns the statistics of the last round that committed any deltas.
   [[nodiscard]] const RoundSummary& last_round() const { return last_; }
-  /// Rounds that counted work of every member that trains, and of some only.
+  /// Returns the number of rounds that committed deltas from every trainer.
   [[nodiscard]] std::uint64_t complete_total() const { return complete_total_; }
+  /// Returns the number of rounds that committed deltas from only some of the trainers.
   [[nodiscard]] std::uint64_t partial_total() const { return partial_total_; }
 
  private:
-  /// How many rows a member may train on in a round.
+  /// The maximum size of this member's batch in one round.
   struct BatchLimit {
     std::uint64_t rows = 0;
-    bool is_capped = false;  ///< that is all, however long the round takes
+    /// True if more time would not allow more rows, so the round may end early.
+    bool is_capped = false;
   };
   [[nodiscard]] BatchLimit compute_batch_limit(Instant now) const;
   [[nodiscard]] bool can_start() const;
@@ -66,14 +76,14 @@ class RoundDriver {
   void dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out);
   void on_round_committed(Instant now, RunOutbox& out);
 
-  /// The round that the workers are in.
+  /// The round that the workers are training in.
   struct ActiveRound {
     std::uint64_t round = 0;
-    std::uint64_t rows = 0;
-    bool is_capped = false;  ///< see Limit
+    std::uint64_t rows = 0;  ///< The size of the batch.
+    bool is_capped = false;  ///< See BatchLimit::is_capped.
     Instant started_at{};
     Instant deadline{};
-    bool is_collected = false;
+    bool is_collected = false;  ///< True once the untrained rows have been requeued.
   };
 
   RunContext& run_;
@@ -81,9 +91,11 @@ class RoundDriver {
   StopRules& stop_rules_;
   AntiEntropy& anti_entropy_;
   std::optional<ActiveRound> active_;
-  double rows_per_second_ = 0;                           ///< rows per second
-  std::map<OriginId, std::uint64_t> committed_seqs_;  ///< the last delta of each member in a round
-  std::uint64_t updates_ = 0;                 ///< of the newest round's state
+  /// The moving average of the workers' speed; 0 until it is measured.
+  double rows_per_second_ = 0;
+  /// The last committed sequence number of each origin.
+  std::map<OriginId, std::uint64_t> committed_seqs_;
+  std::uint64_t updates_ = 0;  ///< The update count after the last commit.
   RoundSummary last_;
   Instant last_at_{};
   std::uint64_t complete_total_ = 0;

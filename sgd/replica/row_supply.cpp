@@ -9,29 +9,29 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Rows that wait for the workers: enough for a network thread that comes late, few enough that a
-/// change of members is soon felt.
+/// The bounds of the workers' queue, in rows. It must be long enough to bridge a delay of the
+/// network thread, and short enough that a membership change takes effect soon.
 constexpr std::uint64_t kMaxQueuedRows = 32'768;
 constexpr std::uint64_t kMinQueuedRows = 2'048;
-/// No more than are trained on in this time, where that is known.
+/// Within those bounds, the queue holds the rows for this much training time.
 constexpr double kMaxQueuedSeconds = 0.2;
-/// When others have finished their pieces, a member still finishes its own if that takes less than
+/// A member that the others have overtaken still finishes its partition if that takes less than
 /// this time.
 constexpr double kMaxRemainingSeconds = 0.02;
-/// How long the start of training waits for a private part that does not get ready.
+/// How long the start of training waits for a shard that is not ready.
 constexpr std::chrono::minutes kShardStartTimeout{1};
-/// The most updates that are under way, unknown to other members. With more, the steps of all
-/// members together are too long.
+/// All members together may have kMaxInFlightFraction of the updates so far in flight, but at least
+/// kMinUpdatesInFlight and at most two epochs. With more, their combined steps would overshoot.
 constexpr double kMinUpdatesInFlight = 1'000;
-constexpr double kMaxInFlightFraction = 0.125;  ///< of all updates so far; two epochs at most
+constexpr double kMaxInFlightFraction = 0.125;
 /// The share of a run's updates that all members together may have in flight. All of it can arrive
 /// after the others have reached the run's limit.
 constexpr double kMaxOvershoot = 0.04;
-/// Acknowledgements are requested this often per full window, so that they come before it closes.
+/// The number of ack requests per full window, so that acks arrive before the window is used up.
 constexpr std::uint64_t kRequestsPerWindow = 4;
 
-/// Returns the size of the blocks that this member trains on. A private part has blocks of its own
-/// size, and one that joins late may be larger than all rows of the run.
+/// Returns the number of rows in each block that this member trains on. A shard has its own block
+/// size, because a shard that joins late may be larger than the run's whole data set.
 std::uint32_t local_block_rows(const RunContext& run) {
   const bool has_shard = run.is_sharded() && run.local.data && run.local.data->summary;
   return BlockSampler::rows_per_block(has_shard ? run.local.data->summary->rows : run.spec.trained_rows());
@@ -54,14 +54,15 @@ void RowFeeder::start(Instant now) {
                    run_.local.options.name_key);
   }
   if (!run_.is_sharded()) return;
-  // Its rows are private, so it passes over all of them.
+  // No other member has these rows, so this member's partition is the whole shard.
   block_sampler_ = BlockSampler(run_.local.data->summary->rows, run_.spec.settings.seed, sampling_key(run_.local.id));
   block_sampler_.start(updates_before_ / run_.spec.constants.rows, {});
 }
 
-// ── Sharing the rows ──
+// ── Partitioning the rows ──
 
-// Names make equal runs equal: they are known before a run, and the same in the next one.
+// Synchronous runs key members by name, which makes them reproducible, because names stay the same
+// from run to run while ids are random.
 std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   if (!run_.spec.settings.is_sync()) return peer.bits;
   if (peer == run_.local.id) return run_.local.options.name_key;
@@ -69,8 +70,9 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   return found == nullptr ? 0 : found->name_key;
 }
 
-// A founder, or a member with a checkpoint, begins in the current epoch. Others begin with the next
-// one. Returns true if rows that wait for the workers may be another member's now.
+// Passes the current trainers to the sampler. An initial or resumed member starts in the current
+// epoch, and a late joiner in the next. Returns true if queued rows may now belong to another
+// member.
 bool RowFeeder::update_sampler(Instant now) {
   if (run_.is_sharded()) return false;
   const BlockCounts& counts = run_.replica.block_counts();
@@ -78,14 +80,14 @@ bool RowFeeder::update_sampler(Instant now) {
   if (!block_sampler_.has_started()) {
     const std::uint64_t end = counts.end_epoch();
     block_sampler_.start(!is_late_joiner_ && end > 0 ? end - 1 : end, participants(now));
-    run_.local.has_heartbeat_changes = true;  // its first epoch
+    run_.local.has_heartbeat_changes = true;  // first_epoch() has changed
     if (is_regression(run_.spec.settings.loss) && !run_.is_reproducible()) {
       block_sampler_.steal_work_after(run_.spec.settings.epochs);
     }
   } else {
     block_sampler_.set_participants(participants(now));
-    // By rounds, a part that came late is not in the tally yet. All members must share out the same
-    // blocks.
+    // In a synchronous run, a late contribution is not in the block counts yet, but all members
+    // must redistribute the same blocks.
     const Replica& replica = run_.replica;
     block_sampler_.claim_leftovers(
         counts, [this](std::uint64_t epoch) { return compute_share(epoch); },
@@ -99,9 +101,9 @@ std::optional<RowRange> RowFeeder::next_block() {
   return segment_sampler_ ? segment_sampler_->next(run_.replica.block_counts()) : block_sampler_.next(run_.replica.block_counts());
 }
 
-// The other members that have a share of split rows. They go by their names, so that a node that
-// restarts has the same share. A member that still prepares its text counts: else the others would
-// read its share meanwhile.
+// Returns the keys of the other members that own segments with --split. The keys come from names,
+// so a restarted node owns the same segments. A member that is still preparing its text counts,
+// because the others would otherwise read its segments in the meantime.
 std::set<std::uint64_t> RowFeeder::segment_owners(Instant now) const {
   std::set<std::uint64_t> keys;
   for (const auto& [id, peer] : run_.local.peers) {
@@ -156,7 +158,8 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
   return participants;
 }
 
-// A member that did more of an epoch does more of its rest.
+// Returns this member's share of the untrained blocks of `epoch`, which is proportional to the
+// number of blocks that it trained in that epoch.
 BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
   BlockSampler::WorkShare share{.count = run_.replica.assigned_blocks_trained(run_.replica.self(), epoch)};
   share.total = share.count;
@@ -209,9 +212,10 @@ void RowFeeder::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   run_.check_overflow(now, out);
 }
 
-// ── How many rows ──
+// ── Flow control ──
 
-// The queue is short if there are other members, so that they can soon take a slow member's rows.
+// With other members, the queue is kept short, so that they can soon take over a slow member's
+// rows.
 std::uint64_t RowFeeder::target_queued_rows(const RowQueue& queue, Instant now) const {
   if (run_.local.peers.empty()) return kMaxQueuedRows;
   double rate = rate_.per_second();
@@ -231,8 +235,8 @@ double RowFeeder::max_overshoot(std::size_t trainers) const {
                           kMaxOvershoot * limit / static_cast<double>(trainers));
 }
 
-// All members get equal shares, because only then the shares add up whatever each one knows of the
-// others' speeds. A fast member gets through its window more often.
+// All members get equal shares, because only equal shares add up to the limit regardless of what
+// each member knows about the others' speeds. A fast member cycles through its window more often.
 std::uint64_t RowFeeder::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
   const auto known = static_cast<double>(run_.updates());
@@ -245,7 +249,8 @@ std::uint64_t RowFeeder::max_rows_in_flight() const {
   return std::max<std::uint64_t>(local_block_rows(run_), static_cast<std::uint64_t>(share));
 }
 
-// Until all founders are there, everything counts as in flight, so that each of them takes part.
+// Until all initial members have joined, every fed row counts as in flight, so that the run cannot
+// finish without them.
 std::uint64_t RowFeeder::count_rows_in_flight(Instant now) {
   const std::uint64_t unacknowledged = window_.update(now);
   return is_waiting_for_initial_members(now) ? fed_rows_ : fed_rows_ - published_rows_ + unacknowledged;
@@ -260,7 +265,8 @@ FeedResult RowFeeder::feed(RowQueue& queue, Instant now) {
   const auto has_capacity = [&] {
     return count_rows_in_flight(now) + block_rows <= max_rows_in_flight();
   };
-  // A member that waits calls this after every message, so this case must not look at all members.
+  // A blocked member calls this after every message, so this path must not iterate over all
+  // members.
   if (is_blocked_ && queue.pushed() == queue.popped() && !has_capacity()) {
     waiting_blocks_ = 0;
     return FeedResult::kBlocked;
@@ -276,14 +282,14 @@ FeedResult RowFeeder::feed(RowQueue& queue, Instant now) {
   const std::uint64_t max_in_flight = max_rows_in_flight();
   const std::uint64_t acknowledged = fed_rows_ - count_rows_in_flight(now);
   const auto in_flight = [&] { return fed_rows_ - acknowledged; };
-  // Near the end, a member gets no more than its share of what is left. The look-ahead estimates
-  // the others' rows in flight from its own.
+  // Near the end of the run, a member gets at most its share of the remaining updates. The others'
+  // rows in flight are estimated from the local rows in flight and the look-ahead.
   const double lookahead_now = lookahead(now);
   const auto updates_left = [&] {
     const auto known = static_cast<double>(run_.updates() + fed_rows_ - published_rows_);
     return run_.max_updates() - known - (lookahead_now - 1) * static_cast<double>(in_flight());
   };
-  // Surplus rows are taken back, and so are those of a member that turns out to be slow.
+  // Take back queued rows that exceed a limit, or that belong to an epoch that this member skips.
   const bool is_too_full = queue.pushed() - queue.popped() > 2 * max_ranges;
   const auto later_epoch = epoch_to_skip_to();
   if (is_too_full || later_epoch || in_flight() > max_in_flight ||
@@ -321,7 +327,7 @@ void RowFeeder::drain_queue(RowQueue& queue) {
   block_sampler_.requeue(taken);
 }
 
-// A pause of the process is not caught up with: at most a fifth of a second is released at once.
+// The cap on the bucket keeps a process that was paused from catching up in one burst.
 double RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
   const double rate_limit = run_.local.options.rate_limit;
   const double seconds = seconds_between(std::exchange(refilled_at_, now), now);
@@ -363,7 +369,7 @@ void RowFeeder::requeue(const std::vector<RowRange>& rows) {
   waiting_blocks_ = requeued_.size();
 }
 
-// ── What the others do ──
+// ── Other trainers ──
 
 bool RowFeeder::is_waiting_for_initial_members(Instant now) {
   if (has_all_initial_members_) return false;
@@ -376,9 +382,9 @@ bool RowFeeder::is_waiting_for_initial_members(Instant now) {
   return !has_all_initial_members_;
 }
 
-// Private parts begin together. No member can stand in for another one, and the owner of a small
-// part could otherwise train the whole run while the others still lay out their rows. Reproducible
-// rounds wait by themselves.
+// All shards start training together. Otherwise the owner of a small shard could finish the whole
+// run while the others are still converting their rows. Reproducible rounds need no such wait,
+// because they wait for every trainer anyway.
 bool RowFeeder::is_waiting_for_shards(Instant now) {
   if (have_shards_started_ || !run_.is_sharded() || run_.is_reproducible()) return false;
   std::vector<PeerId> ids = trainers(now);
@@ -393,8 +399,8 @@ bool RowFeeder::is_waiting_for_shards(Instant now) {
   return !have_shards_started_;
 }
 
-// A member without a rate yet counts as the median of the rest. All count alike before any rate is
-// known, and in reproducible runs, which must not depend on a clock.
+// A member with an unknown rate counts as the median of the known rates. All members count equally
+// before any rate is known, and in reproducible runs, which must not depend on a clock.
 double RowFeeder::lookahead(Instant now) const {
   std::vector<double> known;
   double trainers = 1;
@@ -413,9 +419,9 @@ double RowFeeder::lookahead(Instant now) const {
   return std::clamp(sum / local_rate, 1.0, 4 * trainers);
 }
 
-// A small part, or that of a fast member, is gone through more often than the others. Each is to
-// have the weight of its rows in the sum of all gradients: (rows here / all rows) / (updates here /
-// all updates). At first the rates stand for the updates.
+// A small shard, or the shard of a fast member, gets more passes than the others. The weight (local
+// rows / all rows) / (local updates / all updates) compensates for that. A prior based on the
+// look-ahead stands in for the update counts while they are small.
 double RowFeeder::row_weight(double lookahead) const {
   if (!run_.is_sharded() || !run_.local.data || !run_.local.data->summary) return 1.0;
   constexpr double kMaxRowWeight = 1e3;

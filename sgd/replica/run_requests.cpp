@@ -1,18 +1,18 @@
-// What members get from each other over streams: states, reports, private parts, the run's data.
+// The TCP transfers of Run, which fetch and serve snapshots, reports, data summaries and data sets.
 #include <algorithm>
 
 #include "sgd/replica/run.hpp"
 
 namespace hogwild::sgd {
 
-// ── Getting ──
+// ── Fetching ──
 
 void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now) {
   fetcher_.start({to_transfer_kind(split), run_->spec.id, id, stored_bytes});
   local_.wake_at(now);
 }
 
-// Contents are fetched one at a time, the most urgent one first.
+// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
 std::optional<FetchTarget> Run::find_fetch_target() const {
   const Peers& peers = local_.peers;
   if (bootstrap_.is_refused() || local_.next_run) return std::nullopt;
@@ -50,7 +50,8 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
     };
     fetcher_.request_next_chunk(kind, local_.peers.filter_in_run(has_split), now, out);
   }
-  if (!fetcher_.fetch(find_fetch_target(), now, out)) bootstrap_.clear_target_run();  // no member has it
+  // No donor is left.
+  if (!fetcher_.fetch(find_fetch_target(), now, out)) bootstrap_.clear_target_run();
 }
 
 void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
@@ -70,8 +71,8 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
         return on_snapshot(std::move(*snapshot), result->from, now, out);
       }
       ++snapshots_.failed_total;
-      // Two members that want each other's run refuse each other. Both decide anew at the next
-      // status.
+      // Two members that each target the other's run refuse each other's requests. Both decide
+      // again at the next heartbeat.
       bootstrap_.clear_target_run();
       break;
     }
@@ -115,7 +116,7 @@ void Run::on_report(RunReport report, Instant now, RunOutbox& out) {
   if (report.links && run_->phase == Phase::kDone) set_links(std::move(*report.links), now, out);
 }
 
-// ── Giving ──
+// ── Serving ──
 
 void Run::offer_data(DataSplit split, OfferedData data) {
   donor_.offer(run_->spec.id, to_transfer_kind(split), std::move(data));
@@ -146,7 +147,7 @@ std::optional<Bytes> Run::serialize_for_transfer(const ChunkRequest& chunk_reque
   if (chunk_request.kind == TransferKind::kBestModel) {
     return best_model ? std::optional(encode(*best_model, run_->spec)) : std::nullopt;
   }
-  // A member that is about to leave this run, or lacks the final state, cannot be a donor.
+  // A member that is about to leave this run, or is missing the final state, cannot be a donor.
   if (bootstrap_.target_run() != 0 || (record && run_->phase < Phase::kConfirmed))
     return std::nullopt;
   StateSnapshot state = this->state(now, /*with_kept=*/has_best_row);

@@ -1,4 +1,4 @@
-// The learning rule that follows from a run's settings and constants (docs/algorithm.md).
+// Derives the hyperparameters of the update rule from a RunSpec. See docs/algorithm.md.
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -9,19 +9,22 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The epochs that a starting model counts as if its rows are unknown. More keep a model that is
-/// already the optimum. Fewer leave it sooner if data or settings changed.
+/// The number of epochs that an --init model counts as if its row count is unknown. A larger value
+/// better preserves a model that is already optimal. A smaller value adapts faster if the data or
+/// settings have changed.
 constexpr double kInitialEpochs = 2.0;
-/// Sums of more examples leave no room to train.
+/// With more initial updates than this, the integer sums would overflow during training.
 constexpr double kMaxInitialUpdates = 1e8;
-/// How firmly old rows hold the weights (docs/algorithm.md, "Training that continues"). The factors
-/// are a compromise between text and tables, found by trial (bench/days.py).
+/// These factors set how strongly the rows of the --init model anchor the weights at their initial
+/// values (docs/algorithm.md, "Training that continues"). They were tuned by experiment, as a
+/// compromise between text and tabular data (bench/days.py).
 constexpr double kAnchorFactor = 0.0075;
 constexpr double kSquareAnchorFactor = 0.15;
 
-/// Small data with many epochs get steps that begin shorter and fall more slowly, by this factor.
-/// Long late steps find what depends on small differences between columns, and the last tenth of
-/// the run removes their noise. It does not with --init or --shard.
+/// Returns a factor from 1 to 16 that flattens the step-size schedule: steps start smaller and
+/// decay more slowly. It exceeds 1 for small data with many epochs. Large late steps learn what
+/// depends on small differences between features, and the last tenth of the run averages out their
+/// noise. That averaging does not work with --init or --shard, so the factor is 1 there.
 double compute_step_flatness(const RunSpec& spec) {
   if (!spec.settings.init.empty() || spec.settings.is_sharded) return 1.0;
   const auto rows = static_cast<double>(spec.constants.rows);
@@ -57,14 +60,15 @@ std::uint64_t RunSpec::extrapolate_nonzeros(std::uint64_t nonzeros) const {
 }
 
 TargetScale RunSpec::target() const {
-  // A few new labels, or equal ones, do not show how far labels spread. Their size is a guess.
+  // With --init, few or identical new targets say nothing about the spread of all targets, so the
+  // unit is estimated from their magnitude instead.
   const bool is_unknown = !settings.init.empty() &&
                           (constants.rows < 10 ||
                            constants.target_stats.stddev <= 1e-9 * std::abs(constants.target_stats.mean));
   return make_target_scale(constants.target_stats, settings.loss, settings.bias && !is_unknown);
 }
 
-// New rows are passed over several times, and so count several times beside the old ones.
+// The new rows are trained on once per epoch, so the prior rows are counted once per epoch too.
 double RunSpec::initial_updates() const {
   if (settings.init.empty()) return 0.0;
   if (!settings.init_rows()) return kInitialEpochs * static_cast<double>(constants.rows);
@@ -108,7 +112,8 @@ UpdateRule RunSpec::rule() const {
                       constants.rows + static_cast<std::uint64_t>(std::min(prior_rows(), 0x1p62)));
   if (settings.init_rows() && prior_updates > 0) {
     const double one_pass = std::min(prior_updates, prior_rows());
-    // Without a kept state, step sizes come from few rows and vary, so old rows hold more firmly.
+    // Without --keep-state, step sizes are estimated from few rows and are noisy, so the anchor is
+    // stronger.
     const double anchor_updates = prior_preconditioner.empty() ? prior_updates + one_pass : prior_updates;
     squared_gradient_sum = std::max(prior_updates, std::pow(kAnchorFactor * anchor_updates, 2.0));
     const double square_anchor = is_regression(settings.loss) ? 2 * kSquareAnchorFactor : kSquareAnchorFactor;
@@ -118,8 +123,9 @@ UpdateRule RunSpec::rule() const {
   }
   double flatness = compute_step_flatness(*this);
   if (settings.loss == Loss::kSquared || settings.loss == Loss::kSquaredHinge) {
-    // Long rows would overshoot with longer steps. Shorter first ones make a unit of the sums a
-    // smaller change of a weight, which shows if the residuals are small.
+    // With squared losses, larger steps would overshoot on rows with a large norm, so only the
+    // first steps change. Making them smaller gives the integer sums a finer resolution, which
+    // matters if the residuals are small.
     flatness = std::min(flatness, constants.target_stats.huber_halvings >= 3 ? 4.0 : 1.0);
   } else {
     for (float& sv : preconditioner) sv /= static_cast<float>(flatness);
@@ -137,7 +143,7 @@ UpdateRule RunSpec::rule() const {
           .target = target,
           .initial_updates = prior_updates,
           .initial_gradient_count = squared_gradient_sum,
-          // What comes later is to count as much as what came first, also after this run.
+          // With --init, the last updates keep their full weight, because further runs may follow.
           .total_updates = settings.init.empty() ? max_updates() : 0.0};
 }
 

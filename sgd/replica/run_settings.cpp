@@ -15,8 +15,8 @@ using Items = std::vector<std::pair<std::string, std::string>>;
 
 constexpr std::size_t kMaxSettingBytes = 4096;
 constexpr std::size_t kMaxSettingCount = 64;
-constexpr Interval kDefaultRoundLength{false, 20};  // of a synchronous run, by default
-constexpr double kMaxPenalty = 1e6;      // of lambda and l1, as the command line has it
+constexpr Interval kDefaultRoundLength{false, 20};  // for sync mode
+constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
 
 template <typename Number>
 std::string format_setting(Number value) {
@@ -58,7 +58,8 @@ bool parse_setting(std::string_view text, DeclaredSchema& shape) {
   return assign_if_parsed(DeclaredSchema::parse_labels(text), shape.labels);
 }
 
-/// Calls `visit(name, member)` for each setting. The member's type selects print() and scan().
+/// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
+/// format_setting() and parse_setting().
 void for_each_setting(auto& settings, const auto& visit) {
   visit("mode", settings.mode);
   visit("loss", settings.loss);
@@ -143,11 +144,11 @@ void RunSettings::apply_defaults(const SettingValues& given, std::uint64_t nonze
   if (is_unlimited) epochs = default_epochs(nonzeros, outputs);
   if (const auto prior_rows = static_cast<double>(init_rows().value_or(0));
       is_unlimited && prior_rows > 0) {
-    // More epochs would outweigh the old rows, whose hold has a limit.
+    // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
     epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
   }
   if (given.contains("early-stopping")) return;
-  // One short epoch shows little, so the patience is the same share of the run as 3 epochs of 5.
+  // One short epoch shows little, so the patience scales with the run, like 3 epochs out of 5.
   early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
   if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
 }

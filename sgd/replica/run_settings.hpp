@@ -15,88 +15,98 @@
 
 namespace hogwild::sgd {
 
-/// An interval: a number of updates, or a time.
+/// The period of a recurring action, measured either in updates (trained rows) or in milliseconds.
 struct Interval {
   bool in_updates = false;
-  std::uint64_t amount = 0;  ///< updates, or milliseconds
+  std::uint64_t amount = 0;  ///< updates if in_updates is true, otherwise milliseconds
 
-  /// The flag's spelling: `200i`, `5ms`.
+  /// Formats the interval as on the command line: `200i` for updates, `5ms` for time.
   [[nodiscard]] std::string text() const;
+  /// Parses the format of text(). Returns nullopt if it is malformed, zero or over 31 years.
   [[nodiscard]] static std::optional<Interval> parse(std::string_view text);
   friend bool operator==(const Interval&, const Interval&) = default;
 };
 
-/// Settings by the names of their flags, as text.
+/// Maps the names of command-line options (without dashes) to their values as text.
 using SettingValues = std::map<std::string, std::string>;
 
-/// The settings of a run. They are fixed at its creation, and every joiner gets them. 0 switches a
-/// limit off.
+/// The user's settings for a training run. They are fixed when the run is created, and sent to
+/// every member that joins. A stopping limit of 0 is disabled.
 struct RunSettings {
-  std::string mode = "async";
+  std::string mode = "async";  ///< "async" or "sync"
   Loss loss = Loss::kHinge;
-  double lambda = 1e-4;  ///< in the user's units
-  double l1 = 0;         ///< in the user's units
-  bool bias = false;
-  bool probabilities = false;  ///< rows are held back to calibrate probabilities
+  double lambda = 1e-4;  ///< the L2 strength, for the unscaled input data
+  double l1 = 0;  ///< the L1 strength, for the unscaled input data
+  bool bias = false;  ///< true to fit an intercept
+  bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
   ClassWeightSetting class_weight{};
-  DeclaredSchema shape{};  ///< what data may have beside what its rows have
-  /// The model that it starts from: a fingerprint, and behind a colon the rows that it stands for,
-  /// if they are known. Empty: zeros.
+  DeclaredSchema shape{};  ///< --features and --labels, which may exceed what the rows have
+  /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
+  /// unknown. Empty if training starts from zero weights.
   std::string init{};
-  bool keeps_state = false;          ///< the model gets a TrainingState
-  double epochs = 0;                 ///< passes over the rows by the cluster
-  double max_time_s = 0;             ///< from the run's first update
-  std::uint64_t updates = 0;         ///< of the cluster
-  double min_loss = 0;               ///< validation loss to stop under
-  std::uint64_t early_stopping = 0;  ///< epochs without improvement after which it stops
-  Interval loss_interval{false, 1000};
-  Interval broadcast_interval{false, 5};
-  std::uint32_t expect = 1;
-  std::uint64_t seed = 0;
-  bool is_sharded = false;     ///< each member trains on its own private part
-  bool is_split = false;       ///< each member reads only its share of the rows, see SplitPlan
-  std::string recipe{};        ///< names RunInfo::recipe: a hash of it, or nothing
-  std::string train_source{};  ///< only if every node can make the data: `synth:…`
-  std::string test_source{};
+  bool keeps_state = false;  ///< true to store a TrainingState in the model
+  double epochs = 0;  ///< stop after this many passes of the cluster over the rows
+  double max_time_s = 0;  ///< stop this long after the run's first update
+  std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
+  double min_loss = 0;  ///< stop when the test loss falls below this value
+  std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
+  Interval loss_interval{false, 1000};  ///< the period between evaluations
+  Interval broadcast_interval{false, 5};  ///< the period between deltas, or a round's length
+  std::uint32_t expect = 1;  ///< the number of members to wait for before starting
+  std::uint64_t seed = 0;  ///< seeds the order in which rows are sampled
+  bool is_sharded = false;  ///< true if each member trains on its own private shard
+  bool is_split = false;  ///< true if each member reads only its segments of the data
+  std::string recipe{};  ///< hash_text() of RunSpec::recipe
+  std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
+  std::string test_source{};  ///< like train_source, for the test data
 
+  /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
+  /// Returns true if --epochs, --updates, --max-time or --min-loss is set.
   [[nodiscard]] bool has_limit() const {
     return epochs > 0 || updates > 0 || max_time_s > 0 || min_loss > 0;
   }
-  /// A setting for which some member must have seen all rows before the run; empty if there is
-  /// none.
+  /// Returns the name of an option in use that requires one member to read all rows before the run,
+  /// such as "--init". Returns an empty string if there is none.
   [[nodiscard]] std::string_view option_requiring_all_rows() const;
-  /// Rows that the model of `init` stands for, if they are known.
+  /// Returns the number of rows that the --init model was trained on, or nullopt if that is unknown
+  /// or there is no such model.
   [[nodiscard]] std::optional<std::uint64_t> init_rows() const;
-  /// Rounds that do not look at a clock: equal seeds and members give equal bits.
+  /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
+  /// and members then give the same model, bit for bit.
   [[nodiscard]] bool is_reproducible() const {
     return is_sync() && broadcast_interval.in_updates;
   }
-  /// Flag names and values in a fixed order; this form is sent, shown and compared.
+  /// Returns all settings as (option name, value) pairs, in a fixed order. Settings are
+  /// transmitted, displayed and compared in this form.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
-  /// The inverse of items(): nothing when a name is unknown or missing or a value is malformed.
+  /// Parses the result of items(). Returns nullopt if a name is unknown, missing or out of order,
+  /// or if a value is malformed.
   [[nodiscard]] static std::optional<RunSettings> from_items(
       const std::vector<std::pair<std::string, std::string>>& items);
-  /// These settings, but for those in `values`; nothing if one of them is malformed.
+  /// Returns a copy in which the settings named in `values` are replaced. Ignores unknown names.
+  /// Returns nullopt if a value is malformed.
   [[nodiscard]] std::optional<RunSettings> with_overrides(const SettingValues& values) const;
-  /// Chooses the settings that no user gave: when to stop, for training data with this many
-  /// nonzeros and model columns, and how long a round is.
+  /// Sets the default epochs, early stopping and round length, unless the user chose them. `given`
+  /// has the options that the user set. The defaults depend on the number of nonzeros in the
+  /// training data and on the number of model outputs.
   void apply_defaults(const SettingValues& given, std::uint64_t nonzeros, std::uint32_t outputs);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 
+/// Encodes or decodes `settings`, depending on the direction of `codec`. Decoding validates them.
 void code(Codec& codec, RunSettings& settings);
 
-/// Epochs of a run without a limit, at the least.
+/// The default number of epochs for large data. Small data get more; see default_epochs().
 inline constexpr double kMinDefaultEpochs = 5;
-/// The default number of epochs: kStandardEpochs, or for small data as many as take about 0.1 s,
-/// 1,000 at most.
+/// Returns the number of epochs for a run without a stopping limit: as many as take about 0.1 s for
+/// this many nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
-/// The most examples that old rows count as in the step sizes of frequent features (RunInfo::rule).
-/// More would leave the sums no room.
+/// The maximum number of updates that the rows of an --init model count as when they reduce the
+/// step sizes of frequent features; see RunSpec::rule(). More could overflow the integer sums.
 inline constexpr double kMaxAnchorUpdates = 3e6;
 
-/// A hash that names a text, as hexadecimal digits; nothing for an empty one.
+/// Returns a 64-bit hash of `text` in hexadecimal, or an empty string if `text` is empty.
 [[nodiscard]] std::string hash_text(std::string_view text);
 
 }  // namespace hogwild::sgd

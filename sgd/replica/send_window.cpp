@@ -8,8 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A witness counts as silent only after so many requests. To a process that wakes from a pause,
-/// all members look silent until it has read its socket.
+/// A witness counts as silent only after this many unanswered requests. To a process that wakes
+/// from a pause, all members look silent until it has read its socket.
 constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 }  // namespace
@@ -35,7 +35,8 @@ void SendWindow::add_published(std::uint64_t rows) {
 
 std::uint64_t SendWindow::update(Instant now) {
   if (unacknowledged_.empty()) return 0;
-  std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};  // by this member
+  // This member has all of its own deltas.
+  std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
   if (origin_ == run_.replica.self()) {
     for (const PeerId id : witnesses(now)) {
       received.push_back(run_.local.peers.find(id)->cumulative_ack(origin_));

@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Counts the rows that this member has published in an asynchronous run and that the others have
-/// not acknowledged yet. RowSupply limits this number, as TCP limits its unacknowledged bytes.
+/// Counts the rows that this member has published in an asynchronous run and that the other members
+/// have not acknowledged yet. RowFeeder limits this number, as TCP limits its unacknowledged bytes.
 ///
 /// A delta is acknowledged when a majority of this member and its *witnesses* has it and all
 /// earlier ones. The witnesses are the next kMaxWitnesses trainers in the ring of member ids. So a
@@ -25,12 +25,13 @@ class SendWindow {
   /// `run` must outlive this object.
   explicit SendWindow(RunContext& run) : run_(run) {}
 
-  /// Records that the deltas up to Replica::last_seq() contain `rows` more rows.
+  /// Records a flush whose deltas, which end at Replica::last_seq(), contain `rows` training rows.
   void add_published(std::uint64_t rows);
-  /// Drops the deltas that are acknowledged by now. Returns the rows of the remaining ones.
+  /// Removes the deltas that are now acknowledged. Returns the number of unacknowledged rows.
   std::uint64_t update(Instant now);
-  /// Asks the witnesses to acknowledge the latest delta, if `min_rows` were published since the
-  /// last request. If `is_blocked`, it asks for any number of rows, and repeats lost requests.
+  /// Asks the witnesses to acknowledge the latest delta, if at least `min_rows` rows were published
+  /// since the last request. If `is_blocked` is true, the workers are waiting, so it ignores
+  /// `min_rows` and also repeats unanswered requests.
   void request_acks(std::uint64_t min_rows, bool is_blocked, Instant now, RunOutbox& out);
 
  private:
@@ -43,10 +44,10 @@ class SendWindow {
   [[nodiscard]] std::vector<PeerId> witnesses(Instant now) const;
 
   RunContext& run_;
-  OriginId origin_ = 0;                 ///< of the deltas in unacknowledged_
-  std::deque<Batch> unacknowledged_;    ///< oldest first
-  std::uint64_t rows_ = 0;              ///< the sum over unacknowledged_
-  std::uint64_t unrequested_rows_ = 0;  ///< published since the last request
+  OriginId origin_ = 0;  ///< The origin of the deltas in unacknowledged_.
+  std::deque<Batch> unacknowledged_;  ///< Oldest first.
+  std::uint64_t rows_ = 0;  ///< The total of the rows in unacknowledged_.
+  std::uint64_t unrequested_rows_ = 0;  ///< The rows published since the last ack request.
   Instant requested_at_{};
 };
 

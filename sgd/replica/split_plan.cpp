@@ -40,7 +40,8 @@ std::vector<std::uint64_t> SegmentSampler::assign_owners(const std::set<std::uin
   for (const std::uint64_t member : members) loads[member] = 0;
   std::vector<std::uint64_t> found(segments_.size());
   for (const std::size_t i : largest_first) {
-    // The hash decides among the members that have room. If none has, the smallest load does.
+    // The hash decides among the members that stay within the fair load. If there is no such
+    // member, the least loaded member wins.
     const auto owner = std::ranges::min_element(loads, {}, [&](const auto& entry) {
       const auto& [member, load] = entry;
       return std::pair(std::max(fair_load, load + segments_[i].rows), mix64(member ^ mix64(i)));
@@ -67,13 +68,14 @@ bool SegmentSampler::update(std::set<std::uint64_t> others, const BlockCounts& c
   return true;
 }
 
-// A disk is fastest if rows are read in order. Shuffled rows only begin with another segment in
-// each epoch. Text may be sorted, so random groups of its segments are read side by side.
+// Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch only
+// starts at a different segment. Text may be sorted, so its segments are put into random groups,
+// and the blocks within a group are interleaved.
 void SegmentSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
   const std::vector<std::uint64_t> owner = assign_owners(members);
-  const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockPlan::drawn_place()
+  const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
   const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
-  std::map<std::uint64_t, const Segment*> owned;  // by their places in this epoch
+  std::map<std::uint64_t, const Segment*> owned;  // keyed by position in this epoch
   for (std::size_t i = 0; i < segments_.size(); ++i) {
     segments_[i].is_owned = owner[i] == self_key_;
     const std::uint64_t position =
@@ -83,7 +85,8 @@ void SegmentSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
   constexpr std::size_t kMinInterleavedSegments = 64;
   const std::size_t groups =
       is_shuffled_ ? owned.size() : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
-  std::vector<std::pair<double, std::uint64_t>> schedule;  // group g has those from g to g + 1
+  // Pairs of (position, block). The positions of group g lie in [g, g + 1).
+  std::vector<std::pair<double, std::uint64_t>> schedule;
   for (std::size_t i = 0; const auto& [key, segment] : owned) {
     const auto group = static_cast<double>(i++ % groups);
     const double offset = static_cast<double>(mix64(key)) * 0x1p-64;
@@ -116,7 +119,7 @@ std::optional<RowRange> SegmentSampler::next(const BlockCounts& counts) {
 }
 
 void SegmentSampler::requeue(std::span<const RowRange> rows) {
-  // Workers may have taken blocks between these.
+  // `rows` may not be consecutive in taken_, because workers may have taken blocks in between.
   for (auto taken = taken_.end(); !rows.empty();) {
     assert(taken != taken_.begin());
     if ((--taken)->rows != rows.back()) continue;

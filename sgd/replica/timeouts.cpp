@@ -7,15 +7,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Longer samples are cut, so that a faulty member cannot stop the timers.
+/// Longer samples are clamped, so that a faulty member cannot stall the timers.
 constexpr auto kMaxRoundTrip = 10s;
 
 constexpr auto kMinHeartbeatInterval = 100ms;
 /// A member sends at most 100 regular heartbeats per second, however large the cluster is.
 constexpr auto kHeartbeatIntervalPerMember = 10ms;
-/// A member sends at most 4,000 batches of deltas per second by the clock.
+/// A member sends at most 4,000 timer-driven batches of deltas per second.
 constexpr auto kBroadcastIntervalPerMember = 250us;
-/// A leader is replaced when this many of its heartbeats in a row show no work, or are lost.
+/// A leader is replaced when this many consecutive heartbeats are lost or show no activity.
 constexpr int kHeartbeatsPerLeaderTimeout = 6;
 /// A tick looks at every member, so ticks become rarer in step with heartbeats.
 constexpr int kTicksPerHeartbeat = 20;
@@ -46,7 +46,8 @@ Timeouts::Duration Timeouts::heartbeat_interval() const {
   return std::max(leader_heartbeat_interval(), 2 * queueing_delay_);
 }
 
-// Quadratic in the size: 10 members may use the minimum, and 100 members gain nothing.
+// The interval is quadratic in the cluster's size. With 10 members it can reach the minimum, and
+// with 100 members it equals the regular interval.
 Timeouts::Duration Timeouts::fast_heartbeat_interval(Duration minimum) const {
   const Duration interval = std::max({minimum, per_member(per_member(100us)), 2 * queueing_delay_});
   return std::min(interval, heartbeat_interval());

@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-/// The time that a small, healthy cluster waits for a leader that shows no work.
+/// The time that a small, healthy cluster waits for an inactive leader before a takeover.
 inline constexpr std::chrono::milliseconds kMinLeaderTimeout{1500};
 
 /// Computes the intervals and timeouts of a run from the cluster's size and its measured delays.
@@ -34,7 +34,9 @@ class Timeouts {
   /// Records a round trip to a member. `best` is the shortest one that was measured to that member.
   void add_round_trip(Duration measured, Duration best);
 
+  /// Returns the median of the recent round-trip times to other members.
   [[nodiscard]] Duration round_trip() const { return round_trip_; }
+  /// Returns the median amount by which recent round trips exceeded the best to the same member.
   [[nodiscard]] Duration queueing_delay() const { return queueing_delay_; }
 
   /// Returns the time between two heartbeats to the same member.
@@ -50,9 +52,10 @@ class Timeouts {
   /// Returns the time between two broadcasts of deltas, or the length of a synchronous round.
   /// `minimum` is the value of --broadcast-interval.
   [[nodiscard]] Duration broadcast_interval(Duration minimum) const;
-  /// Returns how long to wait for an answer before a small request is sent again.
+  /// Returns how long to wait for a response before a small request is sent again.
   [[nodiscard]] Duration retry_interval() const;
-  /// Returns how long a task waits for each member ahead in the ranking that shows no work on it.
+  /// Returns how long this member waits, per inactive member ahead of it in the ranking, before it
+  /// takes over a leader task.
   [[nodiscard]] Duration leader_timeout() const;
   /// Returns `timeout` plus the amount by which leader_timeout() exceeds its minimum. Use it for
   /// every wait that takes several heartbeats.

@@ -11,23 +11,23 @@ namespace hogwild::sgd {
 namespace {
 
 enum ChunkStatus : std::uint8_t { kAbsent = 0, kBusy = 1, kChunkFollows = 2 };
-constexpr std::size_t kResponseHeaderBytes = 25;  // bytes before the piece
+constexpr std::size_t kResponseHeaderBytes = 25;  // status, id, total size and offset
 
-/// Members that begin within this time get the image that was made for the first one.
+/// Members that start a download within this time of the first member share its snapshot.
 constexpr std::chrono::seconds kSnapshotSharingWindow{1};
-/// A member that still reads asks again within this time.
+/// A snapshot is dropped if none of its readers has requested a chunk for this time.
 constexpr std::chrono::seconds kReaderIdleTimeout{10};
-/// A fetch begins anew after this many replies in a row with another id.
+/// A download restarts after this many consecutive responses with a different object.
 constexpr std::uint32_t kMaxMismatches = 8;
-/// The largest size that a member may announce for data.
+/// The maximum size that a donor may announce for a data set.
 constexpr std::uint64_t kMaxDatasetBytes = std::uint64_t{1} << 50U;
-/// The pause after a request that failed, before the next one.
+/// The delay before a failed request is retried.
 constexpr std::chrono::milliseconds kChunkRetryDelay{30};
-/// How often a donor that gave something may fail before all of it is fetched from another one.
+/// A partial download is abandoned after this many consecutive failures of its donor.
 constexpr std::uint32_t kMaxDonorFailures = 3;
-/// The largest size that a member may announce for a state.
+/// The maximum size that a donor may announce for an object that is assembled in memory.
 constexpr std::uint64_t kMaxInMemoryBytes = std::uint64_t{1} << 36U;
-/// The least time between the beginnings of two fetches.
+/// The minimum time between the starts of two downloads in fetch().
 constexpr std::chrono::milliseconds kMinFetchInterval{100};
 
 }  // namespace
@@ -37,7 +37,7 @@ void code(Codec& codec, ChunkRequest& request) {
   codec.fixed(request.run, request.id, request.offset);
 }
 
-// ── Giving ──
+// ── Donor ──
 
 bool Donor::Offer::has_readers(Instant now) const {
   return !readers.empty() && now - read_at < kReaderIdleTimeout;
@@ -97,7 +97,8 @@ Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializ
     offer.readers.insert(from);
   } else {
     offer.readers.erase(from);
-    if (offset == 0) drop_idle_snapshots(now);  // a small one is made again for each
+    // A single-chunk object is serialized again for each request.
+    if (offset == 0) drop_idle_snapshots(now);
   }
   return response;
 }
@@ -109,8 +110,8 @@ bool Donor::has_readers(Instant now) const {
 }
 
 void Donor::drop_idle_snapshots(Instant now) {
-  // Copying gigabytes takes so long that the first reader gives up. It must find the same image
-  // when it asks again.
+  // Serializing gigabytes takes so long that the first request times out. Start the timers only
+  // now, so that the retry finds the same snapshot.
   for (auto& [kind, offer] : offers_) {
     if (std::exchange(offer.is_new, false)) offer.created_at = offer.read_at = now;
   }
@@ -119,14 +120,14 @@ void Donor::drop_idle_snapshots(Instant now) {
   });
 }
 
-// ── Fetching ──
+// ── Fetcher ──
 
 void Fetcher::request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
                    RunOutbox& out) {
   Transfer& transfer = transfers_.at(kind);
   if (transfer.token != 0 || now < transfer.next_request_at || transfer.is_complete()) return;
   if (std::ranges::find(donors, transfer.donor) == donors.end()) {
-    // Each donor makes a state of its own.
+    // Each donor serializes its own snapshot, so a change of donor restarts the download.
     if (!is_dataset(kind)) transfer = {.request = {kind, transfer.request.run}};
     transfer.donor = peers_.choose_source(donors, random_);
     transfer.failures = 0;
@@ -193,7 +194,7 @@ std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
   const bool has_started = transfer.total != 0;
   const bool is_mismatch =
       id != request.id || offset != request.offset || (has_started && total != transfer.total);
-  // Before it begins anew with other bytes, another donor may agree with the earlier ones.
+  // Before discarding the received bytes, try whether another donor has the same object.
   if (!is_valid || (is_mismatch && has_started && ++transfer.mismatches < kMaxMismatches)) {
     return on_failure(transfer, /*is_absent=*/false, now);
   }
@@ -209,7 +210,8 @@ std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
     transfer.used_donors.clear();
   }
   transfer.used_donors.insert(transfer.donor);
-  // Few steps, because each one copies all bytes. Not one step, because `total` may be a lie.
+  // Grow in large steps, because each step copies all bytes. Do not reserve `total` at once,
+  // because it may be forged.
   if (const std::size_t needed = transfer.bytes.size() + size;
       needed > transfer.bytes.capacity() && !is_dataset(request.kind)) {
     transfer.bytes.reserve(std::min<std::uint64_t>(total, 16 * needed));
@@ -222,7 +224,7 @@ std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
   return result;
 }
 
-// A state that is under way stays with its donor for a few more tries. Data go on with any donor.
+// A partial snapshot gets a few more tries with its donor. A data set continues with any donor.
 std::optional<FetchResult> Fetcher::on_failure(Transfer& transfer, bool is_absent, Instant now) {
   if (!transfer.bytes.empty() && !is_absent && ++transfer.failures < kMaxDonorFailures)
     return std::nullopt;

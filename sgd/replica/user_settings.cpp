@@ -8,7 +8,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kMaxSettingTextBytes = 100;
-/// Members that are remembered: as many as a cluster may have, alive and dead.
+/// The maximum number of members, alive or dead, whose settings are stored.
 constexpr std::size_t kMaxRememberedMembers = 4096;
 
 }  // namespace
@@ -20,7 +20,7 @@ std::string abbreviate_setting(const std::string& text) {
 
 std::string format_difference(const std::string& name, const std::string& local_value,
                             const std::string& other_value) {
-  // For these options, 0 stands for "not set", and cannot be typed.
+  // For these options, 0 means "not set" and is not a valid value on the command line.
   constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
   const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
   const auto display = [&](const std::string& value) -> std::string {
@@ -33,7 +33,7 @@ std::string format_difference(const std::string& name, const std::string& local_
 SettingValues to_heartbeat_settings(const SettingValues& explicit_settings) {
   SettingValues result;
   for (const auto& [name, value] : explicit_settings) {
-    // Data are the same when their content is, whatever they are called.
+    // Data sets are compared by fingerprint, not by file name.
     if (name != "train" && name != "test") result.emplace(name, abbreviate_setting(value));
   }
   return result;
@@ -43,7 +43,7 @@ SettingsMerger::SettingsMerger(Seniority self, RunSettings local, const SettingV
     : self_(self), local_(std::move(local)), local_explicit_(explicit_settings), by_member_{{self, to_heartbeat_settings(explicit_settings)}} {}
 
 std::expected<void, std::string> SettingsMerger::add_member_settings(Seniority member, SettingValues explicit_settings) {
-  // Members of a run only send it while others join.
+  // Members of the same run send each other no settings.
   if (explicit_settings.empty() || by_member_.contains(member) || by_member_.size() >= kMaxRememberedMembers) return {};
   const SettingValues& texts = by_member_.emplace(member, std::move(explicit_settings)).first->second;
   if (self_ < member) return {};

@@ -13,37 +13,44 @@
 
 namespace hogwild::sgd {
 
-/// "--NAME is A here and B", with the values as you would type them.
+/// Returns "--NAME is A here and B" for an error message, with the values formatted as on the
+/// command line. The caller appends where B comes from.
 [[nodiscard]] std::string format_difference(const std::string& name, const std::string& local_value,
                                           const std::string& other_value);
 
-/// The options that users gave on all members, before there is a run. They apply to all, whichever
-/// member creates the run.
+/// Merges the settings that users gave on different members before there is a run, so that they
+/// apply whichever member creates the run.
 ///
-/// Of two values, that of the member that started first counts. Values of dead members count only
-/// if no live member contradicts.
+/// If two members give different values, the member that started first wins. Values from dead
+/// members apply only where no live member gives a value.
 class SettingsMerger {
  public:
-  /// Start time and id. The smaller pair belongs to the member that started first.
+  /// A member's start time and id. The smaller pair belongs to the member that started first.
   using Seniority = std::pair<std::uint64_t, PeerId>;
+  /// The part that another member can play in creating the run.
   enum class MemberRole : std::uint8_t {
-    kCanCreate,  ///< lives, and has training data or still loads: may create a run itself
-    kFollower,  ///< lives, and has none
+    kCanCreate,  ///< Alive, and has training data or is still loading.
+    kFollower,  ///< Alive, but has no training data.
     kDead,
   };
+  /// The result of merge().
   struct Merged {
     RunSettings settings;
-    SettingValues explicit_settings;  ///< those of them that a user gave
+    SettingValues explicit_settings;  ///< The subset of the settings that some user gave.
   };
 
+  /// Creates a merger for member `self`. `local` holds all of its settings, including defaults, and
+  /// `explicit_settings` holds the settings that its user gave.
   SettingsMerger(Seniority self, RunSettings local, const SettingValues& explicit_settings);
 
-  /// Stores the options of another member. Returns a message if that member started earlier and
-  /// this member's options contradict it.
+  /// Stores the explicit settings of another member. Returns an error message if that member
+  /// started earlier and gave a different value than this member. Only the first non-empty settings
+  /// of each member are stored and checked.
   [[nodiscard]] std::expected<void, std::string> add_member_settings(Seniority member, SettingValues explicit_settings);
-  /// The settings for a run that this member creates. `is_possible` returns whether its data were
-  /// loaded with these settings. Returns nothing if a member that started earlier must create the
-  /// run.
+  /// Returns the merged settings for a run that this member creates. `is_compatible` returns true
+  /// if the local data, as it was loaded, can be used with the given settings. A member's settings
+  /// are skipped if they are incompatible. Returns nothing if such a member is older and can create
+  /// the run itself.
   [[nodiscard]] std::optional<Merged> merge(
       const std::function<MemberRole(PeerId)>& find_role,
       const std::function<bool(const RunSettings&)>& is_compatible) const;
@@ -52,13 +59,15 @@ class SettingsMerger {
   Seniority self_;
   RunSettings local_;
   SettingValues local_explicit_;
-  std::map<Seniority, SettingValues> by_member_;  ///< by all members, this one included
+  /// The explicit settings of all members, including this member.
+  std::map<Seniority, SettingValues> by_member_;
 };
 
-/// The text of a setting in statuses. Long ones are shortened to their beginning and a hash, which
-/// is enough to compare them.
+/// Returns `text`, shortened to at most 100 bytes for a heartbeat. A longer text becomes a prefix
+/// and a hash, which is enough to compare two values.
 [[nodiscard]] std::string abbreviate_setting(const std::string& text);
-/// The settings of a user, as statuses carry them.
+/// Returns `explicit_settings` in the form that heartbeats carry, with long values abbreviated and
+/// without --train and --test.
 [[nodiscard]] SettingValues to_heartbeat_settings(const SettingValues& explicit_settings);
 
 }  // namespace hogwild::sgd

@@ -9,38 +9,40 @@
 
 namespace hogwild::sgd {
 
-/// The first byte of each datagram of replication.
+/// The type of a replication datagram, stored in its first byte.
 enum class MessageType : std::uint8_t {
-  kDelta = 1,
-  kHeartbeat = 2,
-  kNack = 3,
-  kRound = 4,
-  kBootstrap = 5,
-  kAck = 6
+  kDelta = 1,  ///< additions to the replicated counters; see DeltaHeader
+  kHeartbeat = 2,  ///< a member's periodic report of its state and version vector
+  kNack = 3,  ///< a request to retransmit missing deltas
+  kRound = 4,  ///< a commit or progress report of a synchronous round
+  kBootstrap = 5,  ///< the announcement of a new run; see BootstrapMessage
+  kAck = 6  ///< an acknowledgment of received deltas, for flow control
 };
 
-/// Payload of a datagram at most: with counts, envelope, seal and IPv6 headers a packet has at most
-/// 1,280 bytes, which every path takes (RFC 8200, section 5). Larger ones may be dropped silently.
+/// The maximum payload of a datagram. With the traffic counters, the envelope, encryption and IPv6
+/// headers, a packet then has at most 1,280 bytes, the minimum MTU of IPv6 (RFC 8200, section 5).
+/// Larger packets may be dropped silently.
 inline constexpr std::size_t kMaxPayloadBytes = 1172;
 
-/// Why a message was rejected. It counts against the sender, even if another member made the
-/// content.
+/// The reason why a received message was rejected. A rejection is attributed to the sender, even if
+/// the sender only relayed the content.
 enum class Rejection : std::uint8_t {
-  kTruncated,        ///< a delta that ends within an entry
-  kBadHeader,        ///< a delta of no origin or number
-  kCellOutOfRange,   ///< a delta for a cell that the run has not
-  kValueOutOfRange,  ///< a delta larger than any that a node makes
-  kEmpty,            ///< a delta of nothing
-  kTooManyOrigins,   ///< a delta of a new origin, but the run has as many as it may have
-  kBadMessage,          ///< no delta, and no other message of the run either
-  kBadSnapshot,            ///< a snapshot or final state that does not match its record
+  kTruncated,  ///< the delta ends in the middle of its header or an entry
+  kBadHeader,  ///< the delta has an invalid run, origin or sequence number
+  kCellOutOfRange,  ///< the delta's cell numbers are out of range or out of order
+  kValueOutOfRange,  ///< the delta has a value that no correct node would send
+  kEmpty,  ///< the delta has no entries
+  kTooManyOrigins,  ///< the delta is from a new origin, but the run is at its limit
+  kBadMessage,  ///< a message other than a delta is malformed or of unknown type
+  kBadSnapshot,  ///< a snapshot or best model is malformed or inconsistent
 };
+/// The number of values of Rejection.
 inline constexpr std::size_t kRejectionReasonCount = 8;
 
-/// How often, by reason.
+/// The number of rejected messages for each reason, indexed by Rejection.
 using RejectionCounts = std::array<std::uint64_t, kRejectionReasonCount>;
 
-/// As in metrics: "cell_out_of_range".
+/// Returns the name of `reason` as used in metric labels, such as "cell_out_of_range".
 [[nodiscard]] constexpr std::string_view to_string(Rejection reason) {
   constexpr std::array<std::string_view, kRejectionReasonCount> kNames = {
       "truncated", "bad_header",       "cell_out_of_range", "value_out_of_range",

@@ -14,7 +14,7 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(resource_limits)
 
-/// The affinity of the test's process, which every answer is bounded by.
+/// Returns the number of CPUs in the calling thread's affinity mask, which bounds every result.
 unsigned affinity() {
   cpu_set_t set;
   CPU_ZERO(&set);
@@ -24,7 +24,7 @@ unsigned affinity() {
 
 using GroupFiles = std::map<std::string, std::string>;
 
-/// What `ask` finds for a process in these groups, on a machine with 1000 kB available.
+/// Runs `query` on a fake root with the given cgroups and files, and 1000 kB of available memory.
 auto query_with_cgroups(auto query, const std::string& groups, const GroupFiles& files) {
   const TemporaryDirectory root;
   write_string_to_file(root.path() / "proc/meminfo",
@@ -60,7 +60,7 @@ BOOST_AUTO_TEST_CASE(workers_are_pinned_according_to_the_pinning_mode) {
   BOOST_TEST(select_cpus_for_pinning(Pinning::kOff, cpus).empty());
   BOOST_TEST(select_cpus_for_pinning(Pinning::kOn, 1).size() == cpus);
   BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus + 1).empty());
-  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, 1).empty());  // another process may choose the same
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, 1).empty());  // It could share a CPU.
   BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus).size() == (cpus > 1 ? cpus : 0U));
   const std::vector<unsigned> pinned = select_cpus_for_pinning(Pinning::kOn, cpus);
   std::jthread([&] {
@@ -83,7 +83,7 @@ BOOST_AUTO_TEST_CASE(available_memory_is_the_minimum_of_the_machine_and_its_cgro
   };
   BOOST_TEST(with({{"a/b/memory.max", "max\n"}}) == 1'024'000U);
   BOOST_TEST(with({{"a/memory.max", "500000\n"}, {"a/memory.current", "100000\n"}}) == 400'000U);
-  // The kernel drops pages of files when memory is needed.
+  // The page cache counts as free, because the kernel can reclaim it.
   BOOST_TEST(with({{"a/memory.stat", "file 40000\ninactive_file 30000\nactive_file 10000\n"}}) ==
              440'000U);
   BOOST_TEST(with({{"memory/memory.limit_in_bytes", "9223372036854771712\n"},  // cgroup v1

@@ -11,22 +11,24 @@
 
 namespace hogwild::daemon {
 
-/// Runs a test in an empty directory.
+/// A fixture that makes an empty temporary directory the working directory.
 struct InTemporaryDirectory : TemporaryDirectory {
   InTemporaryDirectory() { current_path(path()); }
   ~InTemporaryDirectory() { current_path(previous); }
   std::filesystem::path previous = std::filesystem::current_path();
 };
 
+/// Returns the permission bits of `path`, without following a symlink.
 inline unsigned permission_bits(const std::filesystem::path& path) {
   return static_cast<unsigned>(symlink_status(path).permissions());
 }
 
+/// Returns a test decorator that skips the test unless it runs as root.
 inline auto needs_root() {
   return boost::unit_test::precondition([](auto) { return geteuid() == 0; });
 }
 
-/// Calls `write` while no file can grow past 4096 bytes.
+/// Calls `write` with a simulated full disk: no file can grow past 4096 bytes.
 void on_full_disk(auto write) {
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   rlimit previous{};

@@ -29,19 +29,19 @@ BOOST_AUTO_TEST_CASE(without_state_directory_token_is_in_a_private_directory_and
   const auto first = create_token_file({}, 7421).value();
   BOOST_TEST(first.parent_path() == path() / "hogwild");
   const auto stale_token = write("hogwild/http-token-left", "hogwild-7423-00\n");
-  BOOST_TEST(create_token_file({}, 7421).value() != first);  // of a node in another network
+  BOOST_TEST(create_token_file({}, 7421).value() != first);  // Same port, other network namespace.
   BOOST_TEST((exists(first) && !exists(stale_token)));
 
-  ::chmod(".", 0755);  // No runtime directory is like that.
+  ::chmod(".", 0755);  // The runtime directory is no longer private.
   const auto third = create_token_file({}, 7421).value();
   BOOST_TEST(third.parent_path() == path() / ("hogwild-" + std::to_string(::geteuid())));
   BOOST_TEST(permission_bits(third) == 0600U);
-  ::chmod(third.parent_path().c_str(), 0777);  // Another user was there first.
+  ::chmod(third.parent_path().c_str(), 0777);  // As if another user had created it.
   BOOST_TEST(!create_token_file({}, 7421));
   ::setenv("TMPDIR", temporary.c_str(), 1);
 }
 
-// Any program may answer at a port, and name any file.
+// Any program may listen on the port and advertise any file.
 BOOST_AUTO_TEST_CASE(client_reads_only_the_token_for_the_given_port) {
   const auto file = create_token_file(path(), 7421).value();
   BOOST_TEST((!read_node_token(file, 7422) && !read_node_token(file, 742)));

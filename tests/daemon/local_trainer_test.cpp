@@ -35,7 +35,7 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median) 
 
 BOOST_AUTO_TEST_CASE(small_data_get_one_worker) {
   const auto workers = [](std::uint32_t rows, unsigned max_workers) {
-    return choose_worker_count(sgd::toy_rows(rows, 1000), max_workers);  // of 8 nonzeros each
+    return choose_worker_count(sgd::toy_rows(rows, 1000), max_workers);  // 8 nonzeros per row
   };
   BOOST_TEST(workers(1'000, 4) == 1U);
   BOOST_TEST(workers(130'000, 4) == 2U);

@@ -12,7 +12,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// A log file in the directory `out`, and beside that a file of the user.
+/// A fixture with a log file in the directory `out`, and an unrelated file that must stay intact.
 struct Files : TemporaryDirectory {
   Files() { create_directory(out); }
   void log(std::string_view line) {
@@ -48,10 +48,10 @@ BOOST_AUTO_TEST_CASE(log_of_a_killed_process_is_kept) {
   BOOST_TEST(read_file_to_string(out / "log.crashed") == "last words");
 }
 
-// The owner of the directory could have put it there.
+// The owner of the directory could have planted the symlink.
 BOOST_AUTO_TEST_CASE(symlink_at_the_temporary_path_is_not_followed) {
   create_symlink(precious, out / "log.partial");
-  create_directory(out / "log.crashed");  // So the link cannot be moved away.
+  create_directory(out / "log.crashed");  // Keeps the symlink from being renamed.
   BOOST_TEST(!file.open(out / "log").has_value());
   remove(out / "log.crashed");
   log("ours");
@@ -60,7 +60,7 @@ BOOST_AUTO_TEST_CASE(symlink_at_the_temporary_path_is_not_followed) {
   BOOST_TEST(read_file_to_string(precious) == "mine");
 }
 
-// A user who may move the directory away can put another one there.
+// A user who can move the directory can also put another one in its place.
 BOOST_AUTO_TEST_CASE(symlink_in_a_replaced_directory_is_not_followed, *needs_root()) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("ours");

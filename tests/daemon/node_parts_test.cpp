@@ -1,4 +1,4 @@
-// The parts of a node, each alone on a NodeBase whose core has no other member.
+// Tests each service of a node in isolation, on a NodeContext whose core has no peers.
 #include <fmt/format.h>
 
 #include <boost/test/unit_test.hpp>
@@ -30,7 +30,7 @@ struct SingleNodeFixture : TemporaryDirectory {
     context.options = parse_options(arguments, {}, /*cpus=*/1).value();
     context.options.state = context.options.out = path();
   }
-  /// Makes the core, with the options as they are now.
+  /// Opens the sockets and creates the core from the current options.
   void start() {
     transport.open();
     NodeCoreOptions core;
@@ -40,7 +40,7 @@ struct SingleNodeFixture : TemporaryDirectory {
     core.run = make_run_options(context.options, "", /*seed=*/1);
     context.core = std::make_unique<NodeCore>(std::move(core), now());
   }
-  /// Takes turns until `holds()`.
+  /// Runs the event loop until `condition()` is true. Fails after 10 s.
   void run_until(const std::function<bool()>& condition) {
     const auto work = boost::asio::make_work_guard(context.io);
     for (const Instant end = now() + 10s; !condition(); context.io.run_one_for(1ms)) {

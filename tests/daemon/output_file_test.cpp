@@ -18,19 +18,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The error of write_file(), or "".
+/// Calls write_file() and returns its error, or "" on success.
 std::string write_error(const fs::path& path, const std::string& content = "new") {
   const auto written = write_file(path, content);
   return written ? "" : written.error();
 }
 
-/// The content of `read` after "new" was written to `path`.
+/// Writes "new" to `path`, then returns the content of `read`.
 std::string write_and_read_back(const fs::path& path, const fs::path& read) {
   BOOST_TEST(write_error(path) == "");
   return read_file_to_string(read);
 }
 
-/// The result of `test` in a process that has mounts of its own.
+/// Runs `test` in a child process with a private mount namespace, and returns its result.
 bool run_in_mount_namespace(auto test) {
   const pid_t child = fork();
   if (child == 0) {
@@ -109,11 +109,11 @@ BOOST_AUTO_TEST_CASE(symlinks_are_kept_and_their_targets_replaced) {
   for (const char* link : {"first", "second", "dangling"}) BOOST_TEST(fs::is_symlink(link));
 }
 
-// The link could lead to a file that the other user cannot write, and the pipe may have no reader.
+// The symlink could point to a file that its owner cannot write, and the FIFO may have no reader.
 BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()) {
   fs::create_symlink(write("mine", "old"), "link");
   BOOST_TEST_REQUIRE(mkfifo("pipe", 0666) == 0);
-  const int reader = open("pipe", O_RDONLY | O_NONBLOCK);  // Otherwise a failure would wait.
+  const int reader = open("pipe", O_RDONLY | O_NONBLOCK);  // Otherwise a failure would hang.
   for (const char* name : {"link", "pipe"}) {
     BOOST_TEST_REQUIRE((lchown(name, 65534, 65534) == 0 && write_error(name) == ""));
     BOOST_TEST((fs::is_regular_file(name) && read_file_to_string(name) == "new"), name);
@@ -124,7 +124,7 @@ BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()
 
 BOOST_AUTO_TEST_CASE(bind_mounted_file_is_overwritten_in_place, *needs_mounts()) {
   write_string_to_file("container/m", "");
-  for (const unsigned long flags : {0UL, 0UL | MS_RDONLY}) {  // of the directory
+  for (const unsigned long flags : {0UL, 0UL | MS_RDONLY}) {  // The directory's mount flags.
     write("outside", "a longer old content");
     BOOST_TEST(run_in_mount_namespace([&] {
       return bind("container", "container", flags) && bind("outside", "container/m") &&

@@ -19,7 +19,7 @@ BOOST_AUTO_TEST_CASE(systemd_is_notified_at_a_path_or_an_abstract_name) {
   for (const auto& [name, address] : {std::pair(path, path), {'@' + path, '\0' + path}}) {
     boost::asio::io_context context;
     boost::asio::local::datagram_protocol::socket systemd(context, address);
-    // The first four lead nowhere.
+    // The first four addresses are invalid or have no listener.
     for (const std::string& each : {{}, path + "x", path.substr(1), path + path + path, name}) {
       ::setenv("NOTIFY_SOCKET", each.c_str(), 1);
       notify_systemd("STATUS=" + each);

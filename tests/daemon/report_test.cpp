@@ -33,7 +33,7 @@ const sgd::Metrics kMetrics{.rows = 100,
                               .roc_auc = 0.875};
 const std::vector<http::ReportFile> kFiles = {{"weights.csv"}, {"val_stats.csv"}};
 
-/// Checks that the page of `report` has all pieces of `present`, and none of `absent`.
+/// Checks that the page of `report` contains every string in `present`, and none in `absent`.
 void check_page(const NodeReport& report, const std::vector<std::string>& present,
                 const std::vector<std::string>& absent = {}, const std::string& val_stats = kVal,
                 const std::string& train_stats = kTrain) {
@@ -117,7 +117,7 @@ BOOST_AUTO_TEST_CASE(missing_or_corrupt_values_are_shown_as_unknown) {
   }
 }
 
-/// Checks some of the settings, given as a JSON object.
+/// Checks the settings that the JSON object `expected` lists, and ignores the others.
 void check_settings(const sgd::RunSettings& settings, std::string_view expected) {
   const json::object actual = settings_to_json(settings);
   const json::value subset = json::parse(expected);

@@ -46,7 +46,7 @@ Bytes request(SecureChannel& channel, std::string_view text, std::uint64_t recip
   return message;
 }
 
-/// The text of a message, or the reason why it was refused.
+/// Returns the payload of a message as a string, or "refused: " and the reason.
 std::string outcome(const std::expected<DecryptedMessage, RefusalReason>& decrypted) {
   return decrypted ? as_string(decrypted->payload) : "refused: " + std::string(to_string(decrypted.error()));
 }
@@ -105,14 +105,14 @@ BOOST_AUTO_TEST_CASE(modified_or_truncated_message_is_refused_and_the_original_i
   Bytes response;
   BOOST_TEST_REQUIRE(b.encrypt_response(header, Channel::kMembership, kA, bytes("payload"), response));
   check(response, [&](auto message) { return a.decrypt_response(header, message); });
-  // A reply answers its own request alone, and a request is taken once.
+  // A response is valid only for its own request, and a request is accepted only once.
   const auto other = SecureChannel::request_header(request(a, "payload"));
   BOOST_TEST(outcome(a.decrypt_response(other, response)) == "refused: forged");
   BOOST_TEST(outcome(a.decrypt_request(response)) == "refused: forged");
   BOOST_TEST(outcome(b.decrypt_request(sent_request)) == "refused: replayed");
 }
 
-// Recorded on its way to one process, it is of no use to any other, nor to the next one there.
+// A recorded message is useless at any other process, including a successor at the same address.
 BOOST_AUTO_TEST_CASE(message_for_one_process_is_refused_by_other_processes) {
   for (const KeyRing& keys : {KeyRing{kOld}, KeyRing{}}) {
     a.set_keys(keys);
@@ -126,12 +126,12 @@ BOOST_AUTO_TEST_CASE(message_for_one_process_is_refused_by_other_processes) {
   }
 }
 
-// Both stand in clear, and the hash of the cluster's name is too short to keep anybody out.
+// Both fields are plaintext, and the 32-bit hash of the cluster name alone is no protection.
 BOOST_AUTO_TEST_CASE(recipient_and_cluster_of_a_message_are_authenticated) {
   const auto receive_as = [&](const std::string& cluster, std::uint64_t self,
                             std::uint64_t recipient) {
     Bytes message = datagram(a, "for b", Channel::kMembership, kB);
-    const Envelope envelope{Channel::kMembership, /*is_sealed=*/true, kA, recipient};
+    const Envelope envelope{Channel::kMembership, /*is_encrypted=*/true, kA, recipient};
     std::ranges::copy(encode(envelope, hash_cluster_name(cluster)), message.begin());
     return receive({cluster, self, {kOld}}, message);
   };
@@ -183,7 +183,7 @@ BOOST_AUTO_TEST_CASE(reordered_messages_are_accepted_across_a_change_of_the_deri
   for (const unsigned i : {2U, 0U, 3U, 1U}) BOOST_TEST(receive(b, messages[i]) == std::to_string(i));
 }
 
-// Equal numbers under two keys must not give equal streams of bits.
+// Equal message numbers of different senders or sockets must not give the same keystream.
 BOOST_AUTO_TEST_CASE(equal_plaintexts_never_give_equal_ciphertexts) {
   std::set<std::string> seen;
   const auto is_new = [&](const Bytes& message) {
@@ -209,7 +209,7 @@ BOOST_AUTO_TEST_CASE(process_stops_sending_when_its_message_numbers_are_exhauste
   BOOST_TEST(receive(b, datagram(a, "gossip", Channel::kMembership)) == "gossip");
 }
 
-// Against a set of all numbers ever seen.
+// Compares the window with a set of all numbers seen so far.
 BOOST_AUTO_TEST_CASE(replay_window_accepts_each_number_once_and_rejects_old_numbers) {
   for (const std::uint64_t jump : {2U, 70U, 3000U, 9000U}) {
     std::mt19937_64 random(jump);
@@ -251,7 +251,7 @@ BOOST_AUTO_TEST_CASE(no_hint_is_sent_for_forged_or_replayed_requests_or_for_hint
   BOOST_TEST(!make_hint(encode(RefusalHint{.requester = kA}), kOtherVersion));
 }
 
-// Without a key, any bytes may come.
+// Without a key, the decoders receive arbitrary bytes.
 BOOST_AUTO_TEST_CASE(mutated_envelopes_and_metas_are_decoded_or_refused) {
   a.set_keys({});
   b.set_keys({});

@@ -15,16 +15,17 @@ using namespace std::chrono_literals;
 using Instant = CongestionControl::Instant;
 constexpr double kDatagram = 1200;
 
+/// A simulated bottleneck link, and the load that the node offers to it.
 struct Path {
   double bytes_per_second = 1e9;
   double buffer_bytes = 60e3;
-  double loss = 0;  ///< share, at random
+  double loss = 0;  ///< Fraction of datagrams that is lost at random.
   double flush_bytes = 40e3;
-  double demand = 1e9;  ///< bytes a second that the node would like to send
+  double demand = 1e9;  ///< Bytes per second that the node would like to send.
   std::chrono::milliseconds delay{1};
 };
 
-/// What one node gets through a path to a peer that asks for what is lost, in steps of 1 ms.
+/// Simulates a node that sends over a Path, in steps of 1 ms. The peer requests lost datagrams.
 class Sender {
  public:
   explicit Sender(const Path& to, double max_rate = 125e6) : path(to), rate(max_rate, Instant()) {
@@ -35,8 +36,9 @@ class Sender {
     sent_ = arrived_ = overflowed_ = 0;
     for (const Instant end = now_ + time; now_ < end; now_ += 1ms) step();
   }
-  /// In the last run().
+  /// Returns the bytes that arrived during the last run().
   [[nodiscard]] double arrived_bytes() const { return arrived_ * kDatagram; }
+  /// Returns the fraction of datagrams that overflowed the link's buffer during the last run().
   [[nodiscard]] double overflow_fraction() const { return sent_ == 0 ? 0 : overflowed_ / sent_; }
 
   Path path;
@@ -45,7 +47,7 @@ class Sender {
  private:
   void step() {
     queue_ = std::max(0.0, queue_ - path.bytes_per_second / 1000);
-    // The peer asks for some each 50 ms.
+    // The peer requests some of the missing datagrams every 50 ms.
     if (ticks_ % 50 == 0) {
       auto budget = static_cast<double>(rate.repair_budget(now_)) / 2;
       for (auto left = std::min<std::size_t>(missing_, 256); left > 0 && budget >= kDatagram;
@@ -57,7 +59,7 @@ class Sender {
       }
     }
     wanted_ = std::min(wanted_ + path.demand / 1000, path.demand);
-    // All that is new at once, to each of the peers.
+    // Every 5 ms, the node flushes its new data in one burst.
     if (ticks_ % 5 == 0 && rate.can_send(now_, static_cast<double>(missing_) * kDatagram, 0.25)) {
       for (double left = std::min(wanted_, path.flush_bytes); left >= kDatagram;
            left -= kDatagram) {
@@ -187,11 +189,11 @@ BOOST_AUTO_TEST_CASE(delivery_sample_begins_at_the_restart_and_handles_wraparoun
   BOOST_TEST(delivery.sample().arrived == 90U);
   const std::uint32_t last = std::numeric_limits<std::uint32_t>::max() - 10;
   delivery.restart_after(last);
-  delivery.on_receipt({last - 1, 5});  // sent before
+  delivery.on_receipt({last - 1, 5});  // From before the restart.
   BOOST_TEST(delivery.sample().sent == 0U);
   delivery.on_receipt({last, 300});
   delivery.on_receipt({last + 50, 340});
-  delivery.on_receipt({last + 20, 310});  // overtaken
+  delivery.on_receipt({last + 20, 310});  // Out of order.
   BOOST_TEST(delivery.sample().sent == 50U);
   BOOST_TEST(delivery.sample().arrived == 40U);
 }

@@ -1,5 +1,5 @@
-// One connection of the HTTP server, from its first byte to the router and back. Whoever does not
-// show the token must change nothing, and every connection ends with the client's.
+// Fuzzes one connection to the HTTP server, from the parser to the routes. A request without the
+// token must not change anything, and the server must close the connection after the client does.
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -17,7 +17,7 @@ namespace hogwild::http {
 namespace {
 
 constexpr std::string_view kToken = "correct horse";
-/// What an input may begin with, so that its bytes get further than to the first line.
+/// Valid beginnings of requests, which help an input to get past the request line.
 constexpr std::array<std::string_view, 6> kRequestPrefixes = {
     "",
     "GET ",
@@ -26,8 +26,8 @@ constexpr std::array<std::string_view, 6> kRequestPrefixes = {
     "PUT /v1/log-level HTTP/1.1\r\nHost: localhost\r\n",
     "GET /v1/status?format=text HTTP/1.1\r\nHost: localhost\r\nAccept: "};
 
-/// The input as text; 0xFF, COUNT and LETTER stand for the letter 128 times COUNT, so that long
-/// ones are found.
+/// Builds a request from the input. The byte sequence 0xFF, COUNT, LETTER expands to 128 × COUNT
+/// copies of LETTER, so that short inputs can produce long requests.
 std::string make_request(fuzz::Input input) {
   std::string text(kRequestPrefixes[input.number<std::uint8_t>() % kRequestPrefixes.size()]);
   while (!input.is_empty()) {
@@ -45,7 +45,7 @@ std::string make_request(fuzz::Input input) {
 void connect(const std::string& text) {
   FakeBackend backend;
   boost::asio::io_context context;
-  // A stream would not end.
+  // Disable event streams, because they never end.
   Server server(context, kTestClocks, {.max_streams = 0, .linger_timeout = {}}, backend);
   server.set_access({std::string(kToken), {"node-1"}});
   std::array<int, 2> ends{};

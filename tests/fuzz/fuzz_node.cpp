@@ -1,6 +1,6 @@
-// A whole node in the simulator, and a peer whose messages the fuzzer changes on their way. Without
-// a key every stranger who reaches the ports can be that peer: the node may believe lies, but it
-// must go on.
+// Fuzzes a whole simulated node by mutating the messages that it receives from a peer. Without a
+// key, any host that reaches the ports can act as that peer. The node may accept false information,
+// but it must not crash.
 #include <cstring>
 #include <vector>
 
@@ -25,7 +25,7 @@ sim::SimOptions make_options(std::uint8_t mode) {
   return options;
 }
 
-/// Changes one message as the input says.
+/// Applies one mutation, chosen by `input`, to `message`. It may replay an `earlier` message.
 void mutate_message(fuzz::Input& input, const std::vector<Bytes>& earlier, Bytes& message) {
   const auto kind = input.number<std::uint8_t>();
   const std::size_t at = message.empty() ? 0 : input.number<std::uint16_t>() % message.size();

@@ -1,5 +1,5 @@
-// What a node with a key does with a stranger's bytes before it believes any of them: the envelope,
-// the seal, hints. And what it would read behind the seal, should there be none.
+// Fuzzes the code that handles unauthenticated bytes: envelopes, decryption and hints. It also
+// fuzzes the payload decoders, which such bytes reach if the cluster has no key.
 #include <cstdlib>
 
 #include "daemon/net/member_meta.hpp"
@@ -23,9 +23,9 @@ void receive(std::span<const std::byte> bytes) {
   const auto header = daemon::SecureChannel::request_header(bytes);
   for (const auto& decrypted :
        {encrypted.decrypt_datagram(bytes), encrypted.decrypt_request(bytes), encrypted.decrypt_response(header, bytes)}) {
-    if (decrypted) std::abort();  // a forgery was taken
+    if (decrypted) std::abort();  // A forged message was accepted.
     const auto hint = daemon::make_hint(bytes, decrypted.error());
-    if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // serves a flood
+    if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // Amplification.
   }
   static_cast<void>(daemon::decode_hint(bytes));
   if (const auto decrypted = plaintext.decrypt_datagram(bytes)) {

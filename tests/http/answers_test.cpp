@@ -14,12 +14,12 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(responses)
 
-/// What nodes in three fixed states answer, byte for byte: scripts rely on it.
+/// The exact responses of nodes in three fixed states. Users' scripts depend on these formats.
 constexpr std::string_view kGoldenResponses =
 #include "tests/http/answers.inc"
     ;
 
-/// A node of a synchronous run that has ended, with each value known.
+/// Fills `node` with the state of a finished synchronous run in which every value is known.
 void fill(FakeBackend& node) {
   node.status_value.node = {"1f", "a", "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down", "m.bin", 12.5, "h:1", "h:2"};
   node.status_value.cluster = {"hogwild",
@@ -77,7 +77,7 @@ void fill(FakeBackend& node) {
                        {{"town=Ulm", "yes", 0.5}}};
 }
 
-/// Text that is no UTF-8 or would command a terminal, and numbers at the edges of their types.
+/// Fills `node` with invalid UTF-8, terminal escape sequences and extreme numbers.
 void fill_with_edge_cases(FakeBackend& node) {
   const std::string odd = "\x1b[2J\"\\\n\t\xff\xc2\x9b\xc3\xa9";
   node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, {}, {}, {}, 1e300, odd, odd};
@@ -116,7 +116,7 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
        {"status", "members", "training/history", "deltas", "model", "logs", "report", "config"}) {
     for (const std::string format : {"json", "text"}) {
       const std::string target = "/v1/" + path + "?format=" + format;
-      if (name == "new" && target == "/v1/status?format=text") continue;  // as that of "odd"
+      if (name == "new" && target == "/v1/status?format=text") continue;  // "odd" covers it.
       begin(target);
       text += fetch_body(node, target);
     }
@@ -129,7 +129,7 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
   return text;
 }
 
-// If an answer is to change: HOGWILD_ANSWERS=tests/http/answers.inc writes what there is now.
+// To update the golden file, run this test with HOGWILD_ANSWERS=tests/http/answers.inc.
 BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   FakeBackend fresh;
   FakeBackend sync;
@@ -170,7 +170,7 @@ BOOST_AUTO_TEST_CASE(json_round_trips_through_from_json) {
   check(node.config());
 }
 
-// A node of another version may answer with other members.
+// A node of another version may send different fields.
 BOOST_AUTO_TEST_CASE(missing_json_fields_are_read_as_unknown) {
   for (const char* const text : {"{}", "null", R"({"node":3,"cluster":[],"run":{"id":true}})",
                                  R"({"node":{"state":"new","new":1},"training":{"epoch":"1"}})"}) {

@@ -10,11 +10,11 @@
 
 namespace hogwild::http {
 
-/// Sockets need real time. The date is always the same.
+/// Clocks for tests: the real monotonic clock, which sockets need, and a fixed wall-clock time.
 inline constexpr Clocks kTestClocks{[] { return std::chrono::steady_clock::now(); },
                                     [] { return WallTime(); }};
 
-/// A node made of values: shows what a test puts in, remembers what was asked of it.
+/// A Backend that returns the values that a test stores in it, and records the calls it receives.
 class FakeBackend : public Backend {
  public:
   NodeStatus status() const override { return status_value; }
@@ -57,7 +57,7 @@ class FakeBackend : public Backend {
   ApiResult<void> set_log_level(int level) override { return record_call("level " + std::to_string(level)); }
   ApiResult<void> remove_member(std::string_view id) override { return record_call("remove " + std::string(id)); }
 
-  // What it shows
+  // The values to return
   NodeStatus status_value;
   MemberList members_value;
   std::vector<HistoryRow> history_value;
@@ -70,10 +70,10 @@ class FakeBackend : public Backend {
   ExportResult model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";
   PredictResult predictions = "1 0.5\n";
-  ApiResult<void> outcome;                ///< Of everything that is done.
-  bool defers_exports = false;  ///< Exports wait in held_exports.
+  ApiResult<void> outcome;  ///< The result of every mutating call.
+  bool defers_exports = false;  ///< If true, exports wait in deferred_exports.
 
-  // What was asked
+  // The recorded calls
   mutable std::vector<std::string> calls;
   std::vector<std::move_only_function<void(ExportResult)>> deferred_exports;
 

@@ -1,5 +1,5 @@
-// Changed and forged requests over real connections: whatever comes, every answer is whole, the
-// statuses are those that a client can be blamed for, and the next client is served.
+// Sends mutated requests over real connections. For any input, every response must be complete and
+// have an expected status (never 500), and the server must go on serving other clients.
 #include <boost/test/unit_test.hpp>
 #include <expected>
 #include <set>
@@ -47,8 +47,8 @@ std::string make_request(FuzzRandom& random) {
          "\r\n" + body;
 }
 
-/// What is wrong with what a server said on one connection; empty where it is a row of answers.
-/// The last one may lack its body: it may be one to HEAD.
+/// Checks that the bytes received on one connection are a sequence of complete responses with
+/// expected statuses. A body may be missing entirely, because the request may have been HEAD.
 std::expected<void, std::string> validate_responses(std::string_view received) {
   static const std::set<int> kExpected = {200, 202, 304, 400, 401, 403, 404, 405,
                                           409, 413, 414, 417, 421, 431, 501, 503};
@@ -76,7 +76,7 @@ std::expected<void, std::string> validate_responses(std::string_view received) {
 }
 
 BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_is_served) {
-  // A stream would not end; there is none.
+  // Disable event streams, because they would never end.
   RunningServer node({.max_streams = 0, .linger_timeout = std::chrono::milliseconds(20)});
   fuzz(1500, [&](FuzzRandom& random) -> std::string {
     std::string bytes;

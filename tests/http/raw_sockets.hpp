@@ -19,10 +19,11 @@
 
 namespace hogwild::http {
 
-/// A blocking TCP connection that sends exactly what a test wants. Anything that takes 20 s throws.
+/// A blocking TCP socket that sends exactly the bytes that a test gives it. An operation throws if
+/// it makes no progress for 20 s.
 class RawSocket {
  public:
-  /// `receive_bytes` limits what the system buffers for a client that does not read.
+  /// Connects to `host`. A positive `receive_bytes` sets the size of the kernel's receive buffer.
   static RawSocket connect(std::uint16_t port, const std::string& host = "127.0.0.1",
                            int receive_bytes = 0) {
     const boost::asio::ip::tcp::endpoint to(boost::asio::ip::make_address(host), port);
@@ -33,13 +34,13 @@ class RawSocket {
     }
     return raw;
   }
-  /// Listens at `port` of 127.0.0.1, or for 0 at a free one, which it stores there.
+  /// Listens on 127.0.0.1 at `port`. If `port` is 0, picks a free port and stores it in `port`.
   static RawSocket listen(std::uint16_t& port, int backlog) {
     boost::asio::ip::tcp::endpoint at(boost::asio::ip::address_v4::loopback(), port);
     auto size = static_cast<socklen_t>(at.size());
     RawSocket raw(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     raw.set(SO_REUSEADDR, 1);
-    raw.set(SO_RCVBUF, 64 * 1024);  // So a client cannot send much more than was read.
+    raw.set(SO_RCVBUF, 64 * 1024);  // Keeps a client from sending far ahead of the reads.
     if (::bind(raw.descriptor_, at.data(), size) != 0 || ::listen(raw.descriptor_, backlog) != 0) {
       throw std::runtime_error("cannot listen");
     }
@@ -55,7 +56,7 @@ class RawSocket {
   ~RawSocket() { ::close(descriptor_); }
 
   [[nodiscard]] int descriptor() const { return descriptor_; }
-  /// Drops what the other side no longer accepts.
+  /// Sends `bytes`. If the peer has closed the connection, the rest is dropped silently.
   void send(std::string_view bytes) {
     while (!bytes.empty()) {
       const auto count = check_count(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
@@ -63,13 +64,13 @@ class RawSocket {
     }
   }
   void shutdown_write() { ::shutdown(descriptor_, SHUT_WR); }
-  /// Closes with a reset.
+  /// Closes the connection with a TCP reset.
   void reset() {
     set(SO_LINGER, linger{1, 0});
     ::close(std::exchange(descriptor_, -1));
   }
 
-  // These four throw if the other side closes too early.
+  // The next four functions throw if the peer closes the connection too early.
   std::string read(std::size_t count) {
     while (unread_.size() < count) receive_more();
     std::string text = unread_.substr(0, count);
@@ -81,20 +82,20 @@ class RawSocket {
     return read(unread_.find(delimiter) + delimiter.size());
   }
   std::string read_head() { return read_through("\r\n\r\n"); }
-  /// A header, and as many bytes as its Content-Length says.
+  /// Reads one HTTP message: the header, and a body of Content-Length bytes.
   std::string read_message() {
     const std::string head = read_head();
     const auto field = head.find("\r\nContent-Length: ");
     return field == std::string::npos ? head : head + read(std::stoul(head.substr(field + 18)));
   }
 
-  /// Everything until the other side closes or resets.
+  /// Reads until the peer closes or resets the connection.
   std::string read_rest() {
     while (receive()) {
     }
     return std::exchange(unread_, {});
   }
-  /// Forwards in both directions until one side closes, as the tunnel of a proxy does.
+  /// Relays bytes between this socket and `other` until either closes, like a proxy tunnel.
   void relay(RawSocket& other) {
     for (bool is_open = true; is_open;) {
       std::array sides{pollfd{descriptor_, POLLIN, 0}, pollfd{other.descriptor_, POLLIN, 0}};
@@ -127,17 +128,19 @@ class RawSocket {
   std::string unread_;
 };
 
-/// Serves its n-th connection with the n-th script, and all further ones with the last script.
+/// A scripted TCP server. It serves its n-th connection with the n-th script, and all further
+/// connections with the last script.
 class RawServer {
  public:
-  /// A text is the answer to one request, which requests() then lists.
+  /// The behavior for one connection: either a function, or the response to send after reading one
+  /// request. In the second case, requests() records the request.
   using Script = std::variant<std::string, std::function<void(RawSocket&)>>;
-  /// A script that reads until the client closes.
+  /// Reads until the client closes, and sends nothing. Use it as a Script.
   static void never_respond(RawSocket& client) { client.read_rest(); }
 
   explicit RawServer(std::vector<Script> scripts, std::uint16_t port = 0)
       : port_(port), thread_([this, scripts] { serve(scripts); }) {}
-  /// Waits for the current script.
+  /// Stops accepting, and waits for the running script to finish.
   ~RawServer() { ::shutdown(listener_.descriptor(), SHUT_RDWR); }
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
@@ -162,7 +165,7 @@ class RawServer {
         } else {
           std::get<1>(script)(client);
         }
-      } catch (const std::runtime_error&) {  // The test decides whether the client may break off.
+      } catch (const std::runtime_error&) {  // The client may disconnect; the test checks its result.
       }
     }
   }
@@ -171,17 +174,17 @@ class RawServer {
   RawSocket listener_ = RawSocket::listen(port_, 16);
   std::mutex mutex_;
   std::vector<std::string> requests_;
-  std::jthread thread_;  // Last: it uses all of the above.
+  std::jthread thread_;  // Declared last, because it uses all other members.
 };
 
-/// A port of this machine on which nobody listens.
+/// Returns a local port on which nothing is listening.
 inline std::uint16_t find_unused_port() {
   std::uint16_t port = 0;
   RawSocket::listen(port, 1);
   return port;
 }
 
-/// The part of a message after the empty line.
+/// Returns the body of an HTTP message, which follows the first empty line.
 inline std::string extract_body(const std::string& message) {
   return message.substr(message.find("\r\n\r\n") + 4);
 }

@@ -16,7 +16,7 @@
 
 namespace hogwild::http {
 
-/// A server in front of a FakeBackend, with a network thread of its own. Its token is "t".
+/// A Server with a FakeBackend that runs on its own network thread. Its bearer token is "t".
 class RunningServer {
  public:
   explicit RunningServer(ServerOptions options = {}, const std::string& host = "127.0.0.1") {
@@ -32,7 +32,7 @@ class RunningServer {
   RunningServer(const RunningServer&) = delete;
   RunningServer& operator=(const RunningServer&) = delete;
 
-  /// What `function` returns on the network thread.
+  /// Runs `function` on the network thread and returns its result.
   template <typename Function>
   std::invoke_result_t<Function&> call(Function function) {
     std::packaged_task<std::invoke_result_t<Function&>()> task(std::move(function));
@@ -41,7 +41,7 @@ class RunningServer {
     return result.get();
   }
 
-  /// Asks on the network thread again and again; false if `claim` has not come true after 20 s.
+  /// Polls `predicate` on the network thread until it is true. Returns false after 20 s.
   template <typename Predicate>
   bool wait_until(Predicate predicate) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
@@ -52,18 +52,19 @@ class RunningServer {
     return true;
   }
 
-  /// A client that has sent `bytes`. For `receive_bytes` see RawSocket::connect().
+  /// Connects a new client and sends `bytes`. For `receive_bytes`, see RawSocket::connect().
   [[nodiscard]] RawSocket send(std::string_view bytes, int receive_bytes = 0) const {
     RawSocket client = RawSocket::connect(bound.port, "127.0.0.1", receive_bytes);
     client.send(bytes);
     return client;
   }
+  /// Waits until exactly `count` connections are open. Returns false after 20 s.
   bool wait_for_connections(std::uint64_t count) {
     return wait_until([&] { return server->metrics().connections == count; });
   }
 
-  FakeBackend backend;           // Network thread once it runs, or before the first request
-  std::optional<Server> server;  // Network thread
+  FakeBackend backend;  // After the first request, access it only through call().
+  std::optional<Server> server;  // Access it only through call().
   HostPort bound;
 
  private:

@@ -15,7 +15,7 @@ BOOST_AUTO_TEST_SUITE(texts)
 
 using namespace std::chrono;
 
-/// The texts of `numbers`, with a comma after each one.
+/// Formats each of `numbers` and appends a comma to each.
 std::string format_all(auto format_number, std::initializer_list<double> numbers) {
   std::string texts;
   for (const double number : numbers) texts += format_number(number) + ',';
@@ -40,7 +40,8 @@ BOOST_AUTO_TEST_CASE(numbers_and_durations_are_formatted_compactly) {
                  {-1, 45, 750, 11100, 187200}) == "0s,45s,12m30s,3h05m,2d04h,");
 }
 
-/// Checks that `parse` reads each of `right` as its value, and refuses each of `wrong`.
+/// Checks that `parse` returns the given value for each `valid` text, and rejects each `invalid`
+/// text.
 template <typename Value>
 void check(std::optional<Value> (*parse)(std::string_view),
            std::initializer_list<std::pair<std::string_view, std::type_identity_t<Value>>> valid,
@@ -114,7 +115,7 @@ BOOST_AUTO_TEST_CASE(text_is_clipped_by_characters_not_bytes) {
 BOOST_AUTO_TEST_CASE(terminal_control_characters_are_replaced) {
   BOOST_TEST(to_printable("a\x1b[31m\r\n\x7f") == "a?[31m???");
   BOOST_TEST(to_printable("\xc2\x9b"
-                       "2J") == "?2J");  // U+009B begins a command too.
+                       "2J") == "?2J");  // U+009B also starts an escape sequence.
   BOOST_TEST(to_printable("caf\xc3\xa9 \xc2\xa0") == "caf\xc3\xa9 \xc2\xa0");
 }
 
@@ -125,8 +126,8 @@ BOOST_AUTO_TEST_CASE(valid_utf8_is_unchanged) {
   }
 }
 
-// RFC 3629, 3 and 4: overlong forms, surrogates, values above U+10FFFF and cut sequences are not
-// UTF-8.
+// RFC 3629, 3 and 4: overlong forms, surrogates, values above U+10FFFF and truncated sequences are
+// invalid.
 BOOST_AUTO_TEST_CASE(each_invalid_byte_becomes_one_replacement_character) {
   const std::string replacement = "\xef\xbf\xbd";
   BOOST_TEST(sanitize_utf8("\xc0\xaf") == replacement + replacement);

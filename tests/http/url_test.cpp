@@ -112,7 +112,7 @@ auto proxy_for(const std::string& url, const Variables& variables) {
   return find_proxy(parse_url(url).value());
 }
 
-/// "host:port" of the proxy, or empty without one.
+/// Returns the "host:port" of the proxy for `url`, or an empty string if there is none.
 std::string proxy_address_for(const std::string& url, const Variables& variables) {
   const auto proxy = proxy_for(url, variables).value();
   return proxy ? proxy->server.text() : "";
@@ -129,7 +129,7 @@ BOOST_AUTO_TEST_CASE(environment_names_a_proxy_for_each_scheme) {
   BOOST_TEST(proxy_address_for("http://x", {{"ALL_PROXY", "r"}}) == "r:1080");
   BOOST_TEST(proxy_address_for("http://x", {{"http_proxy", "http://[::1]:3128"}}) == "[::1]:3128");
   BOOST_TEST(proxy_address_for("http://x", {}) == "");
-  // A CGI server sets HTTP_PROXY from the header "Proxy" of its client (CVE-2016-5385).
+  // A CGI server sets HTTP_PROXY from the request header "Proxy" (CVE-2016-5385).
   BOOST_TEST(proxy_address_for("http://x", {{"HTTP_PROXY", "p:1"}}) == "");
 }
 

@@ -1,4 +1,4 @@
-// Addresses, ids, profiles, and the table that holds them.
+// Tests of endpoints, ids, profiles and the member table.
 #include "membership/member.hpp"
 
 #include <boost/test/unit_test.hpp>

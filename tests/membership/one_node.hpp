@@ -11,26 +11,29 @@ namespace hogwild::membership {
 
 using namespace std::chrono_literals;
 
-/// Node 1, whose network is the test.
+/// A single Swim instance with the short id 1. The test plays the network and all other members.
 struct OneNode {
   Outbox out;
   Instant now = kTestStart;
   Swim swim;
 
-  /// With the members 2 to `last`, and nothing left to tell.
+  /// Creates a node that knows the members 2 to `last`, and has no rumors queued.
   explicit OneNode(std::uint64_t last = 1, std::uint64_t seed = 1)
       : swim(SwimConfig{}, test_profile(1), seed, kTestStart) {
     for (std::uint64_t i = 2; i <= last; ++i) gossip(i, {alive_update(i)});
     if (last > 1) settle();
   }
 
+  /// Delivers a packet from the member `sender` to the node.
   void receive(std::uint64_t sender, const Packet& packet) {
     swim.on_packet(test_profile(sender).gossip, sender, encode(packet), now, out);
   }
+  /// Delivers a gossip packet with `updates` from the member `sender` to the node.
   void gossip(std::uint64_t sender, std::vector<MemberUpdate> updates) {
     receive(sender, {.type = PacketType::kGossip, .updates = std::move(updates)});
   }
 
+  /// Runs the node for two seconds while acking its pings, and then clears the outbox.
   void settle() {
     for (int i = 0; i < 40; ++i) {
       now += 50ms;
@@ -39,7 +42,7 @@ struct OneNode {
     }
     out.clear();
   }
-  /// Acks whatever pings are in the outbox, with the same digest.
+  /// Empties the outbox, and acks each ping in it with a matching digest.
   void ack_pings() {
     const Outbox sent = std::exchange(out, {});
     for (const Datagram& datagram : sent.datagrams) {
@@ -50,10 +53,12 @@ struct OneNode {
                                .digest = swim.members().view_digest()});
     }
   }
+  /// Advances the time to the node's next deadline, and runs its timers.
   void tick_to_deadline() {
     now = std::max(now, swim.next_deadline());
     swim.on_tick(now, out);
   }
+  /// Returns the packets of this type in the outbox. Sets `target` of a ping to its recipient.
   std::vector<Packet> sent(PacketType type) const {
     std::vector<Packet> packets;
     for (const Datagram& datagram : out.datagrams) {
@@ -63,38 +68,41 @@ struct OneNode {
     }
     return packets;
   }
-  /// Lets time pass until a packet of this type is in the outbox. Returns the first one.
+  /// Advances the time until a packet of this type is in the outbox, and returns the first one.
   Packet await(PacketType type) {
     while (sent(type).empty()) tick_to_deadline();
     return sent(type)[0];
   }
-  /// The one packet of this type that was sent.
+  /// Returns the packet of this type in the outbox. Fails the test unless there is exactly one.
   Packet only(PacketType type) const {
     BOOST_TEST_REQUIRE(sent(type).size() == 1U);
     return sent(type)[0];
   }
 
-  /// The one stream that was opened.
+  /// Returns the TCP request in the outbox. Fails the test unless there is exactly one.
   TcpRequest only_tcp_request() const {
     BOOST_TEST_REQUIRE(out.tcp_requests.size() == 1U);
     return out.tcp_requests[0];
   }
 
-  /// Lets a probe go unanswered until it tries TCP. Returns that stream.
+  /// Leaves all pings unacked until the node sends a TCP probe, and returns that request.
   TcpRequest tcp_probe() {
     while (out.tcp_requests.empty()) tick_to_deadline();
     return out.tcp_requests[0];
   }
 
+  /// Ends a TCP request of the node with a failure.
   void fail(const TcpRequest& request, TcpFailure failure) {
     swim.on_tcp_response(request.token, std::unexpected(failure), now, out);
   }
 
+  /// Ends a TCP request of the node with the response `message`.
   void respond(const TcpRequest& request, const TcpMessage& message) {
     const auto bytes = encode(message);
     swim.on_tcp_response(request.token, std::span<const std::byte>(bytes), now, out);
   }
-  /// Joins a member that says who it is. Returns the request that compares views with it.
+  /// Starts a join through `member`, responds to the probe for its id, and returns the push-pull
+  /// request that follows.
   TcpRequest join(std::uint64_t member) {
     swim.join(test_profile(member).gossip, now, out);
     const TcpRequest probe = out.tcp_requests.back();
@@ -104,7 +112,7 @@ struct OneNode {
     BOOST_TEST(out.tcp_requests.back().to_id == member);
     return out.tcp_requests.back();
   }
-  /// All members answer that the target of `request` did not answer them.
+  /// Delivers a nack for the ping request `request` from every other member.
   void nack_from_all(const Packet& request) {
     for (std::uint64_t helper = 2; helper <= swim.members().size(); ++helper) {
       receive(helper, {.type = PacketType::kNack, .sequence = request.sequence});
@@ -112,11 +120,13 @@ struct OneNode {
   }
   MemberState state(std::uint64_t id) const { return swim.members().find(id)->state; }
 
+  /// Returns the number of events of this type in the outbox.
   std::size_t events(MemberEventType type) const {
     return static_cast<std::size_t>(std::ranges::count(out.events, type, &MemberEvent::type));
   }
 };
 
+/// Returns a ping with the sequence number 77 and the digest 0.
 inline Packet ping(std::vector<MemberUpdate> updates = {}) {
   return {.type = PacketType::kPing, .sequence = 77, .updates = std::move(updates)};
 }

@@ -1,4 +1,5 @@
-// The small parts: timers, queues, orders.
+// Tests of the small components: RTT estimate, suspicion timer, local health, broadcast queue,
+// tombstones, probe order, relays and counters.
 #include <boost/test/unit_test.hpp>
 #include <set>
 
@@ -17,7 +18,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The claims that `queue` puts into a packet of at most `bytes`.
+/// Returns the updates that `queue` puts into a gossip packet of at most `bytes` bytes.
 std::vector<MemberUpdate> take_updates(BroadcastQueue& queue, std::size_t bytes, std::uint32_t transmits,
                                std::uint64_t excluded = 0) {
   auto packet = encode(Packet{.type = PacketType::kGossip});
@@ -29,7 +30,7 @@ std::vector<MemberUpdate> take_updates(BroadcastQueue& queue, std::size_t bytes,
 
 BOOST_AUTO_TEST_SUITE(components)
 
-// ── Round trips ──
+// ── RTT estimate ──
 
 BOOST_AUTO_TEST_CASE(timeout_is_the_maximum_before_the_first_sample) {
   BOOST_CHECK(RttEstimator().timeout(30ms, 300ms) == 300ms);
@@ -86,7 +87,7 @@ BOOST_AUTO_TEST_CASE(health_score_is_bounded_and_scales_timeouts) {
   BOOST_TEST(health.score() == LocalHealth::kMaxScore - 1);
 }
 
-// ── Rumor queue ──
+// ── Broadcast queue ──
 
 BOOST_AUTO_TEST_CASE(newer_rumor_about_a_subject_replaces_the_older) {
   BroadcastQueue queue;
@@ -108,12 +109,12 @@ BOOST_AUTO_TEST_CASE(packet_is_filled_with_the_least_sent_rumors_newest_first) {
 BOOST_AUTO_TEST_CASE(rumor_is_removed_at_the_retransmit_limit_and_an_excluded_rumor_is_skipped) {
   BroadcastQueue queue;
   queue.enqueue(left_update(1));
-  BOOST_TEST(take_updates(queue, 1340, 3, /*except=*/1).empty());
-  for (int i = 0; i < 3; ++i) BOOST_TEST(take_updates(queue, 1340, 3, /*except=*/2).size() == 1U);
+  BOOST_TEST(take_updates(queue, 1340, 3, /*excluded=*/1).empty());
+  for (int i = 0; i < 3; ++i) BOOST_TEST(take_updates(queue, 1340, 3, /*excluded=*/2).size() == 1U);
   BOOST_TEST(queue.empty());
 }
 
-// ── Burials ──
+// ── Tombstones ──
 
 BOOST_AUTO_TEST_CASE(oldest_tombstones_are_evicted_and_expired_tombstones_are_pruned) {
   TombstoneSet tombstones;

@@ -17,10 +17,10 @@ std::uint64_t mix(std::uint64_t trace, std::uint64_t value) {
 
 double seconds(Instant time) { return std::chrono::duration<double>(time - kTestStart).count(); }
 
-// With the daemon's sealed envelope of 48 bytes, a packet fits into what every IPv6 path takes.
+// With the daemon's 48 bytes of encryption overhead, a packet fits into the minimum IPv6 MTU.
 static_assert(kMaxPayloadBytes + 48 <= 1232);
-/// A live process that can be reached is held dead no longer: the dead are asked in turns, four
-/// each 7.5 to 12.5 s, and under loss some questions are in vain.
+/// Maximum time for which a reachable process may be marked dead. Nodes reconnect to four dead
+/// members every 7.5 to 12.5 s, and some attempts fail under packet loss.
 constexpr Duration kMaxFalseDeathDuration = std::chrono::seconds(60);
 constexpr double kMaxReachableLoss = 0.25;
 constexpr std::size_t kSocketBufferPackets = 1000;
@@ -41,7 +41,7 @@ SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t a
   node.name = name;
   node.endpoint = make_endpoint(address);
   Profile self;
-  // Drawn one after the other: in which order a call draws its arguments depends on the processor.
+  // Use separate statements, because the evaluation order of function arguments is unspecified.
   const std::uint64_t low = random_();
   self.id = NodeId::from_words(random_(), low);
   self.name = name;
@@ -167,7 +167,8 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
     schedule(now_ + delay, [this, from, datagram] {
       const auto to = process_at(datagram.to);
       if (to) {
-        const bool is_addressed_to_it = datagram.to_id == nodes_[*to].id;  // the envelope says so
+        // As the envelope would check.
+        const bool is_addressed_to_it = datagram.to_id == nodes_[*to].id;
         if (is_addressed_to_it && !is_cut(from, *to)) deliver(from, *to, datagram.bytes);
       } else if (options_.has_icmp) {
         call(from, &Swim::on_port_unreachable, datagram.to);
@@ -177,7 +178,7 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
 }
 
 void SimCluster::deliver(NodeIndex from, NodeIndex to, const std::vector<std::byte>& bytes) {
-  const bool is_lost =  // asleep, or its socket is full
+  const bool is_lost =  // The host is suspended, or its socket buffer is full.
       nodes_[to].state == ProcessState::kSuspended || nodes_[to].waiting.size() >= kSocketBufferPackets;
   if (is_lost) return;
   const Endpoint source = nodes_[from].endpoint;
@@ -262,7 +263,7 @@ void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
 
 void SimCluster::record_updates(NodeIndex node, std::uint64_t sender,
                              const std::vector<MemberUpdate>& updates) {
-  // A node that has left believes nothing any more. No node believes the accusations of a suspect.
+  // A node that has left applies no updates, and no node applies the accusations of a suspect.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
   if (has_left || sender == nodes_[node].id) return;
   const Member* source = nodes_[node].swim->members().find(sender);
@@ -398,8 +399,8 @@ Duration SimCluster::draw_delay() {
   return Duration(delay(random_));
 }
 
-/// Three one-way trips, connect and data, each lost segment made up for by TCP after a second (SYN)
-/// or 200 ms.
+/// Returns a random delay for a TCP message: three one-way trips for the handshake and the data,
+/// plus 1 s for a lost SYN and 200 ms for a lost data segment.
 Duration SimCluster::draw_tcp_delay() {
   Duration delay = 3 * draw_delay();
   if (draw(2 * options_.network.loss)) delay += std::chrono::seconds(1);

@@ -18,28 +18,33 @@
 
 namespace hogwild::membership::sim {
 
-/// What the network does to each datagram; streams suffer as TCP does, by delay.
+/// The faults of the simulated network. For TCP, packet loss appears as extra delay.
 struct Network {
-  double loss = 0;
-  double duplicate = 0;
+  double loss = 0;  ///< Probability that a datagram is lost.
+  double duplicate = 0;  ///< Probability that a datagram is sent twice.
   Duration min_delay = std::chrono::microseconds(50);
-  Duration max_delay = std::chrono::microseconds(500);  // drawn anew for each datagram: reorders
+  /// Each datagram gets its own random delay, so datagrams can be reordered.
+  Duration max_delay = std::chrono::microseconds(500);
 };
 
+/// The configuration of a simulated membership cluster.
 struct SimOptions {
   std::uint64_t seed = 1;
   Network network{};
   SwimConfig config{};
-  bool hosts_survive = true;  // the host of a killed process answers TCP with a reset; else silence
-  bool has_icmp = false;      // ... and UDP with port unreachable
+  /// True if TCP connections to a killed process are refused. Otherwise they time out.
+  bool hosts_survive = true;
+  /// True if datagrams to a killed process cause ICMP "port unreachable" errors.
+  bool has_icmp = false;
 };
 
-/// N production Swims in one thread on a seeded network, under simulated time.
+/// Runs many Swim instances in one thread, on a simulated network and clock. The same seed and the
+/// same calls give the same run.
 ///
-/// Invariants are checked after every step of a node: nobody believes less than it has seen,
-/// incarnations are their owners', packets fit, memory is bounded; and each second that nobody
-/// holds a process dead for long that it could talk to. The first violation is kept in violation()
-/// and stops the run. The same seed and calls give the same run.
+/// After each step of a node, it checks that no received update was lost, that no incarnation
+/// exceeds its owner's, that packets fit, and that memory is bounded. Each second, it checks that
+/// no reachable process has been marked dead for too long. The first violation stops the run, and
+/// violation() describes it.
 class SimCluster {
  public:
   using NodeIndex = std::size_t;
@@ -47,39 +52,41 @@ class SimCluster {
 
   explicit SimCluster(SimOptions options);
 
-  /// Starts a process. Address 0 is 10.0.0.1 and so on; two processes may share one, one after the
-  /// other.
+  /// Starts a process, and returns its index. Address 0 is 10.0.0.1, and so on. A new process may
+  /// reuse the address of a killed process.
   NodeIndex start(const std::string& name, std::uint16_t address);
-  /// start("n<i>", i) for `count` new addresses, each joining the first, all at once.
+  /// Starts `count` processes with the names "n<i>" and the addresses i. All join node 0 at once.
   void start_many(std::size_t count);
   void join(NodeIndex node, NodeIndex peer) { call(node, &Swim::join, nodes_[peer].endpoint); }
   void kill(NodeIndex node);
-  /// SIGSTOP: packets wait in its sockets, timers do not run.
+  /// Stops a process like SIGSTOP. Its timers do not run, and packets queue up in its sockets.
   void stall(NodeIndex node);
-  /// SIGCONT: the overdue timer first, as in an event loop that was late, then what waits in the
-  /// sockets.
+  /// Resumes a stalled or suspended process. Like a late event loop, it runs its overdue timer
+  /// first, and then handles the queued packets.
   void resume(NodeIndex node);
-  /// The host sleeps: its clock stands, and what is sent to it is lost. resume() wakes it.
+  /// Suspends the host until resume(). Its clock stands still, and datagrams to it are lost.
   void suspend(NodeIndex node);
-  /// Whether hosts notice that they slept, from now on.
+  /// Sets whether resume() calls Swim::on_host_resumed() after a suspend.
   void set_detects_suspend(bool detects) { detects_suspend_ = detects; }
-  /// What start() takes for the time of day is so far off, from now on.
+  /// Sets the error of the wall-clock start time of processes that are started from now on.
   void set_wall_clock_error(Duration error) { wall_clock_error_ = error; }
   void leave(NodeIndex node) { call(node, &Swim::leave); }
   void set_meta(NodeIndex node, std::vector<std::byte> meta) { call(node, &Swim::set_meta, meta); }
-  /// Drops what goes from one to the other, UDP and TCP.
+  /// Drops all UDP and TCP traffic from `from` to `to`, until heal().
   void cut(NodeIndex from, NodeIndex to) { cuts_.insert({from, to}); }
-  /// Drops what all others send to `node` (deaf), or what it sends to them (mute).
+  /// Drops all traffic to `node`, until heal().
   void drop_incoming(NodeIndex node) {
     for (NodeIndex other = 0; other < size(); ++other) cut(other, node);
   }
+  /// Drops all traffic from `node`, until heal().
   void drop_outgoing(NodeIndex node) {
     for (NodeIndex other = 0; other < size(); ++other) cut(node, other);
   }
-  /// Cuts off both ways those below `first_of_other_side` from the others.
+  /// Partitions the nodes with an index below `first_of_other_side` from the other nodes.
   void split(NodeIndex first_of_other_side);
-  /// Cuts the link both ways and mends it again, in turns, until healed.
+  /// Alternately cuts and restores the link between `a` and `b` every `period`, until heal().
   void flap(NodeIndex a, NodeIndex b, Duration period);
+  /// Restores all links.
   void heal() {
     cuts_.clear();
     ++heals_;
@@ -87,7 +94,8 @@ class SimCluster {
   void set_network(Network network) { options_.network = network; }
 
   void run_for(Duration time);
-  /// True as soon as `holds`, asked after every event; false after `at_most`.
+  /// Runs until `condition` is true, which is checked after each event. Returns false after
+  /// `timeout` or after a violation.
   bool run_until(const std::function<bool()>& condition, Duration timeout);
 
   [[nodiscard]] Instant now() const { return now_; }
@@ -95,23 +103,26 @@ class SimCluster {
   [[nodiscard]] const Swim& operator[](NodeIndex node) const { return *nodes_[node].swim; }
   [[nodiscard]] ProcessState process_state(NodeIndex node) const { return nodes_[node].state; }
   [[nodiscard]] std::uint64_t short_id(NodeIndex node) const { return nodes_[node].id; }
-  /// What `observer` believes; empty if it does not know the subject.
+  /// Returns the state of `subject` in the view of `observer`, or nullopt if it is unknown there.
   [[nodiscard]] std::optional<MemberState> observed_state(NodeIndex observer, NodeIndex subject) const;
-  /// Every running node holds exactly the running ones, alive, with equal digests.
+  /// Returns true if all running nodes have the same digest, and see exactly the running nodes as
+  /// alive and none as suspect.
   [[nodiscard]] bool is_converged() const;
-  /// Every running node but the subject holds it in this state.
+  /// Returns true if all running nodes except `subject` see it in this state.
   [[nodiscard]] bool all_observe(NodeIndex subject, MemberState state) const;
-  /// Events of one type that a node reported about a subject (any subject without one).
+  /// Returns the number of events of this type that `observer` reported about `subject`, or about
+  /// any member if `subject` is nullopt.
   [[nodiscard]] std::size_t count_events(NodeIndex observer, MemberEventType type,
                                          std::optional<NodeIndex> subject = std::nullopt) const;
-  /// Deaths and suspicions of processes that were running when they were reported by a running
-  /// node.
+  /// Returns the number of kFailed events about processes that had neither been killed nor left.
   [[nodiscard]] std::size_t false_deaths() const { return false_deaths_; }
+  /// Returns the number of kSuspected events about processes that had neither been killed nor left.
   [[nodiscard]] std::size_t false_suspicions() const { return false_suspicions_; }
-  /// A digest of everything that happened, to compare runs.
+  /// Returns a hash of all deliveries and events so far, for comparing runs.
   [[nodiscard]] std::uint64_t trace() const { return trace_; }
+  /// Returns a description of the first violated invariant, or "" if there is none.
   [[nodiscard]] const std::string& violation() const { return violation_; }
-  /// Each node's view in one line, for messages of failing tests.
+  /// Returns the view and the events of each node as text, for the messages of failing tests.
   [[nodiscard]] std::string describe() const;
 
  private:
@@ -121,21 +132,24 @@ class SimCluster {
     Endpoint endpoint;
     std::uint64_t id = 0;
     ProcessState state = ProcessState::kRunning;
-    Duration slept{0};  // its clock is so far behind now_
+    Duration slept{0};  ///< Total suspended time, by which the node's clock lags now_.
     Instant asleep_since;
-    std::deque<std::function<void()>> waiting;  // while stalled
+    std::deque<std::function<void()>> waiting;  ///< Inputs that arrived while it was not running.
     std::vector<std::pair<Instant, MemberEvent>> events;
     Instant timer = kNever;
     std::uint64_t timer_generation = 0;
-    std::map<std::uint64_t, std::uint64_t> last_precedence;  // strength by short id, dropped ones too
-    std::map<std::uint64_t, std::uint64_t> seen;      // strongest claim by short id, of known ones
-    std::map<NodeIndex, Instant> marked_dead_since;  // since when it holds a reachable process dead
+    /// The precedence of each member at the last check, by short id, including reaped members.
+    std::map<std::uint64_t, std::uint64_t> last_precedence;
+    /// The highest precedence among the received updates about each known member, by short id.
+    std::map<std::uint64_t, std::uint64_t> seen;
+    /// For each reachable process that this node sees as dead, the time since when it does.
+    std::map<NodeIndex, Instant> marked_dead_since;
   };
 
   void schedule(Instant time, std::function<void()> action) { event_queue_.emplace(time, std::move(action)); }
-  /// Runs `step` on a node now, or once it is resumed, and then carries out its outbox.
+  /// Runs `step` on a node, now or when the node resumes, and then processes its outbox.
   void step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step);
-  /// A step that calls `swim.function(arguments..., now, outbox)`.
+  /// Runs `swim.function(arguments..., now, outbox)` as a step of the node.
   void call(NodeIndex node, auto function, auto... arguments) {
     step(node,
          [=, this](Swim& swim, Outbox& out) { (swim.*function)(arguments..., local_time(node), out); });
@@ -152,7 +166,7 @@ class SimCluster {
   void record_updates(NodeIndex node, std::uint64_t sender, const std::vector<MemberUpdate>& updates);
   void check_false_deaths();
   [[nodiscard]] bool can_reach(NodeIndex a, NodeIndex b) const;
-  /// What the node's own clock says.
+  /// Returns the time on the node's own clock.
   [[nodiscard]] Instant local_time(NodeIndex node) const { return now_ - nodes_[node].slept; }
   void check(NodeIndex node);
   void fail(NodeIndex node, const std::string& message);
@@ -168,7 +182,8 @@ class SimCluster {
   SimOptions options_;
   std::mt19937_64 random_;
   Instant now_;
-  std::multimap<Instant, std::function<void()>> event_queue_;  ///< equal times in the order of arrival
+  /// Events with equal times run in the order of insertion.
+  std::multimap<Instant, std::function<void()>> event_queue_;
   std::vector<Node> nodes_;
   std::set<std::pair<NodeIndex, NodeIndex>> cuts_;
   std::uint64_t heals_ = 0;

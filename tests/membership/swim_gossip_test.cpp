@@ -1,4 +1,4 @@
-// Which claims one node believes, answers and passes on.
+// Tests of which updates a single node applies, refutes and gossips.
 #include <boost/test/unit_test.hpp>
 
 #include "tests/membership/one_node.hpp"
@@ -7,7 +7,7 @@ namespace hogwild::membership {
 
 BOOST_AUTO_TEST_SUITE(swim_gossip)
 
-// Lifeguard, "buddy system": a suspect learns of it with the next packet to it.
+// Lifeguard's "buddy system": a suspect learns of the suspicion from the next packet to it.
 BOOST_AUTO_TEST_CASE(every_packet_to_a_suspect_carries_the_suspicion) {
   OneNode node(4);
   node.gossip(2, {suspect_update(3, 0, 2)});
@@ -63,7 +63,7 @@ BOOST_AUTO_TEST_CASE(suspect_can_still_accuse_this_node_refute_and_report_a_leav
   BOOST_CHECK(node.state(3) == MemberState::kAlive);
 }
 
-// The other side of a healed partition holds this one's members dead, and has just come back.
+// After a partition heals, the returning members still consider this side's members dead.
 BOOST_AUTO_TEST_CASE(returned_member_is_trusted_after_two_seconds) {
   OneNode node(5);
   node.gossip(2, {dead_update(3, 0, 2)});

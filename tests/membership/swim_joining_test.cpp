@@ -1,4 +1,4 @@
-// How one node joins, admits others, compares views with them, and leaves.
+// Tests of how a single node joins, admits other members, reconciles views, and leaves.
 #include <boost/test/unit_test.hpp>
 #include <set>
 
@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(joining_oneself_is_harmless_also_under_another_address) {
   BOOST_TEST(node.out.events.empty());
 }
 
-// What was recorded of an earlier process there, or a lie, must not depose a living member.
+// A replayed or forged update about another process at the address must not evict a live member.
 BOOST_AUTO_TEST_CASE(newcomer_gets_the_address_of_a_member_only_if_the_member_does_not_respond) {
   enum class Scenario { kHolderResponds, kNewcomerResponds, kRefused, kTimeout };
   for (const Scenario scenario : {Scenario::kHolderResponds, Scenario::kNewcomerResponds, Scenario::kRefused, Scenario::kTimeout}) {
@@ -122,7 +122,7 @@ BOOST_AUTO_TEST_CASE(digest_mismatch_causes_at_most_one_push_pull_per_second) {
   BOOST_TEST(push_pulls <= 10U);
 }
 
-// Two islands that both know this node each agree within themselves.
+// Two groups that both know this node may each agree internally, but differ from each other.
 BOOST_AUTO_TEST_CASE(matching_digest_from_one_peer_does_not_hide_a_mismatch_with_another) {
   OneNode node(4);
   node.now += 1s;
@@ -164,7 +164,7 @@ BOOST_AUTO_TEST_CASE(reconnects_to_dead_members_continue_at_least_every_fifteen_
   }
 }
 
-// serf leaves by a rumor, without acknowledgement: some hold who said goodbye for failed.
+// serf gossips a leave without acks, so some members see a node that has left as failed.
 BOOST_AUTO_TEST_CASE(leave_is_sent_to_all_members_and_completes_after_three_acks) {
   OneNode node(7);
   node.swim.leave(node.now, node.out);
@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(leave_of_another_member_is_acked_and_applied) {
   BOOST_TEST(node.events(MemberEventType::kLeft) == 1U);
 }
 
-// "Force-leave": an operator knows that a process will not come back.
+// This is serf's "force-leave": the operator knows that the process will not return.
 BOOST_AUTO_TEST_CASE(removal_of_a_suspect_or_dead_member_is_final_and_gossiped) {
   for (const MemberUpdate& update : {suspect_update(3, 0, 2), dead_update(3, 0)}) {
     OneNode node(4);

@@ -1,4 +1,4 @@
-// How one node finds out whether another one lives.
+// Tests of how a single node probes other members.
 #include <boost/test/unit_test.hpp>
 #include <set>
 
@@ -17,7 +17,7 @@ BOOST_AUTO_TEST_CASE(ack_goes_to_the_source_of_the_ping_and_carries_the_digest) 
   BOOST_CHECK(node.out.datagrams[0].to == test_profile(2).gossip);
 }
 
-// Where nothing is sealed, what an earlier process was told must not answer this one.
+// Without encryption, a replayed ack for an earlier process must not match a ping of this process.
 BOOST_AUTO_TEST_CASE(different_processes_start_with_different_sequence_numbers) {
   std::set<std::uint32_t> numbers;
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
@@ -29,7 +29,7 @@ BOOST_AUTO_TEST_CASE(different_processes_start_with_different_sequence_numbers) 
   BOOST_TEST(*numbers.begin() > 100U);
 }
 
-// SWIM, 3.1: direct, then through helpers, and only then a suspicion.
+// SWIM, section 3.1: a direct probe, then an indirect probe, and only then a suspicion.
 BOOST_AUTO_TEST_CASE(silent_member_is_pinged_twice_then_probed_through_helpers_and_tcp) {
   OneNode node(5);
   const std::uint64_t target = node.await(PacketType::kPing).target;
@@ -98,7 +98,7 @@ BOOST_AUTO_TEST_CASE(received_accusation_is_verified_at_once_and_a_closed_port_o
   node.gossip(2, {suspect_update(3, 0, 2)});
   BOOST_TEST(node.only(PacketType::kPing).target == 3U);
   BOOST_TEST(node.out.tcp_requests.empty());
-  // The first to be refused needs a second observer.
+  // The first report of a closed port needs a second observer.
   node.gossip(2, {suspect_update(3, 0, 4, true)});
   BOOST_CHECK(node.only_tcp_request().to == test_profile(3).gossip);
   node.out.clear();
@@ -129,7 +129,7 @@ BOOST_AUTO_TEST_CASE(host_resume_restarts_probes_and_postpones_suspicions) {
   BOOST_CHECK(node.state(3) == MemberState::kSuspect);
 }
 
-// Lifeguard, nack: a helper that says no shows that this node's network works.
+// Lifeguard: a nack from a helper shows that this node's network works.
 // "... consider that the local failure detector module may be at fault" (Lifeguard, abstract).
 BOOST_AUTO_TEST_CASE(failed_probe_worsens_local_health_only_if_no_helper_responds) {
   for (const bool helpers_respond : {true, false}) {
@@ -142,11 +142,11 @@ BOOST_AUTO_TEST_CASE(failed_probe_worsens_local_health_only_if_no_helper_respond
   }
 }
 
-// When many look suspect at once and nobody answers, it is this node that lost its network.
+// If many members become suspect at once and none responds, this node has lost its network.
 BOOST_AUTO_TEST_CASE(isolated_node_suppresses_its_accusations_during_a_suspicion_storm) {
   for (const bool helpers_respond : {true, false}) {
     OneNode node(9);
-    node.now += 1s;  // the last answers are old
+    node.now += 1s;  // Let the last responses become old.
     node.gossip(2, {suspect_update(3, 0, 2), suspect_update(4, 0, 2), suspect_update(5, 0, 2)});
     while (node.swim.counters().probes_failed_total == 0) {
       node.tick_to_deadline();
@@ -183,7 +183,7 @@ BOOST_AUTO_TEST_CASE(helper_that_does_not_know_the_target_sends_a_nack_at_once) 
   BOOST_TEST(node.sent(PacketType::kNack).size() == 2U);
 }
 
-// Deltas go out hundreds of times a second, and each of them is refused.
+// Deltas are sent hundreds of times per second, and each causes an ICMP error.
 BOOST_AUTO_TEST_CASE(repeated_icmp_errors_cause_one_tcp_probe) {
   OneNode node(4);
   const Endpoint endpoint = test_profile(3).gossip;
@@ -194,7 +194,7 @@ BOOST_AUTO_TEST_CASE(repeated_icmp_errors_cause_one_tcp_probe) {
   BOOST_TEST(node.out.tcp_requests.size() == 1U);
 }
 
-// Anybody can send such words, about any member.
+// Any host can forge ICMP errors about any member.
 BOOST_AUTO_TEST_CASE(forged_icmp_errors_cost_one_tcp_probe_per_probe_interval) {
   OneNode node(4);
   std::size_t probes = 0;

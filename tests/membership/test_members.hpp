@@ -9,7 +9,7 @@
 
 namespace hogwild::membership {
 
-/// An IPv6 address by its eight groups.
+/// Returns the endpoint for an IPv6 address, given as its eight 16-bit groups.
 inline Endpoint v6_endpoint(std::array<std::uint16_t, 8> groups, std::uint16_t port) {
   Endpoint endpoint{.address = {}, .port = port};
   for (std::size_t i = 0; i < groups.size(); ++i) {
@@ -19,7 +19,8 @@ inline Endpoint v6_endpoint(std::array<std::uint16_t, 8> groups, std::uint16_t p
   return endpoint;
 }
 
-/// A profile whose id, name and address all follow from one number.
+/// Returns a profile with the short id `number`, the name "m<number>", and the address
+/// 10.0.0.<number>.
 inline Profile test_profile(std::uint64_t number) {
   Profile profile;
   profile.id = NodeId::from_words(~number, number);
@@ -66,7 +67,8 @@ inline Member test_member(std::uint64_t number) {
   return member;
 }
 
-/// Returns the first broken invariant of a node's table and of what it sends, or an empty text.
+/// Checks a node's member table and outgoing datagrams. Returns a description of the first broken
+/// invariant, or "" if there is none.
 inline std::string find_broken_invariant(const Swim& swim, const Outbox& out) {
   for (const Datagram& datagram : out.datagrams) {
     if (datagram.bytes.size() > kMaxPayloadBytes) return "a packet is too long";

@@ -1,4 +1,4 @@
-// Runs that go on from what their members saved.
+// Tests runs that resume from checkpoints.
 #include <boost/test/unit_test.hpp>
 #include <set>
 
@@ -11,7 +11,7 @@ BOOST_AUTO_TEST_SUITE(checkpoint)
 
 namespace {
 
-/// Returns the checkpoint that the second of three nodes has after 800 ms, when all of them crash.
+/// Runs three nodes for 800 ms and crashes them all. Returns the second node's checkpoint.
 sgd::Snapshot checkpoint_and_crash_all(SimCluster& cluster) {
   cluster.run_for(800ms);
   sgd::Snapshot saved = cluster.checkpoint(1);
@@ -22,8 +22,8 @@ sgd::Snapshot checkpoint_and_crash_all(SimCluster& cluster) {
 
 }  // namespace
 
-// A power cut. Each goes on at once with what it had saved; all of it adds up when they meet, also
-// what the first one did alone.
+// After a power cut, each node resumes immediately from its own checkpoint. When the nodes meet,
+// their states merge, including the updates that the first node made alone.
 BOOST_AUTO_TEST_CASE(no_checkpointed_work_is_lost_when_all_nodes_restart) {
   for (std::uint64_t seed = 1; seed <= (is_thorough() ? 10 : 2); ++seed) {
     const SimOptions options{
@@ -57,7 +57,7 @@ BOOST_AUTO_TEST_CASE(no_checkpointed_work_is_lost_when_all_nodes_restart) {
   }
 }
 
-// The node with the checkpoint has no test rows, so it leaves the end to one that has them.
+// The node with the checkpoint has no test data, so a node that has test data finishes the run.
 BOOST_AUTO_TEST_CASE(a_run_that_resumes_past_its_limit_is_still_evaluated) {
   in_both_modes({.seed = 30, .epochs = 20, .expect = 2}, [](SimCluster& cluster) {
     cluster.run_for(800ms);
@@ -74,7 +74,7 @@ BOOST_AUTO_TEST_CASE(a_run_that_resumes_past_its_limit_is_still_evaluated) {
   });
 }
 
-// A node that restarts while the others go on takes their state.
+// A node that restarts while the other nodes continue adopts their state.
 BOOST_AUTO_TEST_CASE(a_checkpoint_is_ignored_if_its_run_is_still_active) {
   StartedCluster cluster({.seed = 28, .epochs = 30, .expect = 2});
   cluster.run_for(800ms);
@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_ignored_if_its_run_is_still_active) {
   BOOST_TEST(!cluster.run(restarted).joined()->resumed.has_value());
 }
 
-// One host is gone forever; one has the run's checkpoint, one has lost its disk.
+// One host is gone for good, one has the run's checkpoint, and one has lost its disk.
 BOOST_AUTO_TEST_CASE(a_checkpoint_is_resumed_with_fewer_members_than_before) {
   StartedCluster cluster({.seed = 27, .epochs = 20, .expect = 3});
   const sgd::Snapshot saved = checkpoint_and_crash_all(cluster);
@@ -98,7 +98,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_resumed_with_fewer_members_than_before) {
   BOOST_TEST(cluster.run(empty).spec()->id == saved.spec.id);
 }
 
-// Nothing is added to it any more, and nobody is to blame.
+// A full history stops growing, which must not be mistaken for an unresponsive leader.
 BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
   StartedCluster cluster({.seed = 8, .epochs = 4, .updates_per_second = 2000, .expect = 3});
   sgd::Snapshot saved = checkpoint_and_crash_all(cluster);

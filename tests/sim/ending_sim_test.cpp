@@ -1,4 +1,4 @@
-// How a run is measured, stopped and finished, also by members that die or are slow.
+// Tests how a run is evaluated, stopped and finished, including by members that crash or are slow.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <vector>
@@ -9,8 +9,8 @@ namespace hogwild::sim {
 
 BOOST_AUTO_TEST_SUITE(ending)
 
-// Near the end, members release their shares of what is left, not all of it each. At the higher
-// speed the creator could be through before it hears of the other founders.
+// Near the limit, each member releases only its share of the remaining rows. At the higher speed,
+// the run's creator could finish before it learns of the other initial members.
 BOOST_AUTO_TEST_CASE(a_run_ends_close_to_its_update_limit) {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     StartedCluster cluster(
@@ -21,7 +21,7 @@ BOOST_AUTO_TEST_CASE(a_run_ends_close_to_its_update_limit) {
   }
 }
 
-// As on a machine with fewer cores than nodes: one runs at a time, and hears nothing meanwhile.
+// Simulates a machine with too few cores: one node runs at a time, and the others receive nothing.
 BOOST_AUTO_TEST_CASE(time_sliced_nodes_end_close_to_the_update_limit) {
   StartedCluster cluster({.seed = 13, .epochs = 4, .updates_per_second = 400'000, .expect = 8});
   require_within(cluster, 10s, [&] { return cluster.all_training(); });
@@ -49,7 +49,7 @@ BOOST_AUTO_TEST_CASE(early_stopping_counts_epochs_without_improvement) {
   BOOST_TEST(since < 5 * rows);
 }
 
-// The evaluator may die at any moment, and the best state does not die with it.
+// The leader may crash at any moment without losing the best model.
 BOOST_AUTO_TEST_CASE(the_best_model_survives_a_crash_of_the_leader) {
   for (const milliseconds delay : {0ms, 30ms, 100ms, 400ms}) {
     StartedCluster cluster({.seed = 24, .drop = 0.1, .epochs = 12, .expect = 4, .best_epoch = 4});
@@ -70,7 +70,7 @@ BOOST_AUTO_TEST_CASE(the_best_model_survives_a_crash_of_the_leader) {
   }
 }
 
-// Epochs call for rows, not the clock; the nominee dies in the middle of one.
+// Only epochs trigger evaluations here, not the clock. The leader crashes during an evaluation.
 BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) {
   StartedCluster cluster({.seed = 9,
                    .epochs = 1.9,
@@ -81,14 +81,14 @@ BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) 
   require_within(cluster, 60s, [&] { return cluster.applied_updates(0) > 20'300; });
   cluster.crash(*cluster.leader());
   require_consistent_result(cluster, 60s);
-  std::size_t rows = 0;  // of the first whole epoch
+  std::size_t rows = 0;  // The evaluations after the first full epoch.
   for (const sgd::HistoryPoint& point : cluster.run(cluster.up_nodes().front()).history()) {
     rows += point.updates >= 20'000 && point.updates < 36'000 ? 1 : 0;
   }
   BOOST_TEST(rows >= 1U);
 }
 
-// Each row takes longer than the last of five members waits for a nominee that shows no work.
+// Each evaluation takes longer than the last of five members would wait for an idle leader.
 BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
   StartedCluster cluster({.seed = 4,
                    .drop = 0.1,
@@ -102,7 +102,7 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
   BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
 }
 
-// Only the first node has test rows. It takes half a minute to measure the end, twice.
+// Only the first node has test data. It runs two final evaluations of 25 s each.
 BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
   in_both_modes(
       {.seed = 12, .epochs = 8, .expect = 3, .best_epoch = 4, .final_evaluation_time = 25s, .nodes_with_test_data = 1},
@@ -126,7 +126,8 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
     require_within(cluster, 60s, [&] { return cluster.find(is_evaluating).has_value(); });
     const std::size_t next = *cluster.find(
         [&](std::size_t i) { return cluster.run(i).joined()->ranking().members_ahead() == 1; });
-    cluster.options().final_evaluation_time = 3ms;  // it would be through before news comes
+    // Its own evaluation would finish before news arrives.
+    cluster.options().final_evaluation_time = 3ms;
     cluster.stall(next, 60s);
     require_consistent_result(cluster, 300s);
   }
@@ -150,7 +151,7 @@ BOOST_AUTO_TEST_CASE(the_leader_may_crash_in_any_phase_of_termination) {
   }
 }
 
-// The record went round, and its maker died before any member had the state that it names.
+// The leader broadcasts the final record, and crashes before any member has the matching state.
 BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_leader) {
   StartedCluster cluster({.seed = 16, .epochs = 2, .expect = 3});
   require_within(cluster, 20s, [&] {
@@ -165,7 +166,7 @@ BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_l
   require_consistent_result(cluster, 60s);
 }
 
-// Large packets to one member vanish: it is alive and never hears of the end.
+// Large packets to one member are lost, so it stays alive but never learns that the run has ended.
 BOOST_AUTO_TEST_CASE(all_reports_list_an_unreached_member) {
   // At this speed and width, every delta is large. With all deltas, the member could finish alone.
   StartedCluster cluster(

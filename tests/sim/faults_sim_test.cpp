@@ -1,6 +1,6 @@
-// Faults that are drawn from a seed.
+// Tests runs under random faults that are drawn from a seed.
 //
-// HOGWILD_SIM_SEEDS=N runs N seeds, HOGWILD_SIM_SEED=S one alone, to replay a failure.
+// HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <map>
@@ -16,6 +16,7 @@ BOOST_AUTO_TEST_SUITE(faults)
 
 namespace {
 
+/// Draws reproducible random faults from a seed, and applies them to a cluster.
 struct FaultInjector {
   std::uint64_t random_below(std::uint64_t limit) { return random() % limit; }
 
@@ -26,7 +27,7 @@ struct FaultInjector {
             .reorder = static_cast<double>(random_below(3)) * 0.1};
   }
 
-  /// Starts nodes one after the other, each through an earlier one. The run waits for some of them.
+  /// Starts nodes in sequence, each joining through an earlier node, with a random --expect.
   void start(SimCluster& cluster, std::size_t nodes) {
     cluster.options().expect = static_cast<std::uint32_t>(1 + random_below(nodes));
     cluster.start({});
@@ -36,13 +37,13 @@ struct FaultInjector {
     }
   }
 
-  /// Up to five faults, one after the other. All links work again afterwards.
+  /// Injects up to five faults in sequence. All links work again afterwards.
   void inject(SimCluster& cluster) {
     for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
       cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
       const auto up = cluster.up_nodes();
       const auto coordinator = cluster.coordinator();
-      // Mostly the coordinator, since it matters most.
+      // Prefer the coordinator, because its failure matters most.
       const std::size_t victim = coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
       const std::uint64_t kind = random_below(6);
       allows_partitions |= kind != 3;
@@ -59,7 +60,7 @@ struct FaultInjector {
         case 3:
           cluster.start({victim}, random_below(4) != 0);
           break;
-        case 4:  // one way, or both, from everybody
+        case 4:  // Cut the victim's outgoing links, and some of its incoming links.
           for (const std::size_t other : up) {
             cluster.cut(victim, other);
             if (random_below(2) == 0) cluster.cut(other, victim);
@@ -86,8 +87,9 @@ struct FaultInjector {
     if ((directions & 2U) != 0) cluster.cut(b, a);
   }
 
-  /// A power cut, some time after the members wrote their checkpoints, each at another moment. One
-  /// that had no run, or that of another island, lost its disk. As many start again, all with data.
+  /// Simulates a power cut, some time after the members wrote checkpoints at different moments. A
+  /// node without a checkpoint of the most advanced run restarts with an empty disk. All nodes
+  /// restart with data.
   void restart_all_nodes(SimCluster& cluster) {
     std::vector<sgd::Snapshot> saved;
     const auto before = cluster.up_nodes();
@@ -113,7 +115,7 @@ struct FaultInjector {
       if (i < saved.size()) checkpoint = saved[i];
       const std::size_t node = cluster.start(seeds, true, std::move(checkpoint));
       if (i == 0) first = node;
-      // A node that has not met the owner of a checkpoint would begin anew without it.
+      // A node that has not met the owner of a checkpoint would start a new run.
       const auto has_met = [&] { return cluster.live_members(node) > 1; };
       if (i > 0) static_cast<void>(cluster.run_until(has_met, 2s));
       cluster.run_for(milliseconds(random_below(500)));
@@ -122,7 +124,7 @@ struct FaultInjector {
 
   std::uint64_t seed;
   std::mt19937_64 random{seed};
-  bool allows_partitions = false;  ///< a node was cut off, or its only seed may be gone
+  bool allows_partitions = false;  // True if a node was cut off or may have lost its only seed.
 };
 
 void for_each_seed(const std::vector<std::uint64_t>& seeds,
@@ -136,10 +138,10 @@ void for_each_seed(const std::vector<std::uint64_t>& seeds,
 /// After random faults, does what an operator would do so that the run can end.
 void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
-  cluster.run_for(5s);                          // nodes that are leaving go
-  if (cluster.up_nodes().empty()) cluster.start({});  // several may have left at once
+  cluster.run_for(5s);  // Let the leaving nodes exit.
+  if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left at once.
   while (cluster.up_nodes().size() < cluster.options().expect) cluster.start({cluster.up_nodes().front()});
-  cluster.start({cluster.up_nodes().front()});  // possibly no survivor has data
+  cluster.start({cluster.up_nodes().front()});  // It is possible that no survivor has data.
   // A node may have lost its only seed before it had joined.
   for (const std::size_t node : cluster.up_nodes()) {
     if (cluster.live_members(node) > 1) continue;
@@ -170,8 +172,8 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
   });
 }
 
-// 417, 542: a coordinator whose state was final ended the same round forever.
-// 5825, 7845: a joiner did not know of a lost member, and so did not mark its result as partial.
+// Seeds 417 and 542: a coordinator whose state was final committed the same round forever.
+// Seeds 5825 and 7845: a joiner missed a lost member, and did not mark its result as partial.
 BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
   for_each_seed(seeds_to_run(200, {417, 542, 5825, 7845}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
@@ -205,7 +207,7 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     faults.inject(cluster);
     repair_as_operator(cluster);
     cluster.options().drop = drop;
-    cluster.run_for(10s);  // members that were declared dead come back
+    cluster.run_for(10s);  // Members that were declared dead rejoin.
     if (faults.random_below(2) == 0) faults.break_coordinator_link(cluster);
     cluster.run_for(6s);
     std::map<std::size_t, std::uint64_t> rounds_done;
@@ -223,7 +225,7 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     const std::size_t first = rounds_done.begin()->first;
     cluster.request_stop(first);
     require_consistent_result(cluster, 30s);
-    // In reproducible runs, work that was begun after the order to stop does not count.
+    // Reproducible runs discard the work that was started after the stop order.
     if (cluster.options().round_updates > 0) return;
     for (const auto& [node, before] : rounds_done) {
       const sgd::Replica& replica = *cluster.run(node).replica();

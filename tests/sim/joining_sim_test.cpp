@@ -1,4 +1,4 @@
-// How a run begins, and how later members get its settings, its state and its data.
+// Tests how a run starts, and how later members obtain its settings, its state and its data.
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 
@@ -11,7 +11,7 @@ BOOST_AUTO_TEST_SUITE(joining)
 
 namespace {
 
-/// Starts a node whose user gave no flags, and which has loaded its data at once.
+/// Starts a node that has no explicit flags, and whose data load instantly.
 void start_with_defaults(SimCluster& cluster) {
   SimOptions& options = cluster.options();
   options.expect = 1;
@@ -36,8 +36,8 @@ BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
   BOOST_TEST(cluster.run(1).spec()->settings.epochs == 4.0);
 }
 
-// The first node has the user's settings and reads text, the other has a cache at once. It may be
-// through before the first has loaded.
+// The first node has the user's settings and loads slowly. The second node loads instantly, and
+// could finish the run before the first node is ready.
 BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_sooner) {
   for (const double speed : {5'000.0, 400'000.0}) {
     StartedCluster cluster({.seed = 6,
@@ -71,13 +71,13 @@ BOOST_AUTO_TEST_CASE(settings_outlive_the_first_node) {
       cluster.run_for(lifetime);
       cluster.crash(0);
       require_consistent_result(cluster, 90s);
-      // Killed at once it may not have told them.
+      // A node that is killed immediately may not have sent its settings yet.
       if (lifetime > 5ms) BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
     }
   }
 }
 
-// With private parts no FOUNDING datagram comes, so there is none to wait for.
+// With --shard, no bootstrap message is sent, so the member must not wait for one.
 BOOST_AUTO_TEST_CASE(an_initial_member_that_needs_a_snapshot_requests_it_immediately) {
   StartedCluster cluster({.expect = 2, .is_sharded = true});
   require_within(cluster, 2s, [&] { return cluster.run(0).spec() || cluster.run(1).spec(); });
@@ -113,7 +113,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
   BOOST_TEST(cluster.run(2).links().has_value());
 }
 
-// Members that know as many origins as they may would refuse its work.
+// Members that have reached the limit on origins would reject the joiner's deltas.
 BOOST_AUTO_TEST_CASE(a_joiner_does_not_train_if_the_run_is_near_its_origin_limit) {
   for (const std::uint64_t origins : {3'800U, 3'900U}) {
     StartedCluster cluster({.seed = 3, .epochs = 3, .expect = 2});
@@ -128,7 +128,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_does_not_train_if_the_run_is_near_its_origin_limit
   }
 }
 
-// What a partition leaves whose sides both ended: the joiner hears of both runs all the time.
+// Both sides of a partition have finished, so the joiner receives heartbeats from two runs.
 BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_immediately) {
   StartedCluster cluster({.seed = 7, .expect = 3});
   cluster.start_all();
@@ -140,7 +140,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_imme
   BOOST_TEST(cluster.run_until([&] { return cluster.all_done(); }, 2s));
 }
 
-// A state that takes longer than a request may: it is tried again, and no other run created.
+// The snapshot takes longer than the request timeout, so the joiner must keep retrying.
 BOOST_AUTO_TEST_CASE(a_joiner_whose_snapshot_times_out_creates_no_other_run) {
   StartedCluster cluster({.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer_time = 70s});
   cluster.run_for(3s);
@@ -182,10 +182,10 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   cluster.heal();
   require_within(cluster, 60s, [&] { return cluster.run(1).spec() != nullptr; });
   BOOST_TEST(cluster.run(1).replica()->digest() == digest);
-  BOOST_TEST(chunks == mebibytes + 8);  // with the run's constants, and none twice
+  BOOST_TEST(chunks == mebibytes + 8);  // The run's constants add 8. No chunk is sent twice.
 }
 
-// "A node that joins and names none gets the run's settings, and the data, from its peers."
+// A node that joins without --train gets the run's settings and data from its peers.
 BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
   StartedCluster cluster({.seed = 25,
                    .drop = 0.1,
@@ -198,13 +198,13 @@ BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
   cluster.run_for(600ms);
   BOOST_TEST(!cluster.node(late).downloaded.empty());
   BOOST_TEST(!cluster.run(late).is_training());
-  cluster.crash(1);  // perhaps in the middle of a piece
+  cluster.crash(1);  // This may interrupt a chunk.
   require_within(cluster, 6s, [&] { return cluster.run(late).is_training(); });
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.trained_updates(late) > 0U);
 }
 
-// A donor of wrong data is asked last: three bad donors of four cost three fetches at most.
+// A donor of corrupt data is tried last, so three bad donors cost at most three bad downloads.
 BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
   StartedCluster cluster({.seed = 13,
                    .epochs = 20,
@@ -225,7 +225,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
   BOOST_TEST(bad > 0U);
 }
 
-// The clock stands until a node brings the data again. An untrained model is no result.
+// The run's clock pauses until a node with data joins, so that no untrained model is exported.
 BOOST_AUTO_TEST_CASE(a_run_waits_if_the_only_node_with_data_crashes) {
   in_both_modes({.seed = 9, .epochs = 10, .updates_per_second = 5'000}, [](SimCluster& cluster) {
     cluster.start({0}, false);

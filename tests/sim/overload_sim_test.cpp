@@ -1,9 +1,9 @@
-// Clusters that lack CPU time, bandwidth or buffers. Overload may slow a run, but never breaks it:
-// all nodes end with one model that is as good as a single node's, after the wanted updates.
+// Tests clusters that lack CPU time, bandwidth or buffers. Overload may slow a run, but must never
+// break it: all nodes reach the update limit with one model that is as good as a single node's.
 //
-// HOGWILD_SIM_SEEDS=N runs N seeds, HOGWILD_SIM_SEED=S one alone, to replay a failure. From 100
-// seeds on, the largest clusters have 100 nodes. --log_level=message prints the figures of each
-// run.
+// HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
+// With 100 seeds or more, the largest clusters have 100 nodes. --log_level=message prints the
+// statistics of each run.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <functional>
@@ -20,7 +20,7 @@ BOOST_AUTO_TEST_SUITE(overload)
 
 namespace {
 
-/// How much worse than a single node's model the last state of a cluster may be.
+/// The factors by which a cluster's last state may be worse than a single node's model.
 constexpr double kMaxObjectiveRatio = 1.10;
 constexpr double kMaxTestLossRatio = 1.10;
 constexpr milliseconds kMaxRunTime = 120s;
@@ -108,7 +108,7 @@ void check_run(SimCluster& cluster) {
   has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);
 }
 
-/// Runs `test` in both modes. Runs take long, so only every 50th seed of a series is used.
+/// Runs `test` in both modes. The runs are slow, so only every 50th seed is used.
 void for_some_seeds(SimOptions options, const std::function<void(SimCluster&)>& test = check_run) {
   const auto seeds = seeds_to_run(1);
   for (std::size_t i = 0; i < seeds.size(); i += 50) {
@@ -117,14 +117,14 @@ void for_some_seeds(SimOptions options, const std::function<void(SimCluster&)>& 
   }
 }
 
-/// Returns the size of the largest clusters: fewer nodes if only a few seeds are asked for, as
-/// under the sanitizers, and more from 100 seeds on.
+/// Returns the size of the largest clusters: 24 in quick runs, as under the sanitizers, 48 by
+/// default, and 100 with 100 seeds or more.
 std::uint32_t max_nodes() {
   if (!is_thorough()) return 24;
   return seeds_to_run(1).size() >= 100 ? 100 : 48;
 }
 
-/// Crashes every other node, the leader among them, when a third of the updates is done.
+/// Crashes every second node, including the leader, once a third of the updates are done.
 void kill_half(SimCluster& cluster) {
   const std::uint64_t third = target_updates(cluster.options()) / 3;
   require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) >= third; });
@@ -145,7 +145,7 @@ BOOST_AUTO_TEST_CASE(a_few_nodes_share_two_cores) {
 
 BOOST_AUTO_TEST_CASE(many_nodes_share_two_cores) { for_some_seeds(on_two_cores(max_nodes())); }
 
-// Without test data, no earlier state can stand in for a last state that has diverged.
+// Without test data there is no best model to fall back on if the last state diverges.
 BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core) {
   SimOptions options = full_speed(std::min(48U, max_nodes()));
   options.limits.cpu.receive = options.limits.cpu.send = 7us;
@@ -224,7 +224,8 @@ BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluste
   const auto bytes_per_second = [](std::uint32_t nodes) {
     StartedCluster cluster({.epochs = 100'000, .expect = nodes});
     require_within(cluster, 10s, [&] { return cluster.applied_updates(1) > 50'000; });
-    for (const std::size_t node : cluster.up_nodes()) cluster.node(node).speed = 0;  // no more deltas
+    // Stops the deltas.
+    for (const std::size_t node : cluster.up_nodes()) cluster.node(node).speed = 0;
     cluster.run_for(2s);
     const std::uint64_t before = cluster.core(1).traffic().sent_bytes_total;
     cluster.run_for(4s);

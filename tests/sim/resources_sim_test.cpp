@@ -1,4 +1,4 @@
-// The simulator's own model of cores, links and buffers. The overload tests rely on it.
+// Tests the simulator's own model of cores, links and buffers, which the overload tests rely on.
 #include <array>
 #include <boost/test/unit_test.hpp>
 

@@ -15,17 +15,19 @@ using namespace std::chrono_literals;
 using sgd::RunEventType;
 using std::chrono::milliseconds;
 
-/// A cluster whose founders have started.
+/// A SimCluster whose SimOptions::expect initial members are started on construction.
 struct StartedCluster : SimCluster {
   explicit StartedCluster(SimOptions options) : SimCluster(std::move(options)) { start_all(); }
 };
 
+/// Reports a test error for each invariant violation that any node has recorded.
 inline void check_invariants(SimCluster& cluster) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     for (const auto& violation : cluster.node(i).violations) BOOST_ERROR("node " << i << ": " << violation);
   }
 }
 
+/// Runs the cluster until `condition()` is true. Aborts the test if that takes over `timeout`.
 inline void require_within(SimCluster& cluster, milliseconds timeout,
                            const std::function<bool()>& condition) {
   const bool is_met = cluster.run_until(condition, timeout);
@@ -43,8 +45,8 @@ inline void check_equal(const sgd::Run& run, const sgd::Run& other) {
   BOOST_TEST(run.history().size() == other.history().size());
 }
 
-/// The run ends in that time, with one result on all nodes that are up. Islands that could not see
-/// each other may have a result each.
+/// Requires that the run finishes within `timeout`, and that all running nodes hold the same
+/// result. With `allows_partitions`, groups that could not reach each other may differ.
 inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
                               bool allows_partitions = false) {
   require_within(cluster, timeout, [&] { return cluster.all_done(); });
@@ -62,14 +64,14 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       BOOST_TEST(run.history().back().updates == record.updates);
       BOOST_TEST(run.history().at(record.model_row()).updates == run.model_snapshot().updates());
       is_partial_by_digest[record.run][record.digest] |= !run.unreached().empty();
-      // No state replaces one with clearly more work, unless the end was made without that node.
+      // The result may not have clearly fewer updates than a node had, unless it was unreached.
       const auto lists_as_unreached = [&](std::size_t other) {
         return std::ranges::count(cluster.run(other).unreached(), cluster.peer_id(node)) > 0;
       };
       BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
                   cluster.find(lists_as_unreached)));
     }
-    // If a run has several results, each of them is marked as partial.
+    // If a run has several results, each of them must be marked as partial.
     for (const auto& [run, by_digest] : is_partial_by_digest) {
       for (const auto& [digest, is_partial] : by_digest)
         BOOST_TEST((is_partial || by_digest.size() == 1));
@@ -78,7 +80,7 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
   }
 }
 
-/// Runs `test` on an asynchronous cluster and on a synchronous one, whose founders have started.
+/// Runs `test` on a started asynchronous cluster, and then on a started synchronous cluster.
 inline void in_both_modes(SimOptions options, const std::function<void(SimCluster&)>& test) {
   for (const bool is_sync : {false, true}) {
     BOOST_TEST_CONTEXT("seed " << options.seed << (is_sync ? ", sync" : ", async")) {

@@ -16,16 +16,16 @@ namespace hogwild::sim {
 
 /// A generated two-class data set that resembles short texts, for simulations with real learning.
 ///
-/// The frequency of features follows Zipf's law. Odd features hint at the positive class and even
-/// features at the negative class, except for the most frequent ones, which are stop words. A third
-/// of the rows is positive. Stop words and unequal classes make the gradients of all rows alike, as
-/// in real text, so that too much work from a stale state overshoots.
-/// The rows depend only on the shape, so runs with different seeds are comparable.
+/// Feature frequencies follow Zipf's law. Odd features indicate the positive class and even
+/// features the negative class, except for the most frequent features, which act as stop words. A
+/// third of the rows are positive. As in real text, stop words and class imbalance correlate the
+/// gradients, so too many updates from a stale state overshoot.
+/// The rows depend only on the dimensions, so runs with different seeds are comparable.
 class SimData {
  public:
   static constexpr std::uint64_t kTestRows = 2'000;
   static constexpr std::size_t kRowEntries = 16;
-  static constexpr float kValue = 0.25F;  ///< of each entry, so that a row has the norm 1
+  static constexpr float kValue = 0.25F;  ///< The value of every entry, which gives rows unit norm.
 
   /// REQUIRES: features >= 2 * kRowEntries.
   SimData(std::uint64_t rows, std::uint32_t features)
@@ -38,11 +38,11 @@ class SimData {
   }
 
   [[nodiscard]] const sgd::TrainingRows& train() const { return train_; }
-  /// Returns RunConstants::metric.
+  /// Returns the step scale of each feature, for the run's constants.
   [[nodiscard]] const std::vector<float>& preconditioner() const { return preconditioner_; }
 
   /// Returns the test loss, the test accuracy and the training objective of a state. The objective
-  /// takes a pass over the training rows, so it is computed only `with_objective`.
+  /// takes a pass over the training rows, so it is computed only if `with_objective` is true.
   [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsSnapshot& state, const sgd::UpdateRule& rule,
                                                bool with_objective) const {
     const sgd::Weights weights = sgd::compute_weights(state, rule);
@@ -56,7 +56,7 @@ class SimData {
   }
 
  private:
-  // Uses only integers, so that the data are equal on all platforms.
+  // Uses only integer arithmetic, so that the data are identical on all platforms.
   static sgd::TrainingRows generate(std::uint64_t count, std::uint32_t features,
                                     std::uint64_t seed) {
     constexpr std::uint64_t kMislabelOneIn = 50;

@@ -7,15 +7,15 @@
 namespace hogwild::sim {
 namespace {
 
-/// The interval at which a short supply of rows is polled, as in the daemon.
+/// The interval at which the queue is refilled under a rate limit, as in the daemon.
 constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
 
-/// Of the data that nodes fetch from each other.
+/// Returns the byte at `offset` of the pseudo-random data that nodes download from each other.
 std::byte data_byte(std::uint64_t offset) {
   return static_cast<std::byte>(offset * 0x9e3779b97f4a7c15U >> 56U);
 }
 
-/// Node `index` has every other feature, from this one on; all together have all.
+/// Returns the summary of a shard. Even nodes have the even features, and odd nodes the odd ones.
 std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options, std::size_t index) {
   sgd::DataSummary summary{
       .rows = options.rows, .fingerprint = 100 + index, .test_fingerprint = 78, .labels = {-1, 1}};
@@ -25,7 +25,7 @@ std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& opt
   return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
-/// Segments grow in size, and the first one may be empty.
+/// Returns the summary of a share of split text. Segments grow in size; the first may be empty.
 std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& options,
                                                   sgd::StatsAssignment share) {
   sgd::DataSummary summary{.fingerprint = share.index, .test_fingerprint = 78, .assignment = share};
@@ -45,7 +45,7 @@ std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& opti
 daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t index,
                                      bool must_meet_peer, std::mt19937_64& random, Instant now) {
   daemon::NodeCoreOptions core;
-  // Drawn one after the other: in which order a call draws its arguments depends on the processor.
+  // Draw in separate statements, because the evaluation order of arguments is unspecified.
   const std::uint64_t low = random();
   core.self.id = membership::NodeId::from_words(random(), low);
   core.random_seed = random();
@@ -176,8 +176,8 @@ Instant SimNode::next_deadline() const {
   return std::min({core.next_deadline(), next_flush_, next_feed_});
 }
 
-// Keep this in step with NodeTraining::step(), work_round() and flush(). It leaves out bursts,
-// asynchronous intervals in updates, and the wait for a full send buffer.
+// Keep this in sync with Trainer::step(), step_round() and flush(). It omits asynchronous broadcast
+// intervals that are measured in updates, and the wait for a full send buffer.
 void SimNode::step_training(Instant now, NodeOutbox& out) {
   SimSession& session = *session_;
   if (core.run().rounds() != nullptr) {
@@ -212,7 +212,7 @@ void SimNode::feed(Instant now) {
 }
 
 void SimNode::update_worker_control(Instant now) {
-  if (dataset_ == nullptr) return;  // only a real learner reads these
+  if (dataset_ == nullptr) return;  // Only a real learner reads these values.
   session_->control.lookahead = static_cast<float>(core.lookahead(now));
   session_->control.row_weight = static_cast<float>(core.run().row_weight(now));
 }
@@ -238,7 +238,7 @@ bool SimNode::check_progress() {
     progress_ = {.run = run.spec()->id};
     max_applied_updates = 0;
   }
-  // A final record may be replaced by one with more work.
+  // The phase may step back when a final record is replaced by a record with more updates.
   const sgd::Phase before = std::exchange(progress_.phase, run.phase());
   const bool is_replaced = before == sgd::Phase::kConfirmed && run.phase() == sgd::Phase::kStopped;
   require(run.phase() >= before || is_replaced, "the phase fell");
@@ -248,7 +248,7 @@ bool SimNode::check_progress() {
   const bool is_committed = replica.applied_through(replica.self()) >= replica.last_seq();
   require(is_committed || !session_ || !session_->is_training(),
           "trained while its previous contribution was uncommitted");
-  // What repair brings after the stop may come too late for the end that the others have made.
+  // Deltas that are retransmitted after the stop may arrive too late for the final state.
   if (run.phase() == sgd::Phase::kTraining) {
     max_applied_updates = std::max(max_applied_updates, run.replica()->sums().updates());
   }

@@ -20,15 +20,15 @@ namespace hogwild::sim {
 using Instant = std::chrono::steady_clock::time_point;
 using Duration = std::chrono::nanoseconds;
 
-/// The CPU time that a node's network thread needs for its work. The default is none.
+/// The CPU time that a node's network thread needs for each operation. By default, all are free.
 /// SimOptions::updates_per_second sets the cost of training.
 struct CpuCosts {
-  Duration receive{0};       ///< per datagram
-  Duration receive_byte{0};  ///< per byte of a datagram or stream: decoding and applying it
-  Duration send{0};          ///< per datagram
-  Duration send_byte{0};     ///< per byte of a datagram or stream
-  Duration tcp_message{0};        ///< per TCP request or response, at each end
-  Duration turn{0};          ///< per turn of the event loop
+  Duration receive{0};  ///< Per datagram.
+  Duration receive_byte{0};  ///< Per byte of a datagram or TCP message, to decode and apply it.
+  Duration send{0};  ///< Per datagram.
+  Duration send_byte{0};  ///< Per byte of a datagram or TCP message.
+  Duration tcp_message{0};  ///< Per TCP request or response, at each end.
+  Duration turn{0};  ///< Per turn of the event loop.
 
   /// Returns costs like those of the daemon on loopback: 5 to 15 µs to receive a datagram.
   [[nodiscard]] static constexpr CpuCosts typical() {
@@ -58,8 +58,8 @@ struct Limits {
   std::optional<double> link_bytes_per_second{};
   /// The queue in front of a limited link. A datagram that does not fit is dropped.
   std::size_t link_queue_bytes = 128U << 10U;
-  /// The receive buffers of a node's two sockets. The daemon asks for about 360 and 2,900
-  /// datagrams. Without privileges, Linux grants about 180 each.
+  /// The capacities of the receive buffers of a node's two UDP sockets. The daemon requests about
+  /// 360 and 2,900 datagrams. Without privileges, Linux grants about 180 each.
   std::optional<std::size_t> gossip_buffer_datagrams{};
   std::optional<std::size_t> data_buffer_datagrams{};
 };
@@ -70,6 +70,7 @@ class EventQueue {
  public:
   [[nodiscard]] Instant now() const { return now_; }
 
+  /// Schedules `action` to run after `delay`. REQUIRES: `delay` is not negative.
   void schedule(Duration delay, std::function<void()> action) {
     assert(delay >= Duration::zero());
     events_.push_back({now_ + delay, ++last_sequence_, std::move(action)});
@@ -104,7 +105,7 @@ class EventQueue {
 
   Instant now_{std::chrono::seconds(1000)};
   std::uint64_t last_sequence_ = 0;
-  std::vector<Event> events_;  ///< a heap with the earliest event in front
+  std::vector<Event> events_;  ///< A heap with the earliest event in front.
 };
 
 /// Runs simulated threads on Limits::cores cores, round robin.
@@ -114,8 +115,8 @@ class EventQueue {
 class Scheduler {
  public:
   using ThreadId = std::size_t;
-  /// Does a thread's next piece of work and returns the CPU time that it takes. Returns nothing if
-  /// there is no work; the thread then sleeps until wake().
+  /// Performs a thread's next unit of work and returns the CPU time that it takes. Returns
+  /// std::nullopt if there is no work; the thread then sleeps until wake().
   using Step = std::function<std::optional<Duration>()>;
 
   /// The time from wake() until a thread can run. It also makes time pass for a thread that wakes
@@ -143,7 +144,7 @@ class Scheduler {
  private:
   struct Thread {
     Step step;
-    bool is_awake = false;  ///< it is waking up, waits for a core or has one
+    bool is_awake = false;  ///< True while the thread is waking up, runnable or running.
     Instant slice_end{};
   };
 
@@ -188,11 +189,11 @@ class Scheduler {
 /// One direction of a node's link: a drop-tail queue in front of a wire with limited capacity.
 class Link {
  public:
-  /// The Ethernet, IP and UDP headers of a datagram.
+  /// The size of the Ethernet, IP and UDP headers of a datagram.
   static constexpr std::size_t kHeaderBytes = 42;
 
-  /// Queues a datagram at `now`. Returns when its last byte has passed, or nothing if the queue is
-  /// full.
+  /// Queues a datagram at `now`. Returns the time at which its last byte has passed, or
+  /// std::nullopt if the queue is full.
   [[nodiscard]] std::optional<Instant> send_datagram(std::size_t bytes, Instant now,
                                                      const Limits& limits) {
     if (!limits.link_bytes_per_second) return now;
@@ -204,7 +205,7 @@ class Link {
     return send_tcp_message(bytes, now, limits);
   }
 
-  /// Queues a TCP message at `now`, and returns when its last byte has passed. It is never dropped.
+  /// Queues a TCP message, which is never dropped. Returns the time when its last byte has passed.
   [[nodiscard]] Instant send_tcp_message(std::size_t bytes, Instant now, const Limits& limits) {
     if (!limits.link_bytes_per_second) return now;
     const std::chrono::duration<double> serialization(static_cast<double>(bytes + kHeaderBytes) /

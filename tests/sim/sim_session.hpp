@@ -12,15 +12,16 @@
 
 namespace hogwild::sim {
 
-/// The simulator's daemon::TrainingSession: one worker, and what it shares with the network thread.
+/// Simulates daemon::TrainingSession: one worker, and the state that it shares with the network
+/// thread.
 ///
-/// step() follows sgd::Worker::run(), but returns where that would block or take time. With
-/// training rows, a production Worker learns from them. Without, the worker adds random integers
-/// to the sums, which is enough to test replication.
+/// step() follows sgd::Worker::run(), but returns wherever that function would block or take time.
+/// With training rows, a production Worker learns from them. Without rows, the worker adds random
+/// integers to the sums, which is enough to test replication.
 class SimSession {
  public:
-  /// `published`, `rows` and `random` must outlive the session. `rows` may be null. `wake` asks for
-  /// a turn of the network thread.
+  /// `sums`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
+  /// turn of the network thread.
   SimSession(const sgd::RunSpec& info, const sgd::SharedSums& sums,
              const sgd::TrainingRows* rows, std::mt19937_64& random,
              const std::function<void()>& wake)
@@ -38,8 +39,8 @@ class SimSession {
   }
 
   /// Trains on the rows that the previous step took, passes them to `on_trained`, and takes the
-  /// next rows. Returns how long those take, or nothing if the worker parks or leaves. A worker
-  /// with a rate of 0 hangs until it is stopped.
+  /// next rows. Returns the time that the new rows take, or std::nullopt if the worker parks or
+  /// exits. A worker with a rate of 0 hangs until it is stopped.
   std::optional<Duration> step(double rows_per_second, const auto& on_trained) {
     if (const auto rows = std::exchange(current_, std::nullopt)) {
       learner_ ? learner_->train_rows(*rows) : add_random_work(rows->count);
@@ -56,7 +57,7 @@ class SimSession {
     return std::nullopt;
   }
 
-  /// Tells the worker to merge its work and leave.
+  /// Asks the worker to merge its updates and exit.
   void stop() {
     queue.stop();
     barrier.stop();
@@ -123,7 +124,8 @@ class SimSession {
   std::mt19937_64& random_;
   sgd::UpdateRule rule_;
   std::optional<sgd::Worker> learner_;
-  std::optional<sgd::RowRange> current_;  ///< taken by the last step, trained by the next one
+  /// Taken by the last step, and trained on by the next step.
+  std::optional<sgd::RowRange> current_;
   bool is_parked_ = true;
   bool has_exited_ = false;
 };

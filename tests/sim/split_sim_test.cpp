@@ -1,5 +1,5 @@
-// --split and --shard: each node reads only its share, and no row is missed, whichever nodes come
-// or go.
+// Tests --split and --shard: each node reads only its share, and no row is missed when nodes join
+// or leave.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <random>
@@ -13,7 +13,7 @@ BOOST_AUTO_TEST_SUITE(split)
 
 namespace {
 
-/// Runs `test` with four founders: in both modes, from a cache and from text.
+/// Runs `test` with four initial members, in both modes, and on both a cache file and text.
 void in_each_mode_and_format(SimOptions options, const std::function<void(SimCluster&)>& test) {
   options.expect = 4;
   options.is_split = true;
@@ -23,7 +23,7 @@ void in_each_mode_and_format(SimOptions options, const std::function<void(SimClu
   }
 }
 
-/// How many different rows a node trained on.
+/// Returns the number of distinct rows that a node trained on.
 std::size_t rows_read(SimCluster& cluster, std::size_t node) {
   const std::vector<std::uint32_t>& counts = cluster.node(node).row_counts;
   return counts.size() - static_cast<std::size_t>(std::ranges::count(counts, 0U));
@@ -67,7 +67,7 @@ BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
   BOOST_TEST(rows_read(cluster, 0) == 20'000U);
 }
 
-// Each node trains on its own rows alone, and the rows that go with a node are reported.
+// Each node trains only on its own shard, and the rows of a lost shard are reported as missing.
 BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
   in_both_modes(
       {.seed = 29,
@@ -82,7 +82,7 @@ BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
         require_within(cluster, 10s, [&] {
           return cluster.run(0).spec() != nullptr && cluster.run(0).joined()->rows_missing() == 0U;
         });
-        // The union of the parts, whoever made it.
+        // The run describes the union of the shards, whichever node created it.
         BOOST_TEST(cluster.run(0).spec()->constants.rows == 30'000U);
         BOOST_TEST(cluster.run(0).spec()->constants.preconditioner.size() == 301U);
         cluster.run_for(300ms);
@@ -93,7 +93,7 @@ BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
         BOOST_TEST(cluster.events(RunEventType::kShardLost).at(0).detail == "10000");
         BOOST_TEST(cluster.trained_updates(follower) == 0U);
         BOOST_TEST(cluster.applied_updates(0) >= 120'000U);
-        // Each walked through its own rows, more than once since those of the third were missing.
+        // The survivors make extra passes over their shards, because the third shard is missing.
         for (const std::size_t node : {0U, 1U}) BOOST_TEST(cluster.trained_updates(node) > 40'000U);
         for (const std::uint32_t count : cluster.row_counts()) BOOST_TEST(count >= 4U);
       });
@@ -125,7 +125,7 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
                        .is_sync = random() % 2 == 0,
                        .is_split = true,
                        .text_segments = std::array{0U, 2U, 100U}[random() % 3]});
-      // Some faults come during the survey. A node that goes is replaced, as --expect needs it.
+      // Some faults hit the statistics pass. Each lost node is replaced, so that --expect is met.
       for (int fault = 0; fault < 2; ++fault) {
         cluster.run_for(std::chrono::milliseconds(100 + random() % 800));
         const std::vector<std::size_t> up = cluster.up_nodes();

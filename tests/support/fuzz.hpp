@@ -12,30 +12,34 @@
 #include <string>
 #include <string_view>
 
-// Where a sanitizer is linked in, it calls this before it ends the process.
+// If a sanitizer is linked in, this registers a callback that runs before it aborts the process.
 extern "C" [[gnu::weak]] void __sanitizer_set_death_callback(void (*callback)());
 
 namespace hogwild {
 
-/// Random numbers of one case.
+/// The seeded random number generator of one fuzz case.
 class FuzzRandom {
  public:
   explicit FuzzRandom(std::uint64_t seed) : engine_(seed) {}
 
-  /// From 0 to limit − 1. REQUIRES: limit > 0.
+  /// Returns a number from 0 to limit − 1. REQUIRES: limit > 0.
   std::size_t below(std::size_t limit) { return engine_() % limit; }
+  /// Returns true with probability 1 / count.
   bool one_in(std::size_t count) { return below(count) == 0; }
+  /// Returns a random element of `choices`.
   template <class T>
   T one_of(std::initializer_list<T> choices) {
     return choices.begin()[below(choices.size())];
   }
+  /// Returns 64 random bits.
   std::uint64_t bits() { return engine_(); }
 
  private:
   std::mt19937_64 engine_;
 };
 
-/// Changes a few bytes of `bytes`, cuts, repeats and swaps pieces, and puts in some of `words`.
+/// Applies one to four random edits to `bytes`. An edit overwrites a byte, flips a bit, erases or
+/// duplicates a range, truncates the string, or inserts one of `tokens`.
 inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> tokens,
                    std::string& bytes) {
   for (auto changes = random.below(4) + 1; changes > 0; --changes) {
@@ -63,9 +67,12 @@ inline void mutate(FuzzRandom& random, std::initializer_list<std::string_view> t
   }
 }
 
-/// Runs `check(random)` for HOGWILD_FUZZ_CASES seeds (default `usual`), or as many as
-/// HOGWILD_FUZZ_SECONDS have room for, from HOGWILD_FUZZ_SEED on (default 1; with seconds the time
-/// of day, so that each run is another). What fails or crashes prints the seed that shows it again.
+/// Calls `check(random)` for a series of seeds. `check` returns "" on success, or else a
+/// description of the failure. A failure or a crash prints the seed that reproduces it.
+///
+/// HOGWILD_FUZZ_CASES sets the number of seeds (default: `default_cases`), and HOGWILD_FUZZ_SECONDS
+/// sets a time limit instead. HOGWILD_FUZZ_SEED sets the first seed. Its default is 1, or is
+/// derived from the current time if there is a time limit.
 template <class Check>
 void fuzz(std::uint64_t default_cases, const Check& check) {
   using Clock = std::chrono::steady_clock;

@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-/// For the messages of Boost.Test.
+/// Prints an id as a number, for the failure messages of Boost.Test.
 template <typename Kind>
 std::ostream& operator<<(std::ostream& out, Id<Kind> id) {
   return out << id.bits;

@@ -7,14 +7,14 @@
 
 namespace hogwild {
 
-/// The number in the environment variable `name`, if that is set.
+/// Returns the integer in the environment variable `name`, or `default_value` if it is not set.
 inline std::uint64_t read_env_integer(const char* name, std::uint64_t default_value) {
   const char* text = std::getenv(name);
   return text == nullptr ? default_value : std::strtoull(text, nullptr, 10);
 }
 
-/// The seeds of a test: 1 to HOGWILD_SIM_SEEDS (else `count`) and those that found a bug once;
-/// HOGWILD_SIM_SEED=S alone, to replay a failure.
+/// Returns the seeds for a randomized test: `regression_seeds`, and then 1 to HOGWILD_SIM_SEEDS
+/// (default: `count`). If HOGWILD_SIM_SEED is set, returns only that seed, to replay a failure.
 inline std::vector<std::uint64_t> seeds_to_run(
     std::uint64_t count, std::initializer_list<std::uint64_t> regression_seeds = {}) {
   if (const std::uint64_t seed = read_env_integer("HOGWILD_SIM_SEED", 0); seed != 0) return {seed};
@@ -24,7 +24,8 @@ inline std::vector<std::uint64_t> seeds_to_run(
   return seeds;
 }
 
-/// False where few seeds are asked for, as in CI: then large simulations have fewer nodes.
+/// Returns false if the environment selects fewer than 100 seeds, as in CI. Large simulations then
+/// use fewer nodes.
 inline bool is_thorough() { return seeds_to_run(200).size() >= 100; }
 
 }  // namespace hogwild

@@ -16,7 +16,7 @@
 
 namespace hogwild::sgd {
 
-/// The bytes of a cache.
+/// Returns `set` serialized as a cache file.
 inline std::string to_cache_bytes(const TrainingSet& set) {
   std::string bytes;
   write_cache(set, 1, make_string_sink(bytes)).value();
@@ -33,7 +33,7 @@ inline CacheHeader extract_header(const std::string& cache) {
   return header;
 }
 
-/// A cache with a changed header, whose hash agrees.
+/// Applies `change` to the header of `cache`, and recomputes the header checksum.
 inline std::string with_header(std::string cache, const std::function<void(CacheHeader&)>& change) {
   CacheHeader header = extract_header(cache);
   change(header);
@@ -42,7 +42,7 @@ inline std::string with_header(std::string cache, const std::function<void(Cache
   return cache;
 }
 
-/// Writes the hashes of rows that are there: forged starts may lead anywhere.
+/// Recomputes the block checksums, unless forged row offsets would lead out of bounds.
 inline void set_block_hashes(std::string& cache, const CacheLayout& layout) {
   const CsrMatrix rows = layout.view_rows(cache.data(), std::make_shared<int>());
   if (rows.starts().back() != rows.nonzero_count() || !std::ranges::is_sorted(rows.starts()))
@@ -54,7 +54,7 @@ inline void set_block_hashes(std::string& cache, const CacheLayout& layout) {
   }
 }
 
-/// A cache whose hashes all agree with its contents.
+/// Returns `cache` with all checksums recomputed to match its contents.
 inline std::string with_valid_hashes(std::string cache) {
   const auto layout = CacheLayout::from_header(extract_header(cache));
   set_block_hashes(cache, *layout);

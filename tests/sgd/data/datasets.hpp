@@ -24,21 +24,21 @@
 
 namespace hogwild::sgd {
 
-/// What parse_svmlight() makes of `text`, with its fingerprint.
+/// Parses svmlight `text` and computes its fingerprint.
 inline Result<Dataset> parse(std::string_view text) {
   auto rows = parse_svmlight(TextBuffer::copy_of(text), "train.svm");
   if (rows) rows->fingerprint = mix64(rows->row_count()) + partial_fingerprint(*rows, 0);
   return rows;
 }
 
-/// The value of a result that must not be an error.
+/// Returns the value of `result`, or throws its error.
 template <class T>
 T valid(Result<T> result) {
   if (!result) throw std::runtime_error(result.error().message());
   return std::move(*result);
 }
 
-/// The message of an error, or "accepted".
+/// Returns the error message of `result`, or "accepted".
 template <class T>
 std::string error_message(const Result<T>& result) {
   return result ? "accepted" : result.error().message();
@@ -54,7 +54,7 @@ inline Result<Dataset> load(const std::string& source, unsigned threads = 2) {
   return load_data(parse_data_source(source).value(), threads);
 }
 
-/// The words of `text` between `separator`s.
+/// Splits `text` at each `separator`.
 inline std::vector<std::string> split_words(const std::string& text, char separator = ' ') {
   std::vector<std::string> words;
   std::istringstream stream(text);
@@ -62,7 +62,7 @@ inline std::vector<std::string> split_words(const std::string& text, char separa
   return words;
 }
 
-/// Reads a file of these bytes in blocks. Errors name it as parse() does.
+/// Writes `bytes` to a file and parses it in chunks. Errors have the same file name as in parse().
 inline Result<Dataset> parse_in_chunks(const Files& files, std::string_view bytes,
                                        std::size_t chunk_bytes, unsigned threads) {
   LineReader reader({files.write_file("train.svm", bytes), 0, bytes.size()}, chunk_bytes);
@@ -91,7 +91,7 @@ inline bool equal_rows(const CsrMatrix& a, const CsrMatrix& b) {
          equal_bits(a.all_values(), b.all_values());
 }
 
-/// Equal to the bit in everything but the name and line numbers.
+/// Returns true if the rows, labels, weights and fingerprints are bit-identical.
 inline bool equal_contents(const Dataset& a, const Dataset& b) {
   return equal_rows(a.rows, b.rows) &&
          equal_bits(std::span<const float>(a.label), std::span<const float>(b.label)) &&
@@ -100,7 +100,7 @@ inline bool equal_contents(const Dataset& a, const Dataset& b) {
          a.fingerprint == b.fingerprint;
 }
 
-/// `dataset` as a file of compressed sparse rows.
+/// Returns `dataset` serialized as a CSR file.
 inline std::string to_csr_bytes(const Dataset& dataset) {
   std::string file(kCsrMagic);
   const auto append = [&file](auto numbers) {
@@ -117,7 +117,7 @@ inline std::string to_csr_bytes(const Dataset& dataset) {
   return file;
 }
 
-/// A row as pairs of id and value.
+/// Returns the (1-based id, value) pairs of `row`.
 inline std::vector<std::pair<std::uint32_t, float>> entries(const Dataset& dataset,
                                                             std::size_t row) {
   std::vector<std::pair<std::uint32_t, float>> pairs;
@@ -129,8 +129,8 @@ inline std::vector<std::pair<std::uint32_t, float>> entries(const Dataset& datas
 
 inline LabelEncoding two_classes(float negative, float positive) { return {{negative, positive}}; }
 
-/// Synthetic training rows of seed 1, made once for all tests of a program: what all rows have in
-/// common takes longest, seconds under a sanitizer. Threads: one.
+/// Returns `count` synthetic training rows with seed 1. They are cached across tests, because
+/// building the topic model takes seconds under a sanitizer. Not thread-safe.
 inline const Dataset& synthetic_rows(std::uint64_t count) {
   static std::map<std::uint64_t, Dataset> made;
   const auto [at, is_new] = made.try_emplace(count);

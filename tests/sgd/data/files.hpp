@@ -24,10 +24,10 @@ struct Files {
   TemporaryDirectory directory;
 };
 
-/// A file without a name, for rows that are to wait on disk.
+/// Returns the descriptor of a new anonymous file; a TempFileFactory for tests.
 inline int create_anonymous_file() { return ::memfd_create("rows", MFD_CLOEXEC); }
 
-/// `text` as one gzip member.
+/// Compresses `text` into one gzip member.
 inline std::string gzip(std::string_view text) {
   z_stream stream{};
   constexpr int kGzip = 16;
@@ -47,7 +47,7 @@ inline std::string gzip(std::string_view text) {
   return compressed;
 }
 
-/// `text` as one bzip2 stream.
+/// Compresses `text` into one bzip2 stream.
 inline std::string bzip2(std::string_view text) {
   auto size = static_cast<unsigned>(text.size() + text.size() / 50 + 1000);
   std::string compressed(size, '\0');
@@ -59,7 +59,7 @@ inline std::string bzip2(std::string_view text) {
   return compressed;
 }
 
-/// `text` as one zstd frame with a checksum.
+/// Compresses `text` into one zstd frame with a checksum.
 inline std::string zstd(std::string_view text) {
   ZSTD_CCtx* const context = ZSTD_createCCtx();
   ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1);

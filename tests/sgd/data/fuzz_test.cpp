@@ -40,7 +40,7 @@ const std::initializer_list<std::string_view> kSvmlightTokens = {
     "# 5:6", "\x1f\x8b", "BZh9"};
 // clang-format on
 
-/// A text with rows of all kinds.
+/// Returns random valid svmlight text that uses all of the syntax.
 std::string make_text(FuzzRandom& random) {
   std::string text;
   for (auto rows = random.below(12) + 1; rows > 0; --rows) {
@@ -68,7 +68,7 @@ bool equal_outcome(const Result<Dataset>& a, const Result<Dataset>& b) {
          std::ranges::all_of(std::views::iota(std::size_t{0}, a->row_count()), has_same_line);
 }
 
-/// What is wrong with what was made of `text`; empty where nothing is.
+/// Checks that `parsed` is a well-formed error or round-trips. Returns the violation, or "".
 std::string find_violation(const Result<Dataset>& parsed, const std::string& text) {
   if (!parsed) {
     const DataError& error = parsed.error();
@@ -129,7 +129,7 @@ BOOST_AUTO_TEST_CASE(mutated_compressed_input_is_rejected_or_gives_valid_rows) {
     mutate(random, {"\x1f\x8b", "BZh9", "\x28\xb5\x2f\xfd", std::string_view("\0\0\0", 3)},
            changed);
     const auto parsed = parse_in_chunks(*this, changed, random.below(300) + 1, 2);
-    // Whole members may have been cut away or doubled; gzip's header has no checksum.
+    // The text may differ, because whole members may have been removed or duplicated.
     if (!parsed || parsed->row_count() == 0) return "";
     return find_violation(parsed, text);
   });
@@ -156,7 +156,7 @@ BOOST_AUTO_TEST_CASE(mutated_rcv1_files_are_parsed_or_rejected) {
 
 // ── Compressed sparse rows ──
 
-/// What is wrong with rows that were accepted; empty if nothing is.
+/// Checks the invariants of accepted rows. Returns the violation, or "".
 std::string find_violation(const Dataset& dataset) {
   const auto is_finite = [](float value) { return std::isfinite(value); };
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
@@ -174,7 +174,7 @@ BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
     if (random.one_in(3)) {
       mutate(random, {"HWR", std::string_view("\0\0\0\0", 4)}, file);
     } else {
-      // Numbers that lead astray, at places where numbers are.
+      // Write a boundary value at an aligned offset.
       const std::uint64_t number = random.one_of<std::uint64_t>(
           {0, 1, 2, random.below(40), 0x7fffffff, 0xffffffff, 0x7f800000, ~std::uint64_t{0},
            1ULL << 61U, 1ULL << 62U, random.bits()});
@@ -191,7 +191,7 @@ BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
 Dataset make_dataset(FuzzRandom& random) {
   std::string text;
   const auto labels = random.below(4);
-  const bool is_wide = random.one_in(4);  // tables of all ids take most of the time
+  const bool is_wide = random.one_in(4);  // rare, because large id tables are slow
   for (auto rows = random.below(30) + 2; rows > 0; --rows) {
     text += labels == 0   ? random.one_of<const char*>({"+1", "-1"})
             : labels == 1 ? random.one_of<const char*>({"1", "2", "3"})
@@ -209,7 +209,7 @@ Dataset make_dataset(FuzzRandom& random) {
   return parse_valid(text);
 }
 
-/// Changes some numbers in one section, or in the header.
+/// Overwrites a few 32-bit words in a random section of `cache`.
 void mutate_section(FuzzRandom& random, std::string& cache) {
   const auto layout = CacheLayout::from_header(extract_header(cache));
   const SectionExtent& extent = layout->extents[random.below(kCacheSections)];
@@ -222,7 +222,7 @@ void mutate_section(FuzzRandom& random, std::string& cache) {
   }
 }
 
-/// Reads all that an accepted cache gives; what is wrong with it.
+/// Reads all contents of an accepted cache. Returns the first violated invariant, or "".
 std::string exercise_set(const TrainingSet& set) {
   double sum = 0;
   for (std::uint64_t row = 0; row < set.rows.row_count(); ++row) {
@@ -256,7 +256,7 @@ BOOST_AUTO_TEST_CASE(mutated_caches_are_rejected) {
     }
     const auto cache = open_cache(write_file("f.hwd", changed), 2);
     if (!cache) return cache.error().reason.empty() ? "no reason" : "";
-    // Zeros between sections count for nothing.
+    // Changes to the padding between sections are harmless.
     const auto expected = open_cache(write_file("g.hwd", original), 1);
     return equal_sets(*cache, *expected) ? "" : "accepted with other rows";
   });
@@ -285,7 +285,7 @@ BOOST_AUTO_TEST_CASE(forged_caches_are_rejected_or_safe_to_use) {
   });
 }
 
-// ── Raw data ──
+// ── CSV and text input ──
 
 const std::initializer_list<std::string_view> kCsvTokens = {
     ",",  "\"",  "\"\"", "\n",    "\r\n",         "\t", ";",  "1e308",
@@ -306,7 +306,7 @@ std::string random_field(FuzzRandom& random) {
   return field;
 }
 
-/// What is written with quotes comes back.
+/// Checks that quoted random fields are read back unchanged.
 std::string check_round_trip(FuzzRandom& random) {
   std::vector<std::vector<std::string>> rows(random.below(5) + 1);
   const std::size_t width = random.below(4) + 1;
@@ -326,7 +326,7 @@ std::string check_round_trip(FuzzRandom& random) {
   return !reader.next(record) && reader.status() ? "" : "more than was written";
 }
 
-/// Changed CSV gives rows that can be, or an error with a place.
+/// Checks that mutated CSV gives valid rows or a well-formed error.
 std::string check_mutated_csv(FuzzRandom& random) {
   std::string text =
       "label,a,b,c\n1,2.5,x,some words that are many\n-1,3,y,other words that are few\n";
@@ -346,7 +346,7 @@ std::string check_mutated_csv(FuzzRandom& random) {
   return dataset->feature_count > 64 ? "more features than the hash has" : find_violation(*dataset);
 }
 
-/// Changed recipes are read or refused, and what is read can be used.
+/// Checks that a mutated recipe is either rejected or safe to apply.
 std::string validate_recipe(FuzzRandom& random) {
   const Recipe recipe{.format = InputFormat::kCsv,
                       .hash_bits = 5,

@@ -18,7 +18,7 @@ BOOST_AUTO_TEST_SUITE(held_out)
 
 namespace {
 
-/// Rows `first` to `last` - 1, each with two labels and a feature of its own; some are comments.
+/// Returns lines [first, last). Line i has labels i and -i and feature i; every third is a comment.
 std::string rows(std::size_t first, std::size_t last) {
   std::string text;
   for (std::size_t i = first; i < last; ++i) {
@@ -32,7 +32,7 @@ struct SplitData {
   Dataset test;
 };
 
-/// The parts come in disorder, from several threads.
+/// Splits `dataset`, feeding its batches from several threads and thus out of order.
 SplitData hold_out(const Dataset& dataset, double test_fraction) {
   DatasetBuilder train;
   DatasetBuilder test;

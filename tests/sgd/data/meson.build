@@ -4,7 +4,7 @@ sgd_data_test = executable('sgd_data_test',
    'training_rows_test.cpp'],
   dependencies: [sgd_data_dep, boost_test, openssl, zlib], cpp_args: unoptimized, include_directories: root_include)
 
-# Changed and forged input, from seeds: HOGWILD_FUZZ_CASES many of each kind.
+# Seeded fuzz tests on mutated and forged input. HOGWILD_FUZZ_CASES sets the cases per test.
 sgd_data_fuzz_test = executable('sgd_data_fuzz_test',
   ['main.cpp', 'fuzz_test.cpp'],
   dependencies: [sgd_data_dep, boost_test, zlib], cpp_args: unoptimized, include_directories: root_include)

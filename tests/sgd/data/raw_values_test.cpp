@@ -65,7 +65,7 @@ BOOST_AUTO_TEST_CASE(pandas_na_strings_and_bare_punctuation_are_missing_values) 
 }
 
 BOOST_AUTO_TEST_CASE(unit_is_the_suffix_after_a_number) {
-  // The number, and then its unit.
+  // The '|' marks where the unit should start.
   for (const std::string& text : split_words("194 |m²;194 |m2;1,234.5 |kWh;1 234 |km;5|ms;55|\";-3 "
                                           "|°C;3 |of 5;5|;|;A5|;5-7|;room 5 left|;5 |",
                                           ';')) {
@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(quoted_values_escape_control_characters) {
   BOOST_TEST(quote_value(std::string(40, 'x')) == "\"" + std::string(32, 'x') + "…\"");
 }
 
-constexpr double k21August2024 = 19956;  // date -d 2024-08-21 +%s, by the seconds of a day
+constexpr double k21August2024 = 19956;  // `date -ud 2024-08-21 +%s` divided by 86,400
 
 BOOST_AUTO_TEST_CASE(common_date_formats_are_parsed) {
   for (const std::string_view text :

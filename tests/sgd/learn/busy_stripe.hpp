@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// A stripe that another thread has claimed as long as this lives.
+/// Holds the lock of one PendingDelta stripe on another thread for the lifetime of this object.
 class BusyStripe {
  public:
   BusyStripe(PendingDelta& pending, std::uint32_t stripe)
@@ -23,7 +23,7 @@ class BusyStripe {
  private:
   std::latch locked_{1};
   std::latch released_{1};
-  std::jthread holder_;  // the last: it is joined before the latches go
+  std::jthread holder_;  // declared last, so that it is joined before the latches are destroyed
 };
 
 }  // namespace hogwild::sgd

@@ -59,7 +59,7 @@ BOOST_AUTO_TEST_CASE(blocked_consumers_wake_up_on_push_and_on_close) {
 BOOST_AUTO_TEST_CASE(rows_are_requested_once_when_the_refill_mark_is_reached) {
   int woken = 0;
   WorkerControl control{.wake = [&woken] { ++woken; }};
-  control.on_popped(1'000'000);  // nobody filled a queue
+  control.on_popped(1'000'000);  // refill_at is still kNever
   BOOST_TEST(woken == 0);
   control.refill_at = 50;
   control.on_popped(49);

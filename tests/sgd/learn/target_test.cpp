@@ -42,7 +42,7 @@ BOOST_AUTO_TEST_CASE(constant_targets_get_a_positive_unit) {
       BOOST_TEST(make_target_scale(compute_target_stats(std::vector<float>(9, 0.0F)), loss, has_bias).unit == 1.0);
     }
   }
-  // More than half are alike: no median deviation.
+  // More than half of the targets are equal, so the median absolute deviation is 0.
   const TargetStats mostly = compute_target_stats(std::vector<float>{0, 0, 0, 0, 8});
   BOOST_TEST(make_target_scale(mostly, Loss::kHuber, true).unit == mostly.stddev);
 }

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// Pairs of feature and value.
+/// One sparse row, as pairs of feature index and value.
 using Entries = std::vector<std::pair<std::uint32_t, float>>;
 
 inline TrainingRows make_rows(const std::vector<Entries>& rows, RowLabels labels,
@@ -28,14 +28,14 @@ inline TrainingRows make_rows(const std::vector<Entries>& rows, RowLabels labels
   return {std::move(sparse), std::move(labels), feature_count};
 }
 
-/// One row that has `value` in its only feature, and these positive columns of three.
+/// Returns one row with a single feature of `value`. `positive` lists which of 3 outputs it has.
 inline TrainingRows one_row(float value, std::vector<std::uint32_t> positive,
                             bool is_multilabel = false) {
   const std::uint64_t size = positive.size();
   return make_rows({{{0, value}}}, RowLabels(3, is_multilabel, {0, size}, std::move(positive)), 1);
 }
 
-/// Rows of two classes, with the mean squares of their features.
+/// Returns a binary training set, including the mean squares of its features.
 inline TrainingSet make_training_set(const std::vector<Entries>& rows, std::vector<float> targets,
                           std::uint32_t feature_count) {
   TrainingSet set{.mean_square = std::vector<double>(feature_count)};
@@ -49,8 +49,8 @@ inline TrainingSet make_training_set(const std::vector<Entries>& rows, std::vect
   return set;
 }
 
-/// `rows` sparse rows of norm 1 in `features` features whose signs a hidden vector gives, a share
-/// `noise` of them flipped. The same for the same arguments.
+/// Returns `rows` deterministic sparse rows of norm 1. A hidden linear model determines their
+/// labels, and a fraction `noise` of the labels is flipped.
 inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double noise = 0.0) {
   constexpr std::uint32_t kPerRow = 8;
   std::mt19937 engine(7);
@@ -74,7 +74,7 @@ inline TrainingRows toy_rows(std::size_t rows, std::uint32_t features, double no
   return make_rows(entries, RowLabels(std::move(targets)), features);
 }
 
-/// Weights of both signs without a pattern, for `columns` columns.
+/// Returns arbitrary deterministic weights of both signs.
 inline Weights toy_weights(std::uint32_t features, std::uint32_t outputs = 1) {
   Weights weights{.w = {}, .bias = {}};
   for (std::uint32_t i = 0; i < features * outputs; ++i) weights.w.push_back(std::sin(i));
@@ -82,7 +82,7 @@ inline Weights toy_weights(std::uint32_t features, std::uint32_t outputs = 1) {
   return weights;
 }
 
-/// The score of a row in a column, by its definition.
+/// Returns the score of `row` for `output`, computed directly from the definition.
 inline double naive_score(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
                           std::uint32_t output = 0) {
   double score = 0;

@@ -1,5 +1,6 @@
-// Shows timed locks to the thread sanitizer. That of GCC 12 does not know pthread_mutex_clocklock,
-// which std::timed_mutex calls, and reports the unlock that follows. It does know trylock.
+// Makes timed locks visible to the thread sanitizer. GCC 12's sanitizer does not intercept
+// pthread_mutex_clocklock, which std::timed_mutex calls, and so reports the following unlock as an
+// error. This replacement uses pthread_mutex_trylock, which it does intercept.
 #ifdef __SANITIZE_THREAD__
 
 #include <pthread.h>

@@ -26,7 +26,7 @@ inline TrainingSet make_unbalanced_set() {
   const float value = 1.0F / std::sqrt(static_cast<float>(kPerRow));
   for (std::uint32_t row = 0; row < kRows; ++row) {
     double score = uniform() + uniform() - 12.0;
-    // One feature of each group of 25, its first ones far more often.
+    // Picks one feature from each group of 25, with a strong bias towards the first ones.
     for (std::uint32_t i = 0; i < kPerRow; ++i) {
       const auto feature = static_cast<std::uint32_t>(25 * (i + std::pow(uniform(), 4)));
       rows[row].emplace_back(feature, value);

@@ -12,7 +12,7 @@
 
 namespace hogwild::sgd {
 
-/// A model whose `weight` is that of all ids from 1 on, zeros included, put in its proper form.
+/// Converts a model whose `weight` lists all features, including zeros, to a valid sparse model.
 inline LinearModel dense(LinearModel model) {
   const std::vector<double> weight = std::exchange(model.weight, {});
   const std::size_t outputs = model.output_count();
@@ -30,7 +30,7 @@ struct Outcome {
   [[nodiscard]] Metrics metrics() const { return MetricsAccumulator(stats.value().metrics).finish(); }
 };
 
-/// Predicts a data set, or the blocks of a text.
+/// Runs a Predictor on a Dataset or on svmlight text, and returns its output and statistics.
 template <class Rows>
 Outcome predict(const LinearModel& model, PredictionFormat format, Rows&& rows, unsigned threads = 1) {
   Outcome outcome;

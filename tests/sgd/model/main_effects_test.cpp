@@ -30,7 +30,7 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
   BOOST_TEST(rank_features(dense({.weight = {1.0}}), {}).empty());
 }
 
-// Newsletter: three quarters of the rows say yes. Both answers have a weight for "leaves".
+// Three quarters of the rows have news=yes. The raw weights of both values favour "leaves".
 BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
   const FeatureInfo info{.name = {"news=yes", "news=no", "news=", "age"},
                            .spread = {std::sqrt(0.75), 0.5, 0.0, 1.0},
@@ -42,7 +42,7 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
   const auto effects =
       rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info);
   BOOST_TEST_REQUIRE(effects.size() == 5U);
-  // 0.75*1^2 + 0.25*3^2 = 3 of the variance, and age 9.
+  // The variance of news is 0.75*1^2 + 0.25*3^2 = 3, and that of age is 9.
   BOOST_TEST(effects[0].name == "age");
   BOOST_TEST(effects[0].label.empty());
   BOOST_TEST(effects[0].effect == 0.75, boost::test_tools::tolerance(1e-12));

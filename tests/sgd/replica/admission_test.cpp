@@ -30,14 +30,14 @@ Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTrainin
   return heartbeat;
 }
 
-/// A member that has loaded its data, and others that repeat their `statuses`.
+/// A member that has loaded its data, among peers that keep repeating their `heartbeats`.
 struct NewMember {
   explicit NewMember(const RunSettings& settings = {}, const SettingValues& explicit_settings = {})
       : local{.id = kSelf, .start_time = 10, .options = {.settings = settings, .explicit_settings = explicit_settings}} {
     local.data = LocalData{.has_train = true, .constants = toy_constants(), .nonzeros = 500'000};
     bootstrap.on_data_loaded(now);
   }
-  /// Lets time pass until this member creates a run, or for an hour. Returns that time.
+  /// Advances time until this member creates a run, for at most an hour. Returns the elapsed time.
   std::chrono::nanoseconds create(const std::function<void()>& on_tick = [] {}) {
     const Instant begin = now;
     for (; now - begin < 1h; now += 250ms) {
@@ -61,7 +61,7 @@ struct NewMember {
   Instant now{1h};
   LocalMember local;
   Bootstrap bootstrap{local};
-  std::map<PeerId, std::optional<Heartbeat>> heartbeats;  ///< nothing: that member is silent
+  std::map<PeerId, std::optional<Heartbeat>> heartbeats;  ///< A peer without a value is silent.
   std::optional<RunSpec> created;
 };
 
@@ -89,7 +89,7 @@ BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_only_compati
   member.heartbeats = {
       {1, loaded()}, {kLater, loaded()}, {13, Heartbeat{}}, {14, loaded()}, {15, loaded()}};
   member.heartbeats[14]->has_shard = true;
-  member.heartbeats[15]->text_id = 7;  // it started later with other text, so it leaves
+  member.heartbeats[15]->text_id = 7;  // a younger member with different text exits
   BOOST_CHECK(member.create() == 1h);
   member.heartbeats[13]->is_loaded = true;
   BOOST_CHECK(member.create() == 0s);

@@ -10,8 +10,9 @@
 
 namespace hogwild::sgd {
 
-/// Gives `decode` every truncation of `message`, the message with each byte changed, and random
-/// bytes: it must take them all without harm. `accepts(bytes)` says whether they were decoded.
+/// Calls `accepts(bytes)`, which returns true if the bytes decode, on every truncation of
+/// `message`. Returns how many truncations were accepted. Also calls it on corrupted copies and on
+/// random bytes, to check that decoding does not crash.
 template <typename Accepts>
 std::size_t count_accepted_truncations(const Bytes& message, Accepts accepts) {
   std::size_t accepted = 0;
@@ -33,7 +34,8 @@ std::size_t count_accepted_truncations(const Bytes& message, Accepts accepts) {
   return accepted;
 }
 
-/// Returns the record in `message`. No truncation of it may be one, and no other bytes may do harm.
+/// Decodes `message` and returns the record. Also checks that every truncation is rejected, and
+/// that corrupted input does not crash the decoder.
 template <typename Record>
 Record checked_decode(const Bytes& message, const auto&... context) {
   const auto accepts = [&](auto bytes) { return decode<Record>(bytes, context...).has_value(); };

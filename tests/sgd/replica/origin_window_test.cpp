@@ -58,7 +58,7 @@ BOOST_AUTO_TEST_CASE(a_window_can_be_rebuilt_from_its_acks) {
   BOOST_TEST(copy.cumulative_ack() == window.cumulative_ack());
   BOOST_TEST((copy.selective_acks(100) == window.selective_acks(100)));
   BOOST_TEST(copy.highest() == window.highest());
-  // From the network: ranges that are absurd are cut to the window.
+  // Ranges come from the network, so invalid ones are clipped to the window.
   const SeqWindow absurd(10, {{5, 20}, {12, 12}, {9'000'000, 9'000'001}});
   BOOST_TEST(absurd.cumulative_ack() == 20U);
 }

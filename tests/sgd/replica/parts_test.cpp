@@ -1,4 +1,4 @@
-// The parts of a run, each alone: what it says of members and states that the test makes up.
+// Tests the steps of a run without Run, using made-up heartbeats and states.
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <functional>
@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 constexpr PeerId kSelf = 10;
 constexpr RunId kRun = 5;
 
-/// This member in a run with others, which say what the test lets them say.
+/// One member's steps in a run, with peers whose heartbeats the test makes up.
 struct Cluster {
   explicit Cluster(const RunSettings& settings = {})
       : run(local,
@@ -35,7 +35,7 @@ struct Cluster {
     local.peers.set_members(members, now);
     for (const PeerId id : others) send_heartbeat(id);
   }
-  /// A member of the run that has all data, but for what `change` says.
+  /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
   void send_heartbeat(
       PeerId from, const std::function<void(Heartbeat&)>& change = [](Heartbeat&) {}) {
     Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
@@ -43,12 +43,13 @@ struct Cluster {
     change(heartbeat);
     local.peers.record_heartbeat(from, heartbeat, now);
   }
-  /// Applies a delta of so many updates.
+  /// Applies a delta that contains `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
     BOOST_TEST_REQUIRE(run.replica.apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
                        origin);
   }
-  /// Calls `tick` every 100 ms until an event of this type, or for a minute. Returns that time.
+  /// Calls `tick` every 100 ms until an event of `type` occurs, for at most a minute. Returns the
+  /// elapsed time.
   std::chrono::nanoseconds time_until(RunEventType type, auto&& tick) {
     out.events.clear();
     const Instant begin = now;
@@ -79,7 +80,7 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
   send_heartbeat(2);
   local.peers.record_response(1, false, now);
   for (int i = 0; i < 20; ++i) BOOST_TEST(local.peers.choose_source({1, 2, 3}, random) == 2);
-  BOOST_TEST(local.peers.choose_source({1, 3}, random) == 3);  // not heard lately, but not failing
+  BOOST_TEST(local.peers.choose_source({1, 3}, random) == 3);  // silent lately, but not failing
   BOOST_TEST(local.peers.choose_source({1}, random) == 1);
   BOOST_TEST(local.peers.choose_source({}, random) == 0);
 }
@@ -128,7 +129,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster)
   BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kMinLeaderTimeout);
 }
 
-// It may be of an older state than that row.
+// The local evaluation may be of an older state than the row that arrived.
 BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_meanwhile, Cluster) {
   train(30, 1, 500);
   stop_rules.on_tick(now, out);
@@ -165,7 +166,7 @@ BOOST_AUTO_TEST_CASE(the_leader_uploads_and_the_next_member_takes_over_only_if_n
   BOOST_CHECK(upload_after(3, false) == kMinLeaderTimeout);
   BOOST_CHECK(upload_after(12, false) == 2 * kMinLeaderTimeout);
   BOOST_CHECK(upload_after(3, true) == 1min);
-  // Its empty links would end the upload of the finisher.
+  // A member without --upload would publish empty links and cut the leader's upload short.
   BOOST_CHECK(upload_after(3, false, /*uploads=*/false) == 1min);
 }
 
@@ -201,14 +202,14 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   StateSnapshot state;
   state.replica = run.replica.snapshot();
   train(30, 2, 5);
-  BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));  // it has nothing new
+  BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));  // The snapshot has no new deltas.
   state.replica.version_vector.push_back({40, 1, {}});
   BOOST_TEST(anti_entropy.try_install(state, 3, now, out));
-  BOOST_TEST(run.updates() == 10U);  // the delta that it lacks is still kept here
+  BOOST_TEST(run.updates() == 10U);  // the delta that the snapshot is missing is still in the log
   run.replica.discard_through(30, 2);
   state.replica.version_vector.push_back({50, 1, {}});
   BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));
-  // No member that could merge was found in time, so the one with less gives in.
+  // If no lossless snapshot arrives in time, the member with fewer updates yields.
   anti_entropy.fall_back_to_snapshot(3, now, out);
   state.replica.sums.scalars[SumsLayout::kUpdatesCell] = 1'000;
   BOOST_TEST(!anti_entropy.try_install(state, 3, now + 1s, out));
@@ -230,7 +231,7 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   BOOST_TEST(run.evaluator.append({}, run.replica.sums().copy_scalars(), out));
   send_heartbeat(17, [&](Heartbeat& heartbeat) {
     stop(heartbeat);
-    heartbeat.best_row = 0;  // a best state that this member has yet to fetch
+    heartbeat.best_row = 0;  // a best model that this member has not fetched yet
   });
   BOOST_TEST(termination.is_barrier_complete());
   BOOST_TEST(!is_evaluating());
@@ -290,7 +291,7 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_or_the_wrong_best_
 BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Cluster) {
   add_members({3, 7, 12});
   feeder.start(now);
-  BOOST_TEST(feeder.lookahead(now) == 4.0);  // before any rate is known all count alike
+  BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
   PendingDelta work(run.spec.layout());
   for (int i = 0; i <= 10; ++i) {
     work.add_scalar(SumsLayout::kUpdatesCell, 100);
@@ -299,7 +300,7 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
   BOOST_TEST(feeder.rate() == 1'000.0);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.rate = 500; });
   send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.rate = 2'000; });
-  // The third has none yet, and stands for the larger one of two in the middle.
+  // The third peer has no rate yet, and counts as the upper median of the known rates.
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2 + 2);
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.has_train = false; });
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2);
@@ -336,7 +337,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
   BOOST_TEST(train_all() == 0);  // neither time nor other messages release rows
   acknowledge_all();
   BOOST_TEST(is_quarter_of(train_all(), 1'000));
-  // Later, when steps are short, there may be more.
+  // Later in the run, steps are shorter, so more rows may be in flight.
   train(30, 1, 12'000);
   acknowledge_all();
   BOOST_TEST(is_quarter_of(train_all(), 1'500));
@@ -363,7 +364,7 @@ BOOST_FIXTURE_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time, Clus
   BOOST_TEST(feeder.refill_tokens(64, now + 100ms) == 100.0);
   BOOST_TEST(feeder.take(60, now + 100ms).front().count == 60U);
   BOOST_TEST(feeder.refill_tokens(64, now + 100ms) == 40.0);
-  BOOST_TEST(feeder.refill_tokens(64, now + 10s) == 264.0);  // a pause is not caught up with
+  BOOST_TEST(feeder.refill_tokens(64, now + 10s) == 264.0);  // a pause causes no burst
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// The block plans of one cluster, whose members have the keys 0, 1, and so on.
+/// Simulates the block samplers of a cluster whose members have the keys 0, 1, and so on.
 class SamplerCluster {
  public:
   SamplerCluster(std::uint64_t rows, std::size_t members) : rows_(rows) {
@@ -20,7 +20,7 @@ class SamplerCluster {
       start(key, BlockCounts(BlockSampler::count_blocks(rows)));
   }
 
-  /// A member trains on its next block. The others learn of it in hear().
+  /// Trains one member on its next block. The other members learn of it in exchange_deltas().
   std::optional<RowRange> train(std::uint64_t key) {
     Member& member = members_.at(key);
     if (const auto later = member.sampler.epoch_to_skip_to(0)) member.sampler.skip_to(*later);
@@ -32,7 +32,7 @@ class SamplerCluster {
     }
     return rows;
   }
-  /// All hear what all have done.
+  /// Delivers all block reports, then lets each member claim leftovers and close epochs.
   void exchange_deltas() {
     for (const auto& [from, block] : std::exchange(undelivered_, {})) {
       for (auto& [key, member] : members_) {
@@ -58,14 +58,14 @@ class SamplerCluster {
     start(key, counts());
   }
   [[nodiscard]] bool contains(std::uint64_t key) const { return members_.contains(key); }
-  /// That of the first member.
+  /// Returns the block counts of the first member.
   [[nodiscard]] BlockCounts& counts() { return members_.begin()->second.counts; }
 
  private:
   struct Member {
     BlockSampler sampler;
     BlockCounts counts;
-    std::map<std::uint64_t, std::uint64_t> blocks{};  ///< of its own pieces that it did, by epoch
+    std::map<std::uint64_t, std::uint64_t> blocks{};  ///< assigned blocks trained, by epoch
   };
 
   void start(std::uint64_t key, const BlockCounts& counts) {

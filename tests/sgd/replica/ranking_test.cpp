@@ -15,8 +15,8 @@ using namespace std::chrono_literals;
 constexpr Instant kDue{1h};
 constexpr LeaderRank kLocalRank{.start_time = 100, .id = 1};
 
-/// The time until the turn of a member that has so many before it. One of these, and one after it,
-/// report work until the given times.
+/// Returns the time until a member with `members_ahead` members before it takes over a task. One
+/// member ahead is active until `work_before`, and one member behind is active until `work_after`.
 std::chrono::nanoseconds time_until_takeover(std::uint64_t members_ahead, Instant work_before = {},
                                      Instant work_after = {}, bool is_capable = true) {
   TakeoverTimer timer;

@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_datagrams_are_evicted_at_the_limit) {
   BOOST_TEST(log.bytes() == 3 * (300 + kOverhead));
   BOOST_TEST(log.find(0, 2).empty());
   BOOST_TEST(!log.find(1, 3).empty());
-  log.insert(1, 5, datagram);  // again: no second copy
+  log.insert(1, 5, datagram);  // a duplicate is not stored again
   BOOST_TEST(log.bytes() == 3 * (300 + kOverhead));
   log.insert(1, 6, Bytes(2'000));
   BOOST_TEST(log.find(1, 6).empty());

@@ -1,4 +1,4 @@
-// One member of a run, alone or beside members whose messages are well formed and false.
+// Tests one Run, alone or with a faulty peer whose messages are well formed but false.
 #include "sgd/replica/run.hpp"
 
 #include <boost/test/unit_test.hpp>
@@ -24,7 +24,7 @@ constexpr PeerId kFaulty = 2;
 constexpr OriginId kFaultyOrigin = 22;
 constexpr std::chrono::milliseconds kTick = 20ms;
 
-/// Data with a column that is centred and scaled.
+/// Returns constants with one column that is centred and scaled.
 RunConstants standardized() {
   RunConstants standardized = toy_constants();
   standardized.feature_scale = {1.0F, 0.5F};
@@ -45,7 +45,7 @@ BootstrapMessage make_bootstrap_message(const RunConstants& constants) {
   return bootstrap_message;
 }
 
-/// One node whose workers do nothing, and a liar that was there before it.
+/// One node whose workers do nothing, and a faulty peer that started before it.
 struct SingleNode {
   explicit SingleNode(const RunSettings& settings = {})
       : run({.settings = settings, .explicit_settings = {{"expect", "1"}}}, kSelf, 10, 3, now) {
@@ -61,7 +61,7 @@ struct SingleNode {
     load();
     until([&] { return run.spec() != nullptr; });
   }
-  /// Time goes by in ticks; each tenth of a second the liar says `word`.
+  /// Advances time in ticks. The faulty peer sends `repeated_heartbeat` every 100 ms.
   void step(std::chrono::milliseconds time) {
     for (const Instant end = now + time;; now += kTick) {
       if (repeated_heartbeat && now >= next_heartbeat_at) {
@@ -76,7 +76,7 @@ struct SingleNode {
       if (now >= end) return;
     }
   }
-  /// Until `wanted` holds: how long it took.
+  /// Advances time until `is_done` returns true, for at most 8 minutes. Returns the elapsed time.
   std::chrono::nanoseconds until(const std::function<bool()>& is_done) {
     const Instant begin = now;
     while (!is_done() && now - begin < 8min) step(kTick);
@@ -86,7 +86,7 @@ struct SingleNode {
     heartbeat.number = ++number;
     for (const Bytes& bytes : encode_heartbeat(heartbeat)) receive(bytes);
   }
-  /// As one that trains in the run that there is.
+  /// Returns a heartbeat of the faulty peer that claims to train in the node's run.
   [[nodiscard]] Heartbeat in_run() const { return make_heartbeat(run.spec()->id, kFaultyOrigin); }
   void receive(const Bytes& bytes, PeerId from = kFaulty) { run.on_datagram(from, bytes, now, out); }
   void publish(std::uint64_t seq, std::int64_t updates) {
@@ -132,18 +132,19 @@ struct SingleNode {
   std::optional<Heartbeat> repeated_heartbeat;
   Instant next_heartbeat_at{};
   std::uint64_t number = 0;
-  /// The liar's, to whatever it is asked for: a refusal, what the node itself would answer, `part`,
-  /// none.
+  /// The faulty peer's response to every TCP request. It can refuse, echo the node's own response,
+  /// send `summary`, or let the request time out.
   enum class Response : std::uint8_t { kRefusal, kEchoSnapshot, kDataSummary, kTimeout };
   Response response = Response::kRefusal;
   Bytes summary;
-  std::optional<std::pair<std::uint64_t, Instant>> pending_timeout;  ///< when the request under way is
+  /// The token and the deadline of the request that will time out.
+  std::optional<std::pair<std::uint64_t, Instant>> pending_timeout;
   std::vector<RunEventType> events;
   std::size_t requests = 0;
   std::size_t sent = 0;
 };
 
-/// The same node, once it has created a run.
+/// A SingleNode that has created a run.
 struct Creator : SingleNode {
   explicit Creator(const RunSettings& settings = {}) : SingleNode(settings) { begin(); }
 };
@@ -154,7 +155,7 @@ BOOST_FIXTURE_TEST_CASE(a_run_uses_the_standardized_columns_of_its_creator, Crea
   BOOST_CHECK(run.spec()->constants == standardized());
 }
 
-// The creator may have left them as they are, with --l1 for instance.
+// The creator may have left the columns unchanged, for example with --l1.
 BOOST_AUTO_TEST_CASE(an_initial_member_adopts_the_columns_of_the_creator) {
   for (const RunConstants& creators : {toy_constants(), standardized()}) {
     SingleNode node;
@@ -164,7 +165,7 @@ BOOST_AUTO_TEST_CASE(an_initial_member_adopts_the_columns_of_the_creator) {
   }
 }
 
-// The nominee's row may have come before the deltas that it was measured on.
+// The leader's history row may have arrived before the deltas that it was evaluated on.
 BOOST_AUTO_TEST_CASE(history_rows_newer_than_the_checkpoint_are_dropped) {
   Creator before;
   Snapshot saved{*before.run.spec(), before.run.state(before.now)};
@@ -235,7 +236,8 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
   node.step(200ms);
   BOOST_TEST(node.run.leader() == kFaulty);
   node.publish(1, 600);
-  const auto add_row_until_done = [&] {  // rows are no sign of work on the end
+  // History rows do not count as activity on the termination.
+  const auto add_row_until_done = [&] {
     node.repeated_heartbeat->recent_rows.resize(1);
     node.repeated_heartbeat->first_recent_row = node.run.history().size();
     node.repeated_heartbeat->history_size = node.repeated_heartbeat->first_recent_row + 1;
@@ -247,7 +249,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
   BOOST_TEST(std::ranges::count(node.events, RunEventType::kUpload) == 1);
 }
 
-// It would be the end of what its checkpoint has. A snapshot of such a run is refused and says why.
+// Joining would discard the checkpoint's work. A snapshot of such a run is refused with a reason.
 BOOST_AUTO_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_run) {
   const BootstrapMessage bootstrap_message = make_bootstrap_message(toy_constants());
   for (const bool has_checkpoint : {false, true}) {
@@ -281,7 +283,7 @@ BOOST_FIXTURE_TEST_CASE(an_unavailable_report_does_not_block_fetching_the_best_m
   Heartbeat heartbeat = in_run();
   heartbeat.final_record_id = 9;
   send_heartbeat(heartbeat);
-  heartbeat.final_record_id = 0;  // it gave up that record
+  heartbeat.final_record_id = 0;  // the peer has abandoned that record
   heartbeat.recent_rows = {{.updates = 1}};
   heartbeat.history_size = 1;
   heartbeat.best_row = 0;
@@ -299,7 +301,8 @@ BOOST_AUTO_TEST_CASE(a_bootstrap_message_for_regression_is_ignored_by_a_member_w
   BOOST_TEST(node.run.spec() == nullptr);
 }
 
-// Near the limit a node waits for news of what the others did; not of one that is not heard.
+// Near the update limit, a node waits for the updates of other trainers, but not of a silent
+// trainer.
 BOOST_AUTO_TEST_CASE(a_silent_member_that_claims_to_train_does_not_block_the_feeder) {
   Creator node({.updates = 20'000});
   Heartbeat forged = node.in_run();
@@ -333,7 +336,7 @@ BOOST_FIXTURE_TEST_CASE(a_forged_heartbeat_number_hides_the_real_member_only_bri
   receive(encode_heartbeat(forged)[0]);
   BOOST_TEST_REQUIRE(run.peers().find_heartbeat(kFaulty) != nullptr);
   BOOST_TEST(run.peers().find_heartbeat(kFaulty)->rate == 1U);
-  send_heartbeat(in_run());  // overtaken, as far as can be told
+  send_heartbeat(in_run());  // looks like a reordered heartbeat
   BOOST_TEST(run.peers().find_heartbeat(kFaulty)->rate == 1U);
   repeated_heartbeat = in_run();
   step(3s);
@@ -349,7 +352,7 @@ BOOST_FIXTURE_TEST_CASE(origins_that_exist_only_in_a_forged_heartbeat_are_forgot
   BOOST_TEST(origins() == Replica::kMaxOrigins);
   run.set_members({}, now, out);
   step(200ms);
-  BOOST_TEST(origins() == 1U);  // what came stays
+  BOOST_TEST(origins() == 1U);  // the origin that sent a delta remains
 }
 
 BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Creator) {
@@ -363,7 +366,7 @@ BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Cr
   BOOST_TEST(requests < 10U);
 }
 
-// A member that wants another run does not give the state of its own.
+// A member that targets another run serves no snapshots of its current run.
 BOOST_FIXTURE_TEST_CASE(a_member_still_serves_snapshots_while_a_larger_run_is_advertised_but_unavailable,
                         Creator) {
   const Bytes request = encode(ChunkRequest{TransferKind::kSnapshot, run.spec()->id, 0, 0});
@@ -380,7 +383,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_still_serves_snapshots_while_a_larger_run_is_ad
   BOOST_TEST(served > 180);
 }
 
-// That a request failed an hour ago says nothing of one that fails now.
+// A request that failed 20 minutes ago must not lengthen the backoff for a new failure.
 BOOST_FIXTURE_TEST_CASE(old_request_failures_are_forgotten, Creator) {
   repeated_heartbeat = in_run();
   repeated_heartbeat->history_size = 10;
@@ -390,7 +393,7 @@ BOOST_FIXTURE_TEST_CASE(old_request_failures_are_forgotten, Creator) {
   repeated_heartbeat = in_run();
   step(20min);
   requests = 0;
-  repeated_heartbeat->run = 99;  // it comes from another island, whose run is the larger one
+  repeated_heartbeat->run = 99;  // the peer now comes from another partition with a larger run
   repeated_heartbeat->updates = 1'000'000;
   step(60s);
   BOOST_TEST(requests > 5U);
@@ -408,7 +411,7 @@ BOOST_AUTO_TEST_CASE(claims_about_an_origin_are_ignored_while_its_owner_sends_he
   forged.version_vector = {{33, std::uint64_t{1} << 47U, {}}};
   node.send_heartbeat(forged);
   BOOST_TEST(node.run.replica()->highest_known(33) == 0U);
-  node.now += 3s;  // not heard any more: others may know better
+  node.now += 3s;  // the owner is silent now, so other members are believed
   node.send_heartbeat(forged);
   BOOST_TEST(node.run.replica()->highest_known(33) == std::uint64_t{1} << 47U);
 }

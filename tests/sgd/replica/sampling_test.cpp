@@ -1,4 +1,4 @@
-// How good a model is when BlockPlan says who trains on what, by the news that nodes have.
+// Tests the quality of the model when BlockSampler assigns the rows, using delayed information.
 #include <boost/test/unit_test.hpp>
 #include <vector>
 
@@ -15,11 +15,11 @@ namespace {
 
 constexpr std::uint64_t kRows = 50'000;
 
-/// The objective after one epoch, and after two.
+/// Returns the objective after one epoch and after two epochs.
 std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions options,
                                      bool uses_sampler) {
   SamplerCluster samplers(kRows, options.rows_per_tick.size());
-  std::vector<RowRange> rest(options.rows_per_tick.size());  // of each node's block
+  std::vector<RowRange> rest(options.rows_per_tick.size());  // the rest of each node's current block
   if (uses_sampler) {
     options.next_rows = [&](std::size_t node, std::uint32_t max_rows) {
       while (rest[node].count == 0) rest[node] = samplers.train(node).value_or(RowRange{});
@@ -42,8 +42,7 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
 
 }  // namespace
 
-// The best that there can be is a cluster whose nodes take each row in turn, as if they knew at
-// once which ones are done.
+// The baseline is an ideal cluster whose nodes take rows from one shared cursor.
 BOOST_AUTO_TEST_CASE(slow_nodes_barely_worsen_the_objective) {
   const TrainingSet set = *load_training(*parse_data_source("synth:rcv1?n=50000"), /*threads=*/2);
   for (const std::size_t slow : {0U, 2U, 4U, 7U}) {

@@ -38,7 +38,7 @@ struct Sender {
   void receive_ack(PeerId from, std::uint64_t seq) {
     anti_entropy.on_ack(from, {kRun, run.replica.self(), seq}, now, out);
   }
-  /// Returns the members that a blocked sender asks for an acknowledgement now.
+  /// Returns the members to which a blocked sender sends an ack request now.
   std::vector<PeerId> request_acks() {
     out.datagrams.clear();
     window.request_acks(/*min_rows=*/1000, /*is_blocked=*/true, now, out);
@@ -66,7 +66,7 @@ BOOST_AUTO_TEST_CASE(rows_are_in_flight_until_a_majority_has_them) {
   BOOST_TEST(sender.window.update(sender.now) == 130U);  // two of four are no majority
   sender.receive_ack(3, 1);
   BOOST_TEST(sender.window.update(sender.now) == 30U);
-  sender.receive_ack(4, 3);  // of a delta that does not exist
+  sender.receive_ack(4, 3);  // acknowledges a delta that does not exist
   BOOST_TEST(sender.window.update(sender.now) == 30U);
   sender.receive_ack(4, 2);
   BOOST_TEST(sender.window.update(sender.now) == 0U);

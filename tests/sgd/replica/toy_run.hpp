@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-/// 1,000 rows of two features.
+/// Returns the constants of a data set with 1,000 rows and two features.
 inline RunConstants toy_constants() {
   RunConstants constants{
       .rows = 1'000, .positives = {500}, .preconditioner = {1.0F, 1.0F}, .feature_ids = {0, 1}};
@@ -18,7 +18,8 @@ inline RunConstants toy_constants() {
   return constants;
 }
 
-/// The status of a member that has all data and trains in `run`. With run 0 it has none yet.
+/// Returns the heartbeat of a member that has all data and trains in `run`, or in no run if it is
+/// 0.
 inline Heartbeat make_heartbeat(RunId run, OriginId origin = 0) {
   Heartbeat heartbeat;
   heartbeat.run = run;
@@ -28,7 +29,7 @@ inline Heartbeat make_heartbeat(RunId run, OriginId origin = 0) {
   return heartbeat;
 }
 
-/// A delta that only counts updates.
+/// Returns an encoded delta that only adds `updates` to the update counter.
 inline Bytes make_updates_delta(const DeltaHeader& header, std::int64_t updates) {
   Bytes bytes;
   encode_delta(header, std::array{CellDelta{SumsLayout::kUpdatesCell, updates}}, bytes);

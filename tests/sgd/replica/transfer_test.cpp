@@ -32,7 +32,7 @@ Donor make_donor(std::uint64_t id, double rate = 0) {
   return donor;
 }
 
-/// A reply with `size` bytes of content 9, whatever its other numbers are.
+/// Returns a response with `size` bytes of object 9. `total` and `offset` need not be consistent.
 Bytes make_response(std::uint64_t total, std::uint64_t offset, std::size_t size) {
   Bytes response{std::byte{2}};
   ByteWriter writer(response);
@@ -41,7 +41,7 @@ Bytes make_response(std::uint64_t total, std::uint64_t offset, std::size_t size)
   return response;
 }
 
-/// A member that fetches from two peers, which answer as the test says.
+/// A member that fetches from two peers, whose responses the test supplies.
 struct FetchFixture {
   FetchFixture() { peers.set_members({{.id = 1}, {.id = 2}}, now); }
 
@@ -54,7 +54,7 @@ struct FetchFixture {
   std::optional<FetchResult> respond(const std::optional<Bytes>& response) {
     return fetcher.on_response(last_request.token, response, std::exchange(now, now + 1s));
   }
-  /// What one request to `donor` brings.
+  /// Sends the next request to `donor`, and returns the result of its response.
   std::optional<FetchResult> exchange(Donor& donor, TransferKind kind = TransferKind::kTrain,
                                   const Donor::Serializer& serialize = {}) {
     return respond(donor.on_request(kReader, send_request(kind), serialize, now));
@@ -84,7 +84,7 @@ BOOST_FIXTURE_TEST_CASE(chunks_arrive_in_order_and_add_up_to_the_data, FetchFixt
   BOOST_TEST((stored == expected));
 }
 
-// More than 32 bits of them, without the memory for it. Each piece comes from another donor.
+// Offsets exceed 32 bits, but the data is never in memory. Each chunk comes from a different donor.
 BOOST_FIXTURE_TEST_CASE(a_five_gigabyte_transfer_resumes_at_the_stored_offset_with_any_donor, FetchFixture) {
   constexpr std::uint64_t kMany = 5'000'000'000;
   fetcher.start({TransferKind::kTrain, 5, 9, kMany - kMaxChunkBytes - 3});
@@ -153,7 +153,7 @@ BOOST_AUTO_TEST_CASE(a_donor_refuses_data_that_it_does_not_have) {
   BOOST_TEST(!is_refused({TransferKind::kTrain, 5, 0, 0}));
 }
 
-// A member that comes much later waits until they have it, and gets a new one.
+// A member that comes much later waits until the others have finished, and gets a new snapshot.
 BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
   Donor donor(1, 0, /*piece_bytes=*/100);
   int snapshot_count = 0;
@@ -169,7 +169,7 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
   std::memcpy(&id, first.data() + 1, sizeof id);
   for (PeerId peer = 2; peer <= 50; ++peer.bits) BOOST_TEST((send_request(peer, 0, 0, start + 1s) == first));
   BOOST_TEST(snapshot_count == 1);
-  BOOST_TEST(send_request(60, 0, 0, start + 2s).size() == 1U);  // not now
+  BOOST_TEST(send_request(60, 0, 0, start + 2s).size() == 1U);  // busy
   BOOST_TEST(donor.has_readers(start + 2s));
   for (PeerId peer = 1; peer <= 50; ++peer.bits) {
     BOOST_TEST(send_request(peer, id, 100, start + 2s).size() == first.size());
@@ -178,7 +178,7 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
   BOOST_TEST(!donor.has_readers(start + 2s));
   BOOST_TEST((send_request(60, 0, 0, start + 2s).back() == std::byte{2}));
   BOOST_TEST(snapshot_count == 2);
-  // A reader that died holds nobody up for long.
+  // A reader that died does not block other members for long.
   BOOST_TEST(send_request(61, 0, 0, start + 9s).size() == 1U);
   BOOST_TEST((send_request(61, 0, 0, start + 13s).back() == std::byte{3}));
 }
@@ -192,8 +192,10 @@ BOOST_AUTO_TEST_CASE(a_snapshot_that_took_long_to_serialize_is_reused) {
   const Instant start{1h};
   const Bytes first = send_request(1, start);
   donor.drop_idle_snapshots(start + 30s);
-  BOOST_TEST((send_request(2, start + 30s) == first));  // it has waited meanwhile
-  BOOST_TEST((send_request(1, start + 35s) == first));  // its first request has timed out
+  // this request waited during the serialization
+  BOOST_TEST((send_request(2, start + 30s) == first));
+  // the first request has timed out and is retried
+  BOOST_TEST((send_request(1, start + 35s) == first));
 }
 
 BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_responses_are_harmless, FetchFixture) {
@@ -212,7 +214,7 @@ BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_respon
   BOOST_TEST(!is_accepted(make_response(400, 100, 10)));
   BOOST_TEST(!is_accepted(make_response(300, 100, 201)));
   BOOST_TEST(is_accepted(make_response(300, 100, 200)));
-  // Cut within its head of 25 bytes, or just after it, a reply is no piece.
+  // A response that is truncated within its 25-byte header, or right after it, is no chunk.
   BOOST_TEST(count_accepted_truncations(make_response(300, 0, 10), [&](auto bytes) {
                fetcher.start({TransferKind::kTrain, 5});
                return is_accepted({bytes.begin(), bytes.end()});
@@ -282,7 +284,7 @@ BOOST_FIXTURE_TEST_CASE(a_donor_of_corrupt_data_is_chosen_last, FetchFixture) {
     std::set<PeerId> used_donors;
     for (bool is_last = false; !is_last; used_donors.insert(last_request.to))
       is_last = exchange(donor).value().is_last;
-    BOOST_TEST(used_donors.size() == 1U);  // the same one for as long as it gives
+    BOOST_TEST(used_donors.size() == 1U);  // the donor stays the same while it responds
     BOOST_TEST(std::exchange(last, last_request.to) != last_request.to);
     fetcher.report_corrupt_data(TransferKind::kTrain, now);
   }

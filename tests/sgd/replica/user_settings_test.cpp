@@ -16,8 +16,8 @@ constexpr SettingsMerger::Seniority kFirst{10, 71};
 constexpr SettingsMerger::Seniority kSelf{20, 5};
 constexpr SettingsMerger::Seniority kLast{30, 1};
 
-/// What is agreed where the first member has this standing, and data serve for 100 features at
-/// most.
+/// Merges the settings, given the role of the oldest member. The local data supports at most 100
+/// features.
 std::optional<SettingsMerger::Merged> merge(const SettingsMerger& settings, MemberRole first) {
   return settings.merge(
       [first](PeerId id) { return id == kFirst.second ? first : MemberRole::kFollower; },
@@ -38,7 +38,7 @@ BOOST_AUTO_TEST_CASE(settings_of_all_members_are_merged_and_the_oldest_member_wi
     BOOST_TEST(merged->settings.l1 == 0.5);
     BOOST_TEST(merged->explicit_settings.at("epochs") == "20");
   }
-  // A process that was started again with other flags is not held to its former ones.
+  // A process that was restarted with different flags is not bound by its old flags.
   BOOST_TEST(merge(settings, MemberRole::kDead)->settings.epochs == 7.0);
 }
 
