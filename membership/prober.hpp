@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "membership/endpoint.hpp"
-#include "membership/instant.hpp"
-#include "membership/member_table.hpp"
-#include "membership/outbox.hpp"
+#include "membership/types/endpoint.hpp"
+#include "membership/types/time.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/types/outbox.hpp"
 
 namespace hogwild::membership {
 

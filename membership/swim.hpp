@@ -34,16 +34,16 @@
 #include <unordered_map>
 #include <vector>
 
-#include "membership/config.hpp"
-#include "membership/counters.hpp"
-#include "membership/endpoint.hpp"
-#include "membership/instant.hpp"
-#include "membership/member.hpp"
-#include "membership/member_table.hpp"
-#include "membership/outbox.hpp"
+#include "membership/types/config.hpp"
+#include "membership/types/counters.hpp"
+#include "membership/types/endpoint.hpp"
+#include "membership/types/time.hpp"
+#include "membership/types/member.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/types/outbox.hpp"
 #include "membership/prober.hpp"
-#include "membership/view.hpp"
-#include "membership/wire.hpp"
+#include "membership/view/view.hpp"
+#include "membership/types/wire.hpp"
 
 namespace hogwild::membership {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "http/url.hpp"
-#include "membership/endpoint.hpp"
+#include "membership/types/endpoint.hpp"
 
 namespace hogwild::daemon {
 

@@ -11,7 +11,7 @@
 #include <span>
 #include <vector>
 
-#include "membership/outbox.hpp"
+#include "membership/types/outbox.hpp"
 
 namespace hogwild::daemon {
 

@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "daemon/options/options.hpp"
-#include "membership/endpoint.hpp"
+#include "membership/types/endpoint.hpp"
 
 namespace hogwild::daemon {
 

@@ -4,7 +4,7 @@
 
 #include "daemon/net/member_meta.hpp"
 #include "daemon/net/secure_channel.hpp"
-#include "membership/wire.hpp"
+#include "membership/types/wire.hpp"
 
 namespace hogwild {
 namespace {

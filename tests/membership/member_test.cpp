@@ -1,10 +1,10 @@
 // Tests of endpoints, ids, profiles and the member table.
-#include "membership/member.hpp"
+#include "membership/types/member.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <utility>
 
-#include "membership/member_table.hpp"
+#include "membership/view/member_table.hpp"
 #include "tests/membership/test_members.hpp"
 
 namespace hogwild::membership {

@@ -1,5 +1,5 @@
 membership_test = executable('membership_test',
-  ['main.cpp', 'chaos_sim_test.cpp', 'member_test.cpp', 'parts_test.cpp', 'prober_test.cpp', 'swim_gossip_test.cpp', 'swim_joining_test.cpp',
+  ['main.cpp', 'chaos_sim_test.cpp', 'member_test.cpp', 'components_test.cpp', 'prober_test.cpp', 'swim_gossip_test.cpp', 'swim_joining_test.cpp',
    'swim_probing_test.cpp', 'swim_sim_test.cpp', 'view_test.cpp', 'wire_test.cpp'],
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized,
   link_with: static_library('membership_sim', 'sim_cluster.cpp', dependencies: membership_dep))

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/member.hpp"
+#include "membership/types/member.hpp"
 
 namespace hogwild::membership {
 

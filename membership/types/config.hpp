@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "membership/instant.hpp"
+#include "membership/types/time.hpp"
 
 namespace hogwild::membership {
 

@@ -9,9 +9,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "membership/endpoint.hpp"
-#include "membership/instant.hpp"
-#include "membership/member.hpp"
+#include "membership/types/endpoint.hpp"
+#include "membership/types/time.hpp"
+#include "membership/types/member.hpp"
 
 namespace hogwild::membership {
 

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/endpoint.hpp"
-#include "membership/instant.hpp"
-#include "membership/member.hpp"
+#include "membership/types/endpoint.hpp"
+#include "membership/types/time.hpp"
+#include "membership/types/member.hpp"
 
 namespace hogwild::membership {
 

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "membership/view.hpp"
+#include "membership/view/view.hpp"
 
 namespace hogwild::membership {
 

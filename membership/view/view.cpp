@@ -1,4 +1,4 @@
-#include "membership/view.hpp"
+#include "membership/view/view.hpp"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-#include "membership/suspicion.hpp"
+#include "membership/view/suspicion.hpp"
 
 #include <algorithm>
 #include <cmath>

@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "membership/instant.hpp"
-#include "membership/wire.hpp"
+#include "membership/types/time.hpp"
+#include "membership/types/wire.hpp"
 
 namespace hogwild::membership {
 

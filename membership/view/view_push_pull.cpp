@@ -4,7 +4,7 @@
 #include <iterator>
 #include <unordered_set>
 
-#include "membership/view.hpp"
+#include "membership/view/view.hpp"
 
 namespace hogwild::membership {
 

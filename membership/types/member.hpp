@@ -23,8 +23,8 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/endpoint.hpp"
-#include "membership/instant.hpp"
+#include "membership/types/endpoint.hpp"
+#include "membership/types/time.hpp"
 
 namespace hogwild::membership {
 

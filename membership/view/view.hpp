@@ -24,14 +24,14 @@
 #include <string>
 #include <vector>
 
-#include "membership/config.hpp"
-#include "membership/counters.hpp"
-#include "membership/member.hpp"
-#include "membership/member_table.hpp"
-#include "membership/outbox.hpp"
-#include "membership/rumor_queue.hpp"
-#include "membership/suspicion.hpp"
-#include "membership/wire.hpp"
+#include "membership/types/config.hpp"
+#include "membership/types/counters.hpp"
+#include "membership/types/member.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/types/outbox.hpp"
+#include "membership/view/broadcast_queue.hpp"
+#include "membership/view/suspicion.hpp"
+#include "membership/types/wire.hpp"
 
 namespace hogwild::membership {
 

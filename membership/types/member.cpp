@@ -1,4 +1,4 @@
-#include "membership/member.hpp"
+#include "membership/types/member.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -3,13 +3,13 @@
 #include <boost/test/unit_test.hpp>
 #include <set>
 
-#include "membership/counters.hpp"
-#include "membership/member.hpp"
-#include "membership/member_table.hpp"
+#include "membership/types/counters.hpp"
+#include "membership/types/member.hpp"
+#include "membership/view/member_table.hpp"
 #include "membership/prober.hpp"
-#include "membership/rumor_queue.hpp"
-#include "membership/suspicion.hpp"
-#include "membership/wire.hpp"
+#include "membership/view/broadcast_queue.hpp"
+#include "membership/view/suspicion.hpp"
+#include "membership/types/wire.hpp"
 #include "tests/membership/test_members.hpp"
 
 namespace hogwild::membership {

@@ -1,9 +1,9 @@
-#include "membership/rumor_queue.hpp"
+#include "membership/view/broadcast_queue.hpp"
 
 #include <algorithm>
 #include <tuple>
 
-#include "membership/wire.hpp"
+#include "membership/types/wire.hpp"
 
 namespace hogwild::membership {
 

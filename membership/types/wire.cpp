@@ -1,4 +1,4 @@
-#include "membership/wire.hpp"
+#include "membership/types/wire.hpp"
 
 #include <algorithm>
 #include <array>

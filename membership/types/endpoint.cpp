@@ -1,4 +1,4 @@
-#include "membership/endpoint.hpp"
+#include "membership/types/endpoint.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "membership/instant.hpp"
+#include "membership/types/time.hpp"
 
 namespace hogwild::membership {
 

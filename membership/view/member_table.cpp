@@ -1,11 +1,11 @@
-#include "membership/member_table.hpp"
+#include "membership/view/member_table.hpp"
 
 #include <algorithm>
 #include <array>
 #include <cassert>
 #include <utility>
 
-#include "membership/member.hpp"
+#include "membership/types/member.hpp"
 
 namespace hogwild::membership {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "membership/view.hpp"
+#include "membership/view/view.hpp"
 
 namespace hogwild::membership {
 

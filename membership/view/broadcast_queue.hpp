@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "membership/member.hpp"
+#include "membership/types/member.hpp"
 
 namespace hogwild::membership {
 
