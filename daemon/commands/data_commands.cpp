@@ -15,12 +15,12 @@
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "http/json.hpp"
-#include "sgd/data/cache.hpp"
-#include "sgd/data/labels.hpp"
-#include "sgd/data/recipe.hpp"
-#include "sgd/data/source.hpp"
-#include "sgd/data/svmlight.hpp"
-#include "sgd/data/text_blocks.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -27,9 +27,9 @@
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
 #include "http/text.hpp"
-#include "sgd/data/cache.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/svmlight.hpp"
+#include "sgd/data/formats/svmlight.hpp"
 #include "sgd/learn/sums_layout.hpp"
 #include "sgd/replica/run_settings.hpp"
 

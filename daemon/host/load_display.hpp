@@ -3,7 +3,7 @@
 #include <string>
 #include <thread>
 
-#include "sgd/data/loading.hpp"
+#include "sgd/base/error.hpp"
 
 namespace hogwild::daemon {
 

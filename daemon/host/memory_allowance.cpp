@@ -21,7 +21,7 @@
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
 #include "http/text.hpp"
-#include "sgd/data/source.hpp"
+#include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/row_room.hpp"
+#include "sgd/data/dataset/spill.hpp"
 
 namespace hogwild::daemon {
 

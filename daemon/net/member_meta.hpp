@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "daemon/net/cluster_key.hpp"
-#include "sgd/data/codec.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::daemon {
 

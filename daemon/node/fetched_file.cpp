@@ -8,7 +8,7 @@
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "sgd/data/cache.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 
 namespace hogwild::daemon {
 

@@ -34,7 +34,7 @@
 #include "membership/swim.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/history.hpp"
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::daemon {

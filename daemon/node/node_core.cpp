@@ -5,7 +5,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/learn/pace.hpp"
 
 namespace hogwild::daemon {

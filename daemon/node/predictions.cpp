@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/svmlight.hpp"
+#include "sgd/data/formats/svmlight.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "http/backend.hpp"
-#include "sgd/data/recipe.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
 

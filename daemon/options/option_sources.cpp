@@ -11,7 +11,7 @@
 #include <set>
 
 #include "http/text.hpp"
-#include "sgd/data/raw_values.hpp"
+#include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -14,9 +14,9 @@
 #include "daemon/options/option_table.hpp"
 #include "http/text.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/raw_values.hpp"
-#include "sgd/data/source.hpp"
-#include "sgd/data/text_blocks.hpp"
+#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {

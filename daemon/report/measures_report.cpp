@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/data/labels.hpp"
+#include "sgd/data/dataset/labels.hpp"
 
 namespace hogwild::daemon {
 namespace {

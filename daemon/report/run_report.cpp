@@ -8,7 +8,7 @@
 #include <cstring>
 
 #include "daemon/host/version.hpp"
-#include "sgd/data/recipe.hpp"
+#include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "sgd/data/block_hash.hpp"
+#include "sgd/base/block_hash.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "daemon/host/exit_code.hpp"
-#include "sgd/data/block_hash.hpp"
-#include "sgd/data/recipe.hpp"
+#include "sgd/base/block_hash.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/loss.hpp"
 #include "sgd/learn/worker.hpp"

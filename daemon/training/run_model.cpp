@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/parallel.hpp"
-#include "sgd/data/recipe.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "sgd/data/feature_order.hpp"
+#include "sgd/data/training/feature_index.hpp"
 #include "sgd/learn/model.hpp"
 #include "sgd/learn/sigmoid.hpp"
 #include "sgd/model/main_effects.hpp"

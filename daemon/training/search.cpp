@@ -13,7 +13,7 @@
 
 #include "http/numbers.hpp"
 #include "http/text.hpp"
-#include "sgd/data/parallel.hpp"
+#include "sgd/base/parallel.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/rule.hpp"
 

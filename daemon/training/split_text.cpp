@@ -18,12 +18,12 @@
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/memory_allowance.hpp"
-#include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/input.hpp"
-#include "sgd/data/parallel.hpp"
-#include "sgd/data/source.hpp"
-#include "sgd/data/svmlight.hpp"
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::daemon {
 namespace {

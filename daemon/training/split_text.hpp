@@ -9,7 +9,7 @@
 
 #include "daemon/options/options.hpp"
 #include "daemon/training/training_data.hpp"
-#include "sgd/data/text_files.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/replica/part.hpp"
 
 // With --split on svmlight text, no node reads all the data. Loading has three steps:

@@ -18,10 +18,10 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
-#include "sgd/data/cache.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/recipe.hpp"
-#include "sgd/data/source.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/load.hpp"
 #include "sgd/learn/sums_layout.hpp"
 #include "sgd/replica/part.hpp"
 

@@ -5,7 +5,7 @@
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/training/worker_pool.hpp"
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::daemon {
 

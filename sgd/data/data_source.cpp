@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <set>
 
-#include "sgd/data/cache.hpp"
-#include "sgd/data/csr_file.hpp"
-#include "sgd/data/decimal.hpp"
-#include "sgd/data/input.hpp"
-#include "sgd/data/svmlight.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/data/formats/svmlight.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/dataset.hpp"
-#include "sgd/data/loading.hpp"
-#include "sgd/data/recipe.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
 

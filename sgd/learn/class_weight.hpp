@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/labels.hpp"
+#include "sgd/data/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 

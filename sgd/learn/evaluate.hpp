@@ -21,7 +21,7 @@
 #include <optional>
 #include <span>
 
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/loss.hpp"
 #include "sgd/learn/model.hpp"
 #include "sgd/learn/rule.hpp"

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <memory>
 
-#include "sgd/data/parallel.hpp"
+#include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
 namespace {

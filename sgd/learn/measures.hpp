@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/learn/model.hpp"
 #include "sgd/learn/sigmoid.hpp"

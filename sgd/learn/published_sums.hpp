@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/learn/sums_layout.hpp"
 
 namespace hogwild::sgd {

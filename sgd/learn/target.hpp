@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <span>
 
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/loss.hpp"
 
 namespace hogwild::sgd {

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/codec.hpp"
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/codec.hpp"
+#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {

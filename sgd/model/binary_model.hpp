@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/loading.hpp"
+#include "sgd/base/error.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {

@@ -12,8 +12,8 @@
 #include <unordered_map>
 #include <utility>
 
-#include "sgd/data/csv.hpp"
-#include "sgd/data/decimal.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/base/decimal.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/recipe.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {

@@ -7,10 +7,10 @@
 #include <cstdint>
 #include <utility>
 
-#include "sgd/data/csv.hpp"
-#include "sgd/data/decimal.hpp"
-#include "sgd/data/raw_values.hpp"
-#include "sgd/data/terms.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/features/tokenizer.hpp"
 
 namespace hogwild::sgd {
 namespace {

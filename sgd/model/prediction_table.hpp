@@ -4,9 +4,9 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/raw_records.hpp"
-#include "sgd/data/recipe.hpp"
-#include "sgd/data/text.hpp"
+#include "sgd/data/features/table_reader.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/base/text_buffer.hpp"
 #include "sgd/model/predictor.hpp"
 
 namespace hogwild::sgd {

@@ -22,8 +22,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/dataset.hpp"
-#include "sgd/data/text_blocks.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/io/line_reader.hpp"
 #include "sgd/learn/measures.hpp"
 #include "sgd/model/model_file.hpp"
 

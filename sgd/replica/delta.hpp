@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/learn/published_sums.hpp"
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {

@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "sgd/data/declared_shape.hpp"
-#include "sgd/data/mix64.hpp"
+#include "sgd/data/training/declared_schema.hpp"
+#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/row_room.hpp"
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/wire.hpp"
 

@@ -10,9 +10,9 @@
 #include <set>
 #include <vector>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/ranking.hpp"
-#include "sgd/replica/rates.hpp"
+#include "sgd/base/rates.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/status.hpp"
 #include "sgd/replica/timeouts.hpp"

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 
 // Leader selection. One member does each of these tasks for all members: creating the run,
 // coordinating its rounds, evaluating the model, creating the final record, and uploading the

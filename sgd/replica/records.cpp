@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/data/labels.hpp"
-#include "sgd/data/mix64.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/learn/rule.hpp"
 
 namespace hogwild::sgd {

@@ -10,7 +10,7 @@
 #include "sgd/learn/measures.hpp"
 #include "sgd/replica/evaluator.hpp"
 #include "sgd/replica/history.hpp"
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/replica.hpp"
 #include "sgd/replica/round_messages.hpp"
 #include "sgd/replica/run_info.hpp"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 
 namespace hogwild::sgd {
 

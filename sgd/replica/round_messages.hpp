@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {

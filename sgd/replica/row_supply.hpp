@@ -9,7 +9,7 @@
 #include "sgd/learn/own_work.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/joined_run.hpp"
-#include "sgd/replica/rates.hpp"
+#include "sgd/base/rates.hpp"
 #include "sgd/replica/send_window.hpp"
 #include "sgd/replica/split_plan.hpp"
 

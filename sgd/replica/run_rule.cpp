@@ -3,7 +3,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/data/recipe.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/replica/run_info.hpp"
 
 namespace hogwild::sgd {

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <ranges>
 
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/declared_shape.hpp"
+#include "sgd/data/training/declared_schema.hpp"
 #include "sgd/learn/class_weight.hpp"
 #include "sgd/learn/loss.hpp"
 #include "sgd/replica/wire.hpp"

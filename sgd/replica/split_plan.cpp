@@ -6,7 +6,7 @@
 #include <numeric>
 #include <utility>
 
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 

@@ -11,7 +11,7 @@
 #include "sgd/learn/row_queue.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/block_tally.hpp"
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 
 namespace hogwild::sgd {
 

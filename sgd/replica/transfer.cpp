@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "sgd/data/mix64.hpp"
+#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {

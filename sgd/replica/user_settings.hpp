@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::sgd {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "sgd/data/codec.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,7 +7,7 @@
 #include <random>
 #include <vector>
 
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/evaluate.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/run_outbox.hpp"

@@ -2,7 +2,7 @@
 
 #include <ostream>
 
-#include "sgd/replica/ids.hpp"
+#include "sgd/base/ids.hpp"
 
 namespace hogwild::sgd {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <utility>
 
-#include "sgd/data/block_hash.hpp"
-#include "sgd/data/cache.hpp"
+#include "sgd/base/block_hash.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {

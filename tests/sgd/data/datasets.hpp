@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/csr_file.hpp"
-#include "sgd/data/dataset.hpp"
-#include "sgd/data/dataset_builder.hpp"
-#include "sgd/data/labels.hpp"
-#include "sgd/data/source.hpp"
-#include "sgd/data/svmlight.hpp"
-#include "sgd/data/text_files.hpp"
+#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {

@@ -16,11 +16,11 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/cache.hpp"
-#include "sgd/data/csv.hpp"
-#include "sgd/data/decimal.hpp"
-#include "sgd/data/recipe.hpp"
-#include "sgd/data/svmlight.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/formats/svmlight.hpp"
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"

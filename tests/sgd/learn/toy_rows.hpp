@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/training_rows.hpp"
+#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/model.hpp"
 
 namespace hogwild::sgd {

@@ -2,7 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <vector>
 
-#include "sgd/data/source.hpp"
+#include "sgd/data/load.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/replica/plans.hpp"
 #include "tests/support/seeds.hpp"

@@ -1,0 +1,159 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/byte_io.hpp"
+
+namespace hogwild::sgd {
+
+/// Serializes or deserializes a record, so that each wire format is described only once.
+///
+/// A record type provides `code(Codec&, Record&, context...)`, which lists its fields in order with
+/// their limits and checks. encode() runs that function to write, and decode() runs it to read.
+/// Limits and checks apply only when reading. After the first failure, all fields read as zero and
+/// no further check runs.
+class Codec {
+ public:
+  /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
+  explicit Codec(ByteWriter& writer) : writer_(&writer) {}
+  /// Creates a Codec that reads records. `reader` must outlive it.
+  explicit Codec(ByteReader& reader) : reader_(&reader) {}
+
+  [[nodiscard]] bool is_reading() const { return reader_ != nullptr; }
+  /// Returns false once reading has failed. Writing never fails.
+  [[nodiscard]] bool ok() const { return !is_reading() || reader_->ok(); }
+  /// Rejects the input if `predicate()` is false. The predicate runs only when reading, and only if
+  /// all earlier limits and checks passed, so it may rely on them.
+  void check(const auto& predicate) {
+    if (is_reading() && ok() && !predicate()) reader_->fail();
+  }
+
+  /// Writes the constant `type` (a one-byte message tag), or reads it and rejects any other value.
+  void tag(auto type) {
+    auto found = type;
+    fixed(found);
+    check([&] { return found == type; });
+  }
+  /// Writes or reads each value as sizeof(T) little-endian bytes.
+  template <typename... T>
+  void fixed(T&... values) {
+    if (is_reading()) {
+      ((values = reader_->fixed<T>()), ...);
+    } else {
+      (writer_->raw(std::span<const T>(&values, 1)), ...);
+    }
+  }
+  /// Writes or reads `value` as a varint. Reading rejects values above `max`.
+  template <typename T>
+  void bounded(T& value, auto max) {
+    if (!is_reading()) return writer_->varint(static_cast<std::uint64_t>(value));
+    const std::uint64_t read = reader_->varint();
+    check([&] { return read <= static_cast<std::uint64_t>(max); });
+    value = static_cast<T>(ok() ? read : 0);
+  }
+  /// Writes or reads each value as a varint. Reading rejects values above ByteReader::kMaxCounter.
+  void counter(std::same_as<std::uint64_t> auto&... values) {
+    (bounded(values, ByteReader::kMaxCounter), ...);
+  }
+  /// Writes or reads `value` as a zigzag varint. Reading rejects values outside [-max, max].
+  void zigzag(std::int32_t& value, std::int32_t max) {
+    if (!is_reading()) return writer_->zigzag(value);
+    const std::int64_t read = reader_->zigzag();
+    check([&] { return -max <= read && read <= max; });
+    value = static_cast<std::int32_t>(ok() ? read : 0);
+  }
+  /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. An optional's bit
+  /// records whether it has a value; the caller codes that value separately.
+  void flags(auto&... bits) {
+    static_assert(sizeof...(bits) <= 8);
+    unsigned byte = 0;
+    if (!is_reading()) {
+      unsigned bit = 0;
+      ((byte |= (bits ? 1U : 0U) << bit++), ...);
+      return writer_->u8(static_cast<std::uint8_t>(byte));
+    }
+    byte = reader_->u8();
+    ((set(bits, (byte & 1U) != 0), byte >>= 1U), ...);
+    check([&] { return byte == 0; });
+  }
+  /// Writes or reads the bytes of a vector or string without a length prefix. When reading, `count`
+  /// gives the number of elements.
+  template <typename Values>
+  void raw(Values& values, std::uint64_t count) {
+    if (!is_reading()) return writer_->raw(std::span(std::as_const(values)));
+    values = reader_->raw<Values>(count);
+  }
+  /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
+  void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
+  /// Writes or reads a length-prefixed vector of at most `max` records, each through
+  /// `code(*this, element, context...)`.
+  void list(auto& values, std::uint64_t max, auto&&... context) {
+    const std::uint64_t count = code_size(values, max);
+    for (std::uint64_t i = 0; i < count && ok(); ++i) {
+      code(*this, is_reading() ? values.emplace_back() : values[i], context...);
+    }
+  }
+  /// Writes or reads at most `max` string pairs, each string at most `max_length` bytes long.
+  template <typename Pairs>
+  void string_pairs(Pairs& pairs, std::size_t max, std::size_t max_length) {
+    std::vector<StringPair> all(pairs.begin(), pairs.end());
+    list(all, max, max_length);
+    if (is_reading()) pairs = Pairs(all.begin(), all.end());
+  }
+
+ private:
+  using StringPair = std::pair<std::string, std::string>;
+  friend void code(Codec& codec, StringPair& pair, std::size_t max_length) {
+    codec.array(pair.first, max_length);
+    codec.array(pair.second, max_length);
+  }
+  friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
+
+  static void set(bool& flag, bool is_set) { flag = is_set; }
+  static void set(auto& optional, bool is_set) {
+    if (is_set) optional.emplace();
+  }
+  std::uint64_t code_size(const auto& values, std::uint64_t max) {
+    std::uint64_t size = values.size();
+    bounded(size, max);
+    return size;
+  }
+
+  ByteWriter* writer_ = nullptr;
+  ByteReader* reader_ = nullptr;
+};
+
+/// Serializes `record` with its `code()` function and appends the bytes to `out`.
+template <typename Record>
+void encode_into(Bytes& out, const Record& record, const auto&... context) {
+  ByteWriter writer(out);
+  Codec codec(writer);
+  code(codec, const_cast<Record&>(record), context...);  // a writing Codec only reads it
+}
+
+/// Serializes `record` with its `code()` function and returns the bytes.
+template <typename Record>
+[[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
+  Bytes bytes;
+  encode_into(bytes, record, context...);
+  return bytes;
+}
+
+/// Deserializes a record from untrusted `bytes` with its `code()` function. Returns nullopt unless
+/// the bytes are exactly one valid record.
+template <typename Record>
+[[nodiscard]] std::optional<Record> decode(std::span<const std::byte> bytes,
+                                           const auto&... context) {
+  ByteReader reader(bytes);
+  Codec codec(reader);
+  Record record;
+  code(codec, record, context...);
+  return reader.done() ? std::optional(std::move(record)) : std::nullopt;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <utility>
+
+#include "sgd/base/ids.hpp"
+
+namespace hogwild::sgd {
+
+/// A rate limiter that refills at `per_second` tokens per second and holds at most `burst` tokens.
+/// It starts full. Not thread-safe.
+class TokenBucket {
+ public:
+  constexpr TokenBucket(double per_second, double burst) : per_second_(per_second), burst_(burst) {}
+
+  /// Refills the bucket up to `now` and returns the number of tokens. The result is negative if
+  /// spend() overdrew the bucket.
+  [[nodiscard]] double available(Instant now) {
+    tokens_ = std::min(tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
+    return tokens_;
+  }
+  /// Removes `amount` tokens, even if that overdraws the bucket.
+  void spend(double amount) { tokens_ -= amount; }
+  /// Removes one token and returns true, or returns false if less than one token is available.
+  [[nodiscard]] bool try_spend_one(Instant now) {
+    if (available(now) < 1) return false;
+    spend(1);
+    return true;
+  }
+
+ private:
+  double per_second_;
+  double burst_;
+  double tokens_ = burst_;
+  Instant refilled_at_{};
+};
+
+/// Measures how fast a counter grows, over a sliding window of about one second.
+class RateMeter {
+ public:
+  /// Records that the counter has the value `total` at `now`. Ignores a sample that comes within 50
+  /// ms of the previous one.
+  void add(Instant now, std::uint64_t total) {
+    if (!samples_.empty() && now - samples_.back().first < kSampleInterval) return;
+    samples_.emplace_back(now, total);
+    while (samples_.size() > 2 && now - samples_[1].first >= kWindow) samples_.pop_front();
+  }
+  void clear() { samples_.clear(); }
+
+  /// Returns the counter's growth per second. Returns 0 if the samples span less than 0.2 s, or if
+  /// the counter decreased.
+  [[nodiscard]] double per_second() const {
+    if (samples_.size() < 2) return 0.0;
+    const auto [begin, first] = samples_.front();
+    const auto [end, last] = samples_.back();
+    const double seconds = seconds_between(begin, end);
+    return seconds < 0.2 || last < first ? 0.0 : static_cast<double>(last - first) / seconds;
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds kSampleInterval{50};
+  static constexpr std::chrono::seconds kWindow{1};
+
+  std::deque<std::pair<Instant, std::uint64_t>> samples_;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,62 @@
+#include "sgd/base/text_buffer.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <cstring>
+#include <new>
+#include <span>
+#include <utility>
+
+namespace hogwild::sgd {
+
+TextBuffer TextBuffer::copy_of(std::string_view bytes) {
+  TextBuffer text;
+  text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
+  const std::size_t last_line_end = bytes.ends_with("\r\n") ? 2 : bytes.ends_with('\n') ? 1 : 0;
+  const std::span lines(text.data(), text.size() - last_line_end);
+  if (std::ranges::find(lines, '\n') == lines.end()) std::ranges::replace(lines, '\r', '\n');
+  return text;
+}
+
+void TextBuffer::resize(std::size_t size) {
+  const std::size_t needed = size + kTextPadding;
+  if (needed < size) throw std::bad_alloc();
+  if (needed > capacity_) {
+    const std::size_t capacity = std::max(needed, capacity_ + capacity_ / 2);
+    auto* const grown = static_cast<char*>(std::realloc(data_.get(), capacity));
+    if (grown == nullptr) throw std::bad_alloc();
+    (void)data_.release();  // realloc has freed or reused the old pointer
+    data_.reset(grown);
+    capacity_ = capacity;
+  }
+  size_ = size;
+  std::memset(data() + size, 0, kTextPadding);
+}
+
+void TextBuffer::append(std::string_view bytes) {
+  resize(size_ + bytes.size());
+  bytes.copy(data() + size_ - bytes.size(), bytes.size());
+}
+
+std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_t max_length) {
+  std::string quoted = "\"";
+  for (const char c : text.substr(0, max_length)) {
+    const auto byte = static_cast<unsigned char>(c);
+    const bool is_plain = byte >= ' ' && (byte < 0x7f || (byte > 0x7f && !escape_non_ascii));
+    quoted += is_plain ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
+  }
+  return quoted + (text.size() > max_length ? "…\"" : "\"");
+}
+
+DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
+                   std::string reason) {
+  const std::string_view before = text.substr(0, offset);
+  const std::size_t line_start = before.rfind('\n') + 1;  // npos + 1 is 0
+  return {.file = std::move(file),
+          .line = 1 + static_cast<std::uint64_t>(std::ranges::count(before, '\n')),
+          .column = offset - line_start + 1,
+          .reason = std::move(reason)};
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,96 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/spill.hpp"
+
+namespace hogwild::sgd {
+
+/// Accumulates everything about a stream of row batches except the entries: labels, weights, line
+/// numbers, the largest feature id and the fingerprint.
+///
+/// Thread safety: add() may be called concurrently. Call finish() after all calls have returned.
+class MetadataCollector {
+ public:
+  /// Records a batch that starts at source row `first_row`. Hashes each entry (0.6 ns per entry).
+  void add(const Dataset& batch, std::uint64_t first_row);
+  /// Returns the collected metadata as a Dataset whose `rows` matrix is empty.
+  /// REQUIRES: the batches covered the rows from 0 on without gaps.
+  [[nodiscard]] Dataset finish(std::string name) &&;
+
+ private:
+  std::mutex mutex_;  ///< guards all members below
+  Dataset collected_;
+  /// The line numbers of each batch, keyed by (first row, has rows). An empty batch has the same
+  /// first row as its successor and must sort before it.
+  std::multimap<std::pair<std::uint64_t, bool>, LineNumbers> lines_;
+};
+
+/// A RowSink that assembles batches into a single Dataset in source order.
+class DatasetBuilder : public RowSink {
+ public:
+  /// Creates a builder. If `keeps_entries` is false, it stores only row offsets and metadata.
+  explicit DatasetBuilder(SpillPolicy spill = {}, bool keeps_entries = true)
+      : spill_(std::move(spill)), keeps_entries_(keeps_entries) {}
+
+  /// Stores a batch, on disk if it exceeds the memory limit. Throws std::system_error on I/O
+  /// errors.
+  void take(Dataset batch, std::uint64_t first_row) override;
+  /// Concatenates all batches and returns the Dataset. Each batch is freed once it has been copied,
+  /// so the peak memory is little more than one copy of the rows.
+  [[nodiscard]] Dataset finish(std::string name, unsigned threads) &&;
+
+ private:
+  // Fixed after construction.
+  SpillPolicy spill_;
+  bool keeps_entries_;
+
+  MetadataCollector metadata_;
+  std::atomic<std::uint64_t> taken_bytes_{0};
+  std::mutex mutex_;  ///< guards batches_
+  std::map<std::uint64_t, CsrMatrix> batches_;  ///< keyed by first row
+};
+
+/// A RowSink that routes each row to either a training sink or a test sink.
+///
+/// The row's hash decides, so duplicates end up in the same split, and a row keeps its split when
+/// rows are added or reordered. For CSV and text input, the original record is hashed, so the split
+/// does not depend on the recipe. Rows keep their source line numbers.
+/// Thread safety: take() may be called concurrently if both sinks allow it.
+class TrainTestSplitter : public RowSink {
+ public:
+  /// Sends about `test_fraction` of the rows to `test`, and the rest to `train`.
+  /// REQUIRES: 0 < test_fraction < 1; both sinks outlive this object.
+  TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test)
+      : hash_threshold_(static_cast<std::uint64_t>(test_fraction * 0x1p64)), train_(train), test_(test) {}
+
+  void take(Dataset batch, std::uint64_t first_row) override;
+  /// Returns the number of rows sent to the training sink. REQUIRES: no take() is running.
+  [[nodiscard]] std::uint64_t train_rows() const { return train_rows_; }
+  /// Returns the number of rows sent to the test sink. REQUIRES: no take() is running.
+  [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
+
+ private:
+  // Fixed after construction.
+  std::uint64_t hash_threshold_;  ///< rows with a smaller hash are test rows
+  RowSink& train_;
+  RowSink& test_;
+
+  std::mutex mutex_;  ///< guards all members below
+  /// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
+  /// because they determine the indices of its rows in each split.
+  std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> pending_;
+  std::uint64_t train_rows_ = 0;
+  std::uint64_t test_rows_ = 0;
+};
+
+/// Copies the rows of `dataset` into `sink` in batches, on up to `threads` threads.
+void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink);
+
+}  // namespace hogwild::sgd

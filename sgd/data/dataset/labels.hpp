@@ -1,0 +1,188 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/base/error.hpp"
+
+namespace hogwild::sgd {
+
+/// The maximum number of outputs of a model, and thus of distinct classes or labels.
+inline constexpr std::uint32_t kMaxOutputs = 65'536;
+/// The maximum number of weights (features × outputs) in a model.
+inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
+
+/// Selects whether labels are interpreted as classes or as regression targets.
+enum class LabelKind : std::uint8_t { kClasses, kRegression };
+
+/// Describes the learning problem that a data set's labels define, and the outputs of its model.
+///
+///   binary      one output; a positive score predicts the larger label
+///   multiclass  one output per class (one-vs-rest); the largest score wins
+///   multilabel  one output per label, each an independent decision; a row may have several labels
+///   regression  one output, whose score is the prediction
+///
+/// Invariant: `labels` is strictly ascending. It is empty for regression, and otherwise has at
+/// least two elements.
+struct LabelEncoding {
+  std::vector<float> labels{-1.0F, 1.0F};  ///< the distinct label values of the source
+  bool is_multilabel = false;
+
+  /// Returns the encoding of a regression problem.
+  [[nodiscard]] static LabelEncoding regression() { return {.labels = {}}; }
+
+  [[nodiscard]] bool is_regression() const { return labels.empty(); }
+  [[nodiscard]] bool is_binary() const { return !is_multilabel && labels.size() == 2; }
+  /// Returns the number of model outputs: 1 for binary and regression, otherwise one per label.
+  [[nodiscard]] std::uint32_t output_count() const {
+    return is_binary() || is_regression() ? 1 : static_cast<std::uint32_t>(labels.size());
+  }
+  /// Returns the label of the negative class, the smaller of the two. REQUIRES: is_binary().
+  [[nodiscard]] float negative() const { return labels[0]; }
+  /// Returns the label of the positive class, the larger of the two. REQUIRES: is_binary().
+  [[nodiscard]] float positive() const { return labels[1]; }
+
+  /// The result of find_output() for an unknown label.
+  static constexpr std::uint32_t kNoOutput = 0xffffffffU;
+  /// Returns the index of `label` in `labels`, or kNoOutput if it is unknown. For multiclass and
+  /// multilabel problems, this is the label's model output. Uses binary search.
+  [[nodiscard]] std::uint32_t find_output(float label) const;
+
+  friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
+};
+
+/// The labels and weights of a set of rows, encoded for the learner.
+///
+/// With one model output, each row has a float target (4 bytes per row). With several outputs, each
+/// row has a list of the outputs for which it is positive (8 bytes per row and 4 per label).
+/// Thread safety: const members may be called from any thread.
+class RowLabels {
+ public:
+  /// Creates labels for zero rows and one output.
+  RowLabels() = default;
+  /// Creates single-output labels with one target per row: +1 or −1, or a regression target.
+  explicit RowLabels(std::vector<float> target) : target_(std::move(target)) {}
+  /// Creates multi-output labels in CSR form: the positive outputs of row i are the elements
+  /// [start[i], start[i + 1]) of `positive`. `unseen` lists labels without an output; see unseen().
+  /// REQUIRES: output_count > 1; `start` ascends from 0 to positive.size(); each row's outputs
+  /// ascend and are below output_count + unseen.size().
+  RowLabels(std::uint32_t output_count, bool is_multilabel, std::vector<std::uint64_t> start,
+            std::vector<std::uint32_t> positive, std::vector<float> unseen = {});
+
+  [[nodiscard]] std::uint32_t output_count() const { return output_count_; }
+  /// Returns true if each output is an independent decision, and false if the best score wins.
+  [[nodiscard]] bool is_multilabel() const { return is_multilabel_; }
+  [[nodiscard]] std::size_t row_count() const {
+    return output_count_ == 1 ? target_.size() : start_.size() - 1;
+  }
+  /// Returns the target of `row`: +1 or −1, or a regression target. REQUIRES: output_count() == 1.
+  [[nodiscard]] float target(std::size_t row) const { return target_[row]; }
+  /// Returns the outputs for which `row` is positive, in ascending order; all others are negative.
+  /// A multilabel row may have none. REQUIRES: output_count() > 1.
+  [[nodiscard]] std::span<const std::uint32_t> positives(std::size_t row) const {
+    return {positive_.data() + start_[row], positive_.data() + start_[row + 1]};
+  }
+
+  /// Returns the labels that occur in these test rows but not in the training data, in ascending
+  /// order. The model has no output for them; positives() reports the i-th as output_count() + i.
+  /// Empty for training rows.
+  [[nodiscard]] std::span<const float> unseen() const { return unseen_; }
+  /// Returns how often the rows have a label that the training data lacks. Scans all labels.
+  [[nodiscard]] std::uint64_t unseen_count() const;
+
+  /// Sets the sample weight of each row. An empty span gives all rows equal weight.
+  /// REQUIRES: `weights` is empty, or has one non-negative weight per row and a positive sum.
+  void set_weights(std::span<const float> weights);
+  /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
+  [[nodiscard]] std::span<const float> weights() const { return weight_; }
+  /// Returns the mean sample weight, or 1 if the rows are unweighted.
+  [[nodiscard]] double mean_weight() const { return mean_weight_; }
+
+  /// Returns the target of each row, or an empty span if there are several outputs.
+  [[nodiscard]] std::span<const float> targets() const { return target_; }
+  /// Returns the row_count() + 1 row offsets into all_positives(). Empty if there is one output.
+  [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_; }
+  /// Returns the positive outputs of all rows, concatenated. Empty if there is one output.
+  [[nodiscard]] std::span<const std::uint32_t> all_positives() const { return positive_; }
+
+  /// Returns the number of positive rows for each output, followed by those for each unseen label.
+  /// With one output, returns {rows with target <= 0, rows with target > 0}. Scans all labels.
+  [[nodiscard]] std::vector<std::uint64_t> counts() const;
+  /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
+  [[nodiscard]] double majority_fraction() const;
+  /// Returns the labels and weights of the rows source[0], source[1], … in that order.
+  /// REQUIRES: each index is below row_count().
+  [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source) const;
+
+  friend bool operator==(const RowLabels&, const RowLabels&) = default;
+
+ private:
+  std::uint32_t output_count_ = 1;
+  bool is_multilabel_ = false;
+  std::vector<float> target_;  ///< used with one output
+  std::vector<std::uint64_t> start_;  ///< used with several outputs, as is positive_
+  std::vector<std::uint32_t> positive_;
+  std::vector<float> unseen_;
+  std::vector<float> weight_;
+  double mean_weight_ = 1.0;
+};
+
+/// Returns the distinct labels of `dataset`, treating −0 as 0.
+[[nodiscard]] std::set<float> distinct_labels(const Dataset& dataset);
+
+/// Infers from the labels of `dataset` whether it is binary, multiclass, multilabel or regression.
+///
+/// If `kind` is nullopt, it chooses regression only if the labels cannot be classes. If any row has
+/// several labels, the set is multilabel, and rows may be unlabeled. If all rows have the same
+/// label y, a placeholder second class is added: −y, or 1 if y is 0.
+/// Errors: no rows; an unlabeled row outside a multilabel set; several labels in a regression; more
+/// than kMaxOutputs classes; a class of magnitude 2²⁴ or more.
+[[nodiscard]] Result<LabelEncoding> infer_label_encoding(
+    const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
+
+/// Converts the labels and weights of `dataset` to RowLabels under `encoding`, in the same order.
+///
+/// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
+/// No model can predict those labels, so such rows always count as misclassified.
+/// Errors: a row with no label or several, unless multilabel; an unknown label in a binary problem;
+/// no known label in any row; more than kMaxOutputs distinct labels; a negative or non-finite
+/// weight; all weights zero.
+[[nodiscard]] Result<RowLabels> encode_labels(const Dataset& dataset,
+                                              const LabelEncoding& encoding);
+
+/// Reverses encode_labels(): returns a Dataset with the original label values and the weights, but
+/// with an empty `rows` matrix.
+[[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
+
+/// Re-encodes `rows` from the encoding `from` to the encoding `to`. Labels that `to` lacks become
+/// unseen labels. REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel
+/// if `from` is; `to` is regression if `from` is.
+[[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
+                                    const LabelEncoding& to);
+
+/// The number of classes above which numeric labels may really be regression targets.
+inline constexpr std::uint64_t kManyClasses = 20;
+
+/// Returns true if `labels` distinct labels in `rows` rows are implausible as classes: more than
+/// kManyClasses, and more than half of the rows. They are probably regression targets or ids.
+[[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
+  return labels > kManyClasses && labels > rows / 2;
+}
+
+/// Formats a label for display. Integers are printed without a decimal point or exponent. A label
+/// k with 1 <= k <= names.size() is printed as the class name names[k − 1].
+[[nodiscard]] std::string format_label(float label, std::span<const std::string> names = {});
+
+/// Checks that a model of `features` × `outputs` weights is within kMaxCells and kMaxOutputs.
+/// Returns a human-readable error if it is not.
+[[nodiscard]] std::expected<void, std::string> validate_model_size(std::uint64_t features, std::uint64_t outputs);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,173 @@
+// Parses dates and times; see parse_date().
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/features/parse_values.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::array<std::string_view, 12> kMonths{"january",   "february", "march",    "april",
+                                                   "may",       "june",     "july",     "august",
+                                                   "september", "october",  "november", "december"};
+
+/// One component of a date or time: a number, or a month name.
+struct DateField {
+  int value = 0;
+  std::size_t digits = 0;  ///< 0 for a month name
+
+  [[nodiscard]] bool is_name() const { return digits == 0; }
+  [[nodiscard]] bool is_long_year() const { return digits == 4; }
+};
+
+/// Consumes up to `max_digits` leading digits. Returns nullopt if there are none.
+std::optional<DateField> take_number(std::string_view& text, std::size_t max_digits) {
+  DateField field;
+  while (field.digits < max_digits && !text.empty() && is_digit(text.front())) {
+    field.value = 10 * field.value + (text.front() - '0');
+    ++field.digits;
+    text.remove_prefix(1);
+  }
+  return field.digits > 0 ? std::optional(field) : std::nullopt;
+}
+
+/// Consumes a full or abbreviated English month name, such as `Aug`, `August` or `Sept`.
+std::optional<DateField> take_month(std::string_view& text) {
+  const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
+  if (length < 3 || length > kMonths[8].size()) return std::nullopt;
+  const std::string word = to_lower(text.substr(0, length));
+  const auto found = std::ranges::find_if(
+      kMonths, [&](std::string_view month) { return month.starts_with(word); });
+  if (found == kMonths.end()) return std::nullopt;
+  text.remove_prefix(length);
+  return DateField{.value = static_cast<int>(found - kMonths.begin()) + 1};
+}
+
+bool take(std::string_view& text, std::string_view any_of) {
+  if (text.empty() || any_of.find(text.front()) == std::string_view::npos) return false;
+  text.remove_prefix(1);
+  return true;
+}
+
+/// Consumes and returns a separator, and skips a space after it. Returns '\0' if there is none.
+char take_separator(std::string_view& text) {
+  const char separator = text.empty() ? '\0' : text.front();
+  if (!take(text, "-/., ")) return '\0';
+  if (separator != ' ') take(text, " ");
+  return separator;
+}
+
+/// The three components of a date.
+using DateFields = std::array<DateField, 3>;
+
+/// Reorders the first `count` of `fields` into year, month and day. Returns nullopt if invalid.
+std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_t count, char separator, DateOrder order) {
+  constexpr DateField kFirst{.value = 1, .digits = 1};
+  const auto [a, b, c] = fields;
+  if (count == 2) {
+    if (a.is_long_year() && separator != '.') return DateFields{a, b, kFirst};
+    if (b.is_long_year() && separator != '.') return DateFields{b, a, kFirst};
+    return std::nullopt;
+  }
+  if (a.is_long_year()) return DateFields{a, b, c};
+  // 1.2.24 is more likely a version number than a date.
+  const bool is_short_year = c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
+  if (!c.is_long_year() && !is_short_year) return std::nullopt;
+  const bool is_month_first =
+      a.is_name() || (!b.is_name() && separator != '.' && order == DateOrder::kMonthFirst);
+  return is_month_first ? DateFields{c, a, b} : DateFields{c, b, a};
+}
+
+/// Consumes a date from the front of `text`, and returns the days since 1970-01-01.
+std::optional<double> take_date(std::string_view& text, DateOrder order) {
+  DateFields fields;
+  std::size_t count = 0;
+  char separator = '\0';  // the first separator
+  while (count < fields.size()) {
+    if (count > 0) {
+      const char next = take_separator(text);
+      if (next == '\0') break;
+      if (count == 1) separator = next;
+    }
+    auto taken = take_number(text, 4);
+    if (!taken) taken = take_month(text);
+    if (!taken) return std::nullopt;
+    fields[count++] = *taken;
+  }
+  if (count < 2) return std::nullopt;
+  const auto names = std::ranges::count_if(fields.begin(), fields.begin() + count, &DateField::is_name);
+  if (names > 1 || (names == 0 && (separator == ' ' || separator == ','))) return std::nullopt;
+  const auto found = to_year_month_day(fields, count, separator, order);
+  if (!found) return std::nullopt;
+  const auto& [year, month, day] = *found;
+  if ((names == 1 && !month.is_name()) || month.digits > 2 || day.digits > 2) return std::nullopt;
+  const int century = year.is_long_year() ? 0 : year.value < 69 ? 2000 : 1900;
+  const std::chrono::year_month_day date(std::chrono::year(century + year.value),
+                                         std::chrono::month(static_cast<unsigned>(month.value)),
+                                         std::chrono::day(static_cast<unsigned>(day.value)));
+  if (!date.ok()) return std::nullopt;
+  return std::chrono::sys_days(date).time_since_epoch().count();
+}
+
+/// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in hours.
+std::optional<double> take_clock(std::string_view& text) {
+  const auto hour = take_number(text, 2);
+  if (!hour || !take(text, ":")) return std::nullopt;
+  const auto minute = take_number(text, 2);
+  if (!minute || minute->digits != 2 || minute->value > 59) return std::nullopt;
+  double hours = hour->value + minute->value / 60.0;
+  if (!take(text, ":")) return hours;
+  const auto second = take_number(text, 2);
+  if (!second || second->digits != 2 || second->value > 60) return std::nullopt;
+  hours += second->value / 3600.0;
+  if (!take(text, ".,")) return hours;
+  for (double unit = 360.0 * 100.0; !text.empty() && is_digit(text.front()); unit *= 10.0) {
+    hours += (text.front() - '0') / unit;
+    text.remove_prefix(1);
+  }
+  return hours;
+}
+
+/// Parses all of `text` as a time, and returns it in days. Converts to UTC if a zone is given.
+std::optional<double> parse_time_of_day(std::string_view text) {
+  auto hours = take_clock(text);
+  if (!hours) return std::nullopt;
+  take(text, " ");
+  if (const std::string half = to_lower(text.substr(0, 3)); half == "am" || half == "pm") {
+    if (*hours < 1.0 || *hours >= 13.0) return std::nullopt;
+    if (*hours >= 12.0) *hours -= 12.0;
+    if (half == "pm") *hours += 12.0;
+    text = {};
+  }
+  if (*hours >= 24.0) return std::nullopt;
+  if (text == "Z" || text == "UTC" || text == "GMT") text = {};
+  if (text.empty()) return *hours / 24.0;
+  const double sign = text.front() == '-' ? 1.0 : -1.0;
+  if (!take(text, "+-")) return std::nullopt;
+  const auto zone_hour = take_number(text, 2);
+  take(text, ":");
+  const auto zone_minute = take_number(text, 2);
+  if (!zone_hour || !text.empty()) return std::nullopt;
+  return (*hours + sign * (zone_hour->value + zone_minute.value_or(DateField{}).value / 60.0)) / 24.0;
+}
+
+}  // namespace
+
+std::optional<double> parse_date(std::string_view text, DateOrder order) {
+  text = trim(text);
+  if (text.empty()) return std::nullopt;
+  if (text.find(':') <= 2) return parse_time_of_day(text);
+  const auto days = take_date(text, order);
+  if (!days || text.empty()) return days;
+  if (!take(text, " T")) return std::nullopt;
+  const auto time = parse_time_of_day(text);
+  return time ? std::optional(*days + *time) : std::nullopt;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,208 @@
+// Writes and parses the text format that recipes have in recipe files and models.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/io/line_reader.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::string_view kFirstLine = "hogwild recipe 1";
+
+/// Encodes `name` as a single word, by escaping spaces, control characters and '%' as %NN.
+std::string escape_name(std::string_view name) {
+  std::string text;
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    text +=
+        byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : fmt::format("%{:02x}", byte);
+  }
+  return text;
+}
+
+/// Reverses escape_name(). Returns an empty string if `text` is malformed.
+std::string unescape_name(std::string_view text) {
+  std::string name;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      i += 2;
+      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
+        return {};
+    }
+    name += static_cast<char>(byte);
+  }
+  return name;
+}
+
+/// Parses a serialized recipe. Each helper consumes words of the line, and returns false if
+/// invalid.
+class RecipeReader {
+ public:
+  Result<Recipe> read(std::string_view text, const std::string& name) && {
+    std::uint64_t number = text.empty() ? 0 : 1;
+    const auto fail = [&](std::string_view reason) {
+      return error_at(name, {number, 1}, fmt::format("no recipe: {}", reason));
+    };
+    if (take_until(text, '\n') != kFirstLine)
+      return fail(fmt::format("expected \"{}\"", kFirstLine));
+    while (!text.empty()) {
+      ++number;
+      line_ = take_until(text, '\n');
+      expected_ = "a line of a recipe";
+      if (!take_setting(take_word()) || !line_.empty()) return fail("expected " + expected_);
+    }
+    if (recipe_.document_count == 0)
+      return fail("ends without \"texts\"; expected the number of those fitted");
+    if (!recipe_.document_frequency.empty() && recipe_.document_frequency.back().first >> recipe_.hash_bits != 0) {
+      return fail("has features that are not under 2^hash");
+    }
+    if (names_.contains(recipe_.label_column))
+      return fail("has the label's column among the others");
+    return std::move(recipe_);
+  }
+
+ private:
+  std::string_view take_word() { return take_until(line_, ' '); }
+
+  bool take_setting(std::string_view key) {
+    if (key == "df") return take_frequency();
+    if (key == "form") return choose(kInputFormatNames, recipe_.format);
+    if (key == "hash") return take_count(recipe_.hash_bits, 24);
+    if (key == "ngrams") return take_count(recipe_.ngrams, 5);
+    if (key == "weight") return choose(kTermWeightNames, recipe_.weight);
+    if (key == "label") return take_name(recipe_.label_column);
+    if (key == "label-unit") return take_name(recipe_.label_unit);
+    if (key == "column") return take_column(recipe_.columns.emplace_back());
+    if (key == "texts") return take(recipe_.document_count);
+    if (char& code = recipe_.delimiter; key == "delimiter") {
+      return take(code) && code > 0 && (code & 0x80) == 0 &&
+             !std::string_view("\"\n\r").contains(code);
+    }
+    if (key == "decimal") {
+      recipe_.decimal_separator = ',';
+      return take_word() == ",";
+    }
+    if (key != "class") return false;
+    expected_ = "names of classes that ascend";
+    const std::string before = recipe_.classes.empty() ? "" : recipe_.classes.back();
+    return take_name(recipe_.classes.emplace_back()) && before < recipe_.classes.back() &&
+           recipe_.classes.size() <= kMaxOutputs;
+  }
+
+  template <class Number>
+  bool take(Number& number) {
+    const auto found = parse_number<Number>(take_word());
+    number = found.value_or(0);
+    return found && std::isfinite(number);
+  }
+
+  template <std::size_t N, typename Enum>
+  bool choose(const std::array<std::string_view, N>& names, Enum& value) {
+    const auto found = std::ranges::find(names, take_word());
+    value = static_cast<Enum>(found - names.begin());
+    return found != names.end();
+  }
+
+  bool take_count(unsigned& count, unsigned max_count) {
+    expected_ = fmt::format("a number from 1 to {}", max_count);
+    return take(count) && count >= 1 && count <= max_count;
+  }
+
+  bool take_name(std::string& name) { return !(name = unescape_name(take_word())).empty(); }
+
+  bool take_column(RecipeColumn& column) {
+    if (!choose(kColumnKindNames, column.kind)) return false;
+    if (column.is_number() && !(take(column.mean) && take(column.deviation))) return false;
+    if (column.deviation < 0.0 || !take_name(column.name)) return false;
+    while (column.is_number() && !line_.empty()) {
+      std::string_view note = take_word();
+      if (note == "lenient") {
+        column.is_lenient = true;
+      } else if (note == "day-first") {
+        column.date_order = DateOrder::kDayFirst;
+      } else if (take_until(note, '=') == "unit") {
+        column.unit = unescape_name(note);
+        if (column.unit.empty()) return false;
+      } else {
+        return false;
+      }
+    }
+    return names_.insert(column.name).second;
+  }
+
+  bool take_frequency() {
+    expected_ = "features that ascend, under 2^hash, and in how many texts each is";
+    const std::uint32_t min_feature = recipe_.document_frequency.empty() ? 0 : recipe_.document_frequency.back().first + 1;
+    auto& [feature, count] = recipe_.document_frequency.emplace_back();
+    return take(feature) && take(count) && count > 0 && count <= recipe_.document_count &&
+           feature >= min_feature && feature >> recipe_.hash_bits == 0;
+  }
+
+  std::string_view line_;  ///< the unparsed rest of the current line
+  std::string expected_;  ///< the expected input, for an error message
+  Recipe recipe_;
+  std::set<std::string> names_;  ///< the column names seen so far
+};
+
+}  // namespace
+
+std::string format_recipe(const Recipe& recipe) {
+  std::string text =
+      fmt::format("{}\nform {}\nhash {}\nngrams {}\nweight {}\ndelimiter {}", kFirstLine,
+                  enum_name(kInputFormatNames, recipe.format), recipe.hash_bits, recipe.ngrams,
+                  enum_name(kTermWeightNames, recipe.weight), int{recipe.delimiter});
+  if (recipe.decimal_separator == ',') text += "\ndecimal ,";
+  if (!recipe.label_column.empty()) text += "\nlabel " + escape_name(recipe.label_column);
+  if (!recipe.label_unit.empty()) text += "\nlabel-unit " + escape_name(recipe.label_unit);
+  for (const RecipeColumn& column : recipe.columns) {
+    text += "\ncolumn " + enum_name(kColumnKindNames, column.kind) + ' ';
+    if (column.is_number())
+      text += format_number(column.mean) + ' ' + format_number(column.deviation) + ' ';
+    text += escape_name(column.name);
+    if (column.is_lenient) text += " lenient";
+    if (column.date_order == DateOrder::kDayFirst) text += " day-first";
+    if (!column.unit.empty()) text += " unit=" + escape_name(column.unit);
+  }
+  for (const std::string& name : recipe.classes) text += "\nclass " + escape_name(name);
+  text += fmt::format("\ntexts {}\n", recipe.document_count);
+  for (const auto& [feature, count] : recipe.document_frequency)
+    text += fmt::format("df {} {}\n", feature, count);
+  return text;
+}
+
+std::vector<std::string> parse_class_names(std::string_view recipe_text) {
+  std::vector<std::string> classes;
+  while (!recipe_text.empty() && !recipe_text.starts_with("texts ")) {
+    std::string_view line = take_until(recipe_text, '\n');
+    if (take_until(line, ' ') == "class") classes.push_back(unescape_name(line));
+  }
+  return classes;
+}
+
+Result<Recipe> parse_recipe(std::string_view text, const std::string& name) {
+  return RecipeReader().read(text, name);
+}
+
+Result<Recipe> load_recipe(const std::string& path) {
+  const auto text = read_decompressed(path);
+  if (!text) return std::unexpected(text.error());
+  return parse_recipe(text->view(), path);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,388 @@
+#include "sgd/data/formats/cache_file.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <cmath>
+#include <cstdlib>
+#include <cstring>
+#include <expected>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/base/parallel.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+// ── Reading ──
+
+std::unexpected<DataError> corrupt_cache_error(const std::string& path, const std::string& reason) {
+  return file_error(path, reason + "; expected a whole cache: make it again with data convert");
+}
+
+/// Works like std::ranges::all_of, but has no early exit, so that the compiler can vectorize it.
+template <class T, class Predicate>
+bool all_of_branchless(std::span<const T> values, Predicate predicate) {
+  std::uint32_t fails = 0;
+  for (const T value : values) fails |= predicate(value) ? 0U : 1U;
+  return fails == 0;
+}
+
+bool all_below(std::span<const std::uint32_t> numbers, std::uint32_t limit) {
+  return all_of_branchless(numbers, [limit](std::uint32_t number) { return number < limit; });
+}
+
+bool all_finite(std::span<const float> values) {
+  constexpr std::uint32_t kExponent = 0x7f800000U;
+  return all_of_branchless(values, [](float value) {
+    return (std::bit_cast<std::uint32_t>(value) & kExponent) != kExponent;
+  });
+}
+
+template <class T>
+bool is_strictly_ascending(std::span<const T> values) {
+  return std::ranges::adjacent_find(values, std::greater_equal()) == values.end();
+}
+
+bool is_valid_offset_array(std::span<const std::uint64_t> starts, std::uint64_t size) {
+  return starts.front() == 0 && starts.back() == size && std::ranges::is_sorted(starts);
+}
+
+/// Checks the header fields that the file size does not already constrain.
+bool has_valid_counts(const CacheHeader& header) {
+  const bool is_scale = header.scale > 0.0F && header.scale <= 1.0F &&
+                        std::exp2(std::ilogb(header.scale)) == header.scale;
+  return header.rows > 0 && header.index_count > 0 && header.index_count <= header.feature_count &&
+         header.feature_count <= 0x7fffffffU && header.labels != 1 &&
+         header.labels <= kMaxOutputs && header.is_multilabel <= (header.labels > 0 ? 1 : 0) &&
+         header.has_weights <= 1 && is_scale && std::isfinite(header.median_norm) &&
+         std::isfinite(header.max_norm);
+}
+
+Result<CacheHeader> read_header(const std::string& path, std::string_view file) {
+  CacheHeader header;
+  if (!looks_like_cache(file)) return file_error(path, "no cache (.hwd)");
+  if (!file.starts_with(kCacheMagic)) {
+    return corrupt_cache_error(path, "a cache that was changed on its way, or cut short");
+  }
+  if (file.size() < sizeof header) return corrupt_cache_error(path, "ends within its header");
+  std::memcpy(&header, file.data(), sizeof header);
+  if (header.byte_order == std::byteswap(kCacheByteOrder)) {
+    return corrupt_cache_error(path, "a cache of a machine of the other byte order");
+  }
+  if (header.byte_order == kCacheByteOrder && header.version != kCacheVersion) {
+    return file_error(
+        path,
+        fmt::format("a cache of version {}; expected version {}: make it again with data convert",
+                    header.version, kCacheVersion));
+  }
+  if (header.byte_order != kCacheByteOrder || header.header_hash != hash_header(header)) {
+    return corrupt_cache_error(path, "damaged in its header");
+  }
+  const auto layout = CacheLayout::from_header(header);
+  if (!layout || layout->file_bytes != header.file_bytes || !has_valid_counts(header)) {
+    return corrupt_cache_error(path, "damaged: its counts do not fit together");
+  }
+  return header;
+}
+
+/// A mapped cache file whose header has been validated.
+struct MappedCache {
+  using enum CacheSection;
+
+  MappedFile file;
+  CacheHeader header;
+  CacheLayout layout = *CacheLayout::from_header(header);
+
+  template <class T>
+  [[nodiscard]] std::span<const T> array(CacheSection section) const {
+    return layout.array<T>(file->data(), section);
+  }
+  template <class T>
+  [[nodiscard]] std::vector<T> copy(CacheSection section) const {
+    return {array<T>(section).begin(), array<T>(section).end()};
+  }
+  [[nodiscard]] CsrMatrix rows() const { return layout.view_rows(file->data(), file); }
+
+  [[nodiscard]] bool has_valid_features() const {
+    const auto features = array<std::uint32_t>(kFeatures);
+    const auto names = array<char>(kNames);
+    const auto is_square = [](double square) { return square >= 0.0 && std::isfinite(square); };
+    return (names.empty() || names.back() == '\0') &&
+           std::ranges::count(names, '\0') <= header.index_count &&
+           all_below(features, header.feature_count) &&
+           std::ranges::all_of(array<double>(kMeanSquares), is_square);
+  }
+
+  [[nodiscard]] bool has_valid_labels() const {
+    const auto labels = array<float>(kLabels);
+    const auto weights = array<float>(kWeights);
+    const auto targets = array<float>(kTargets);
+    const auto starts = array<std::uint64_t>(kLabelStarts);
+    const auto positives = array<std::uint32_t>(kPositives);
+    if (!all_finite(labels) || !is_strictly_ascending(labels) || !all_finite(weights)) return false;
+    if (!weights.empty() && (std::ranges::min(weights) < 0 || std::ranges::max(weights) == 0))
+      return false;
+    if (labels.empty()) return positives.empty() && all_finite(targets);
+    const auto is_sign = [](float sign) { return std::abs(sign) == 1.0F; };
+    if (starts.empty()) return positives.empty() && all_of_branchless(targets, is_sign);
+    if (!is_valid_offset_array(starts, positives.size()) || !all_below(positives, header.labels)) return false;
+    for (std::size_t row = 0; row < header.rows; ++row) {
+      const auto outputs = positives.subspan(starts[row], starts[row + 1] - starts[row]);
+      if (header.is_multilabel != 0 ? !is_strictly_ascending(outputs) : outputs.size() != 1) return false;
+    }
+    return true;
+  }
+
+  /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
+  [[nodiscard]] bool is_block_valid(std::uint64_t index) const {
+    const CsrMatrix all = rows();
+    const auto [first, count] = all.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
+    return hash_checksum_block(all, index) == array<std::uint64_t>(kBlockHashes)[index] &&
+           all_below(all.all_features().subspan(first, count), header.index_count) &&
+           all_finite(all.all_values().subspan(first, count));
+  }
+
+  /// Returns the stored TrainingSet. REQUIRES: has_valid_features() and has_valid_labels().
+  [[nodiscard]] TrainingSet training_set(std::shared_ptr<const RowVerifier> verifier) const {
+    const LabelEncoding encoding{copy<float>(kLabels), header.is_multilabel != 0};
+    RowLabels labels =
+        encoding.output_count() == 1
+            ? RowLabels(copy<float>(kTargets))
+            : RowLabels(encoding.output_count(), encoding.is_multilabel,
+                        copy<std::uint64_t>(kLabelStarts), copy<std::uint32_t>(kPositives));
+    labels.set_weights(array<float>(kWeights));
+    return {.rows = {rows(), std::move(labels), header.index_count, std::move(verifier)},
+            .feature_index = FeatureIndex::from_features(array<std::uint32_t>(kFeatures)),
+            .labels = encoding,
+            .scale = {header.scale, header.median_norm, header.max_norm},
+            .mean_square = copy<double>(kMeanSquares),
+            .fingerprint = header.fingerprint,
+            .feature_count = header.feature_count,
+            .shared_source = {array<char>(kSource).data(), header.source_bytes},
+            .names = {array<char>(kNames).data(), header.names_bytes}};
+  }
+};
+
+// ── Writing ──
+
+template <class T>
+std::span<const std::byte> as_byte_span(const T& array) {
+  return std::as_bytes(std::span(array));
+}
+
+/// Returns the bytes of each section, in CacheSection order.
+std::array<std::span<const std::byte>, kCacheSections> list_sections(
+    const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> block_hashes) {
+  const CsrMatrix& rows = set.rows.unverified();
+  const RowLabels& labels = set.rows.labels();
+  return {as_byte_span(rows.starts()),     as_byte_span(rows.all_features()),
+          as_byte_span(rows.all_values()),      as_byte_span(set.feature_index.features()),
+          as_byte_span(set.mean_square),   as_byte_span(set.labels.labels),
+          as_byte_span(labels.targets()),    as_byte_span(labels.starts()),
+          as_byte_span(labels.all_positives()), as_byte_span(labels.weights()),
+          as_byte_span(set.shared_source), as_byte_span(names),
+          as_byte_span(block_hashes)};
+}
+
+CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count, std::string_view names) {
+  return {.fingerprint = set.fingerprint,
+          .rows = set.rows.row_count(),
+          .nonzeros = set.rows.nonzero_count(),
+          .positives = set.rows.labels().all_positives().size(),
+          .source_bytes = set.shared_source.size(),
+          .names_bytes = names.size(),
+          .median_norm = set.scale.median_norm,
+          .max_norm = set.scale.max_norm,
+          .scale = set.scale.factor,
+          .index_count = set.feature_index.size(),
+          .feature_count = feature_count,
+          .labels = static_cast<std::uint32_t>(set.labels.labels.size()),
+          .is_multilabel = set.labels.is_multilabel ? 1U : 0U,
+          .has_weights = set.rows.weights().empty() ? 0U : 1U};
+}
+
+std::uint64_t count_checksum_blocks(std::uint64_t rows) { return (rows + kChecksumBlockRows - 1) / kChecksumBlockRows; }
+
+std::vector<std::uint64_t> hash_checksum_blocks(const TrainingRows& rows, unsigned threads) {
+  if (rows.verifier() != nullptr) return rows.verifier()->hashes;
+  std::vector<std::uint64_t> hashes(count_checksum_blocks(rows.row_count()));
+  parallel_for(hashes.size(), threads,
+                [&](std::size_t i) { hashes[i] = hash_checksum_block(rows.unverified(), i); });
+  return hashes;
+}
+
+/// Copies the overlap of two byte ranges of a file: from `from`, which starts at `from_offset`, to
+/// `out`, which starts at `offset`.
+void copy_overlap(std::span<const std::byte> from, std::uint64_t from_offset, std::uint64_t offset,
+                  std::span<std::byte> out) {
+  const std::uint64_t begin = std::max(from_offset, offset);
+  const std::uint64_t end = std::min(from_offset + from.size(), offset + out.size());
+  if (begin >= end) return;
+  std::memcpy(out.data() + (begin - offset), from.data() + (begin - from_offset), end - begin);
+}
+
+}  // namespace
+
+std::optional<CacheLayout> CacheLayout::from_header(const CacheHeader& header) {
+  // This bound keeps the sums and products below from overflowing.
+  constexpr std::uint64_t kMaxCount = std::uint64_t{1} << 48U;
+  if (std::max({header.rows, header.nonzeros, header.positives, header.source_bytes,
+                header.names_bytes}) > kMaxCount) {
+    return std::nullopt;
+  }
+  const bool has_weights = header.has_weights != 0;
+  const bool has_targets = header.is_multilabel == 0 && (header.labels == 2 || header.labels == 0);
+  const std::array<std::uint64_t, kCacheSections> bytes = {8 * (header.rows + 1),
+                                                           4 * header.nonzeros,
+                                                           4 * header.nonzeros,
+                                                           4 * std::uint64_t{header.index_count},
+                                                           8 * std::uint64_t{header.index_count},
+                                                           4 * std::uint64_t{header.labels},
+                                                           has_targets ? 4 * header.rows : 0,
+                                                           has_targets ? 0 : 8 * (header.rows + 1),
+                                                           4 * header.positives,
+                                                           has_weights ? 4 * header.rows : 0,
+                                                           header.source_bytes,
+                                                           header.names_bytes,
+                                                           8 * count_checksum_blocks(header.rows)};
+  CacheLayout layout;
+  std::uint64_t at = kCachePage;
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    layout.extents[section] = {.offset = at, .bytes = bytes[section]};
+    at += (bytes[section] + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
+  }
+  layout.file_bytes = at;
+  return layout;
+}
+
+std::uint64_t hash_header(const CacheHeader& header) {
+  return hash_chunk(std::as_bytes(std::span(&header, 1)).first(offsetof(CacheHeader, header_hash)));
+}
+
+CsrMatrix CacheLayout::view_rows(const char* file, const std::shared_ptr<const void>& owner) const {
+  return {Array<std::uint64_t>::view(array<std::uint64_t>(file, CacheSection::kStarts), owner),
+          Array<std::uint32_t>::view(array<std::uint32_t>(file, CacheSection::kIndices), owner),
+          Array<float>::view(array<float>(file, CacheSection::kValues), owner)};
+}
+
+std::uint64_t hash_checksum_block(const CsrMatrix& rows, std::uint64_t index) {
+  const auto [first, count] = rows.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
+  return mix64(hash_chunk(as_byte_span(rows.all_features().subspan(first, count)))) +
+         hash_chunk(as_byte_span(rows.all_values().subspan(first, count)));
+}
+
+Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadProgress* progress,
+                               const CorruptionHandler& on_corruption) {
+  LoadProgress ignored_progress;
+  if (progress == nullptr) progress = &ignored_progress;
+  const auto file = InputFile(path, progress).map();
+  if (!file) return std::unexpected(file.error());
+  const auto header = read_header(path, **file);
+  if (!header) return std::unexpected(header.error());
+  if (const std::size_t size = (*file)->size(); size != header->file_bytes) {
+    return corrupt_cache_error(path, fmt::format("has {} of {} bytes", size, header->file_bytes));
+  }
+  const MappedCache cache{*file, *header};
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    if (has_block_hashes(section)) continue;
+    const auto bytes = cache.array<std::byte>(CacheSection{section});
+    progress->bytes += bytes.size();
+    if (hash_bytes(bytes, threads) == header->section_hash[section]) continue;
+    const auto [offset, size] = cache.layout.extents[section];
+    return corrupt_cache_error(path, fmt::format("damaged between bytes {} and {}", offset + 1, offset + size));
+  }
+  const auto invalid_contents =
+      file_error(path, "whole, but its contents cannot be: it was not written by this program");
+  if (!is_valid_offset_array(cache.rows().starts(), header->nonzeros) || !cache.has_valid_features() ||
+      !cache.has_valid_labels()) {
+    return invalid_contents;
+  }
+  const auto block_error = [path](std::uint64_t index) {
+    return corrupt_cache_error(path, fmt::format("damaged in the {} rows behind row {}", kChecksumBlockRows,
+                                     index * kChecksumBlockRows));
+  };
+  const auto verifier =
+      std::make_shared<RowVerifier>(cache.copy<std::uint64_t>(CacheSection::kBlockHashes));
+  verifier->verify_block = [cache, block_error, on_corruption](std::uint64_t index) {
+    if (cache.is_block_valid(index)) return;
+    on_corruption(block_error(index).error());
+    std::abort();
+  };
+  if (!on_corruption) {
+    auto& is_valid = verifier->is_verified;
+    parallel_for(is_valid.size(), threads,
+                  [&](std::size_t i) { is_valid[i] = cache.is_block_valid(i); });
+    const auto bad = std::find(is_valid.begin(), is_valid.end(), false);
+    if (bad != is_valid.end()) return block_error(static_cast<std::size_t>(bad - is_valid.begin()));
+    progress->bytes += 8 * header->nonzeros;
+  }
+  progress->rows += header->rows;
+  TrainingSet set = cache.training_set(verifier);
+  if (!set.feature_index.has_unique_features()) return invalid_contents;
+  return set;
+}
+
+std::optional<std::uint64_t> read_cache_id(std::span<const std::byte> bytes) {
+  const auto header = read_header({}, {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  return header ? std::optional(header->header_hash) : std::nullopt;
+}
+
+VirtualCacheFile::VirtualCacheFile(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
+                       unsigned threads)
+    : block_hashes_(hash_checksum_blocks(set.rows, threads)),
+      header_(make_header(set, feature_count, names)),
+      layout_(CacheLayout::from_header(header_).value()),
+      sections_(list_sections(set, names, block_hashes_)) {
+  header_.file_bytes = layout_.file_bytes;
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    assert(sections_[section].size() == layout_.extents[section].bytes);
+    if (has_block_hashes(section)) continue;
+    header_.section_hash[section] = hash_bytes(sections_[section], threads);
+  }
+  header_.header_hash = hash_header(header_);
+}
+
+void VirtualCacheFile::read(std::uint64_t offset, std::span<std::byte> out) const {
+  assert(offset + out.size() <= layout_.file_bytes);
+  std::fill(out.begin(), out.end(), std::byte{0});  // the padding between sections
+  copy_overlap(std::as_bytes(std::span(&header_, 1)), 0, offset, out);
+  for (std::size_t section = 0; section < kCacheSections; ++section) {
+    copy_overlap(sections_[section], layout_.extents[section].offset, offset, out);
+  }
+}
+
+WriteResult VirtualCacheFile::write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const {
+  WriteResult written;
+  for (std::string chunk; written && first < last; first += chunk.size()) {
+    chunk.resize(std::min<std::uint64_t>(1U << 20U, last - first));
+    read(first, std::as_writable_bytes(std::span(chunk)));
+    written = sink(chunk);
+  }
+  return written;
+}
+
+WriteResult write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink) {
+  const VirtualCacheFile virtual_file(set, set.feature_count, set.names, threads);
+  return virtual_file.write(0, virtual_file.file_bytes(), sink);
+}
+
+void complete_cache(const TrainingSet& set, unsigned threads, int file) {
+  const VirtualCacheFile virtual_file(set, set.feature_count, set.names, threads);
+  std::uint64_t offset = 0;
+  const auto write = [&](std::string_view chunk) {
+    write_at(file, std::exchange(offset, offset + chunk.size()), as_byte_span(chunk));
+    return WriteResult();
+  };
+  virtual_file.write(0, kCachePage, write).value();
+  offset = virtual_file.layout()[CacheSection::kFeatures].offset;
+  virtual_file.write(offset, virtual_file.file_bytes(), write).value();
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,178 @@
+// Reads the original distribution of the RCV1-v2 corpus.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <expected>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/data/data_source.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::string_view kQrels = "rcv1-v2.topics.qrels";
+
+/// Document ids must be below 2²⁴, so that a float holds them exactly. RCV1's are below 811,000.
+constexpr std::uint32_t kMaxDocuments = std::uint32_t{1} << 24U;
+
+constexpr std::string_view kBlanks = " \t\r";
+
+/// Removes and returns the first word of `line`. Returns an empty view at the end of the line.
+std::string_view take_word(std::string_view& line) {
+  line.remove_prefix(std::min(line.find_first_not_of(kBlanks), line.size()));
+  const std::string_view word = line.substr(0, line.find_first_of(kBlanks));
+  line.remove_prefix(word.size());
+  return word;
+}
+
+/// Parses a document id, which is an unsigned integer below kMaxDocuments.
+std::optional<std::uint32_t> parse_document(std::string_view word) {
+  const auto document = parse_number<std::uint32_t>(word);
+  return document < kMaxDocuments ? document : std::nullopt;
+}
+
+/// Returns an error at the position of `word`, which must be a view into `text`.
+std::unexpected<DataError> token_error(const std::string& file, const TextBuffer& text,
+                                    std::string_view word, const std::string& expected) {
+  const std::string found = word.empty() ? "the end of the line" : quote_value(word);
+  const auto offset = static_cast<std::size_t>(word.data() - text.view().data());
+  return std::unexpected(
+      error_at_offset(file, text.view(), offset, "found " + found + "; expected " + expected));
+}
+
+/// The assignment of topics to documents, as read from the qrels file.
+struct Topics {
+  struct Judgement {
+    std::uint32_t document;
+    std::uint32_t topic;  ///< 1-based index into `names`
+    friend auto operator<=>(const Judgement&, const Judgement&) = default;
+  };
+
+  std::vector<std::string> names;     ///< sorted
+  std::vector<Judgement> judgements;  ///< sorted, without duplicates
+};
+
+Result<Topics> read_topics(const std::string& file) {
+  const auto text = read_decompressed(file);
+  if (!text) return std::unexpected(text.error());
+  std::map<std::string_view, std::vector<std::uint32_t>> documents;  // by topic
+  for (std::string_view rest = text->view(); !rest.empty();) {
+    std::string_view line = take_until(rest, '\n');
+    const auto [topic, id, one, more] =
+        std::array{take_word(line), take_word(line), take_word(line), take_word(line)};
+    if (topic.empty()) continue;
+    const auto document = parse_document(id);
+    if (!document) return token_error(file, *text, id, "a document id, as in TOPIC DID 1");
+    if (one != "1") return token_error(file, *text, one, "1, as in TOPIC DID 1");
+    if (!more.empty()) return token_error(file, *text, more, "the end of the line, as in TOPIC DID 1");
+    documents[topic].push_back(*document);
+  }
+  if (documents.empty()) return file_error(file, "no lines; expected TOPIC DID 1");
+  Topics topics;
+  auto& all = topics.judgements;
+  for (const auto& [name, ids] : documents) {
+    topics.names.emplace_back(name);
+    for (const auto id : ids) all.push_back({id, static_cast<std::uint32_t>(topics.names.size())});
+  }
+  std::ranges::stable_sort(all, {}, &Topics::Judgement::document);
+  all.erase(std::unique(all.begin(), all.end()), all.end());
+  return topics;
+}
+
+/// Parses `DID  ID:VALUE …` lines as svmlight text, so that the document id becomes the label.
+Result<Dataset> parse_vectors(const TextBuffer& text, const std::string& file) {
+  auto rows = parse_svmlight_lines(text, file);
+  std::string_view rest = text.view();
+  for (std::uint64_t number = 1; !rest.empty() && (rows || number <= rows.error().line); ++number) {
+    std::string_view line = take_until(rest, '\n');
+    const std::string_view word = take_word(line);
+    if (word.empty() || parse_document(word)) continue;
+    return token_error(file, text, word, fmt::format("a document id (0 to {})", kMaxDocuments - 1));
+  }
+  return rows;
+}
+
+/// Replaces each row's document id by its topics. If `wanted` is not empty, the label is instead +1
+/// for documents with that topic and −1 for all others.
+Result<Dataset> assign_topics(Dataset rows, const Topics& topics, const std::string& wanted) {
+  const auto is_wanted = [&](const auto& each) { return topics.names[each.topic - 1] == wanted; };
+  for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
+    const auto document = static_cast<std::uint32_t>(rows.label[row]);
+    const auto judgements =
+        std::ranges::equal_range(topics.judgements, document, {}, &Topics::Judgement::document);
+    if (judgements.empty()) {
+      return error_at(rows.name, {rows.lines.line_number(row), 1},
+                       fmt::format("document {} has no topic in {}; expected every document there",
+                                   document, kQrels));
+    }
+    if (!wanted.empty()) {
+      rows.label[row] = std::ranges::any_of(judgements, is_wanted) ? 1.0F : -1.0F;
+      continue;
+    }
+    rows.label[row] = static_cast<float>(judgements.front().topic);
+    for (const auto& extra : judgements.next()) {
+      rows.extra_labels.push_back({.row = row, .label = static_cast<float>(extra.topic)});
+    }
+  }
+  return rows;
+}
+
+/// Returns the path of `name` in `directory`, with `.gz` appended if only that file exists.
+std::string resolve_path(const std::string& directory, std::string_view name) {
+  const std::string path = directory + "/" + std::string(name);
+  const bool needs_suffix =
+      access(path.c_str(), F_OK) != 0 && access((path + ".gz").c_str(), F_OK) == 0;
+  return needs_suffix ? path + ".gz" : path;
+}
+
+}  // namespace
+
+Result<void> feed_lyrl2004(const DataSource& source, unsigned threads, LoadProgress* progress,
+                      RowSink& sink) {
+  const auto topics = read_topics(resolve_path(source.path, kQrels));
+  if (!topics) return std::unexpected(topics.error());
+  // Open all files before reading any, so that a missing file is reported immediately.
+  std::deque<LineReader> vectors;
+  const bool is_test = source.split == DataSplit::kTest;
+  for (int i = 0; i < (is_test ? 1 : 4); ++i) {
+    const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
+    vectors.emplace_back(resolve_path(source.path, "lyrl2004_vectors_" + name + ".dat"), progress);
+    if (!vectors.back().status()) return vectors.back().status();
+  }
+  if (!source.topic.empty() && !std::ranges::binary_search(topics->names, source.topic)) {
+    return file_error(fmt::format("{}/{}", source.path, kQrels),
+                    fmt::format("no document has topic \"{}\"; expected one of {}, such as {}",
+                                source.topic, topics->names.size(),
+                                fmt::join(find_similar_names(source.topic, topics->names, 3), ", ")));
+  }
+  const auto parse = [&](const TextBuffer& text, const std::string& file) {
+    auto batch = parse_vectors(text, file);
+    return batch ? assign_topics(std::move(*batch), *topics, source.topic) : std::move(batch);
+  };
+  std::uint64_t rows = 0;
+  for (LineReader& reader : vectors) {
+    const auto extent = feed_chunks(reader, parse, threads, progress, sink, rows);
+    if (!extent) return std::unexpected(extent.error());
+    rows += extent->rows;
+  }
+  if (rows == 0) return std::unexpected(no_rows_error(source.name()));
+  return {};
+}
+
+}  // namespace hogwild::sgd

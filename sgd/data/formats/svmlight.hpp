@@ -1,0 +1,59 @@
+#pragma once
+
+// sgd/data/formats/ has one reader, and where needed a writer, for each format that already
+// consists of numeric features. CSV and plain text need feature extraction; see sgd/data/features/.
+//
+//   svmlight        parses and writes svmlight/LIBSVM text in memory
+//   svmlight_files  parses one or more such files, possibly compressed, in parallel
+//   csr_file        reads binary CSR arrays (`.csr`), as written from NumPy or SciPy
+//   cache_file      reads and writes a finished TrainingSet (`.hwd`)
+//   rcv1            reads the original distribution of the RCV1-v2 corpus (`lyrl2004:`)
+//   synthetic       generates a reproducible data set that resembles RCV1 (`synth:rcv1`)
+//
+// Each feed_*() function validates its input and pushes batches of rows into a RowSink, possibly
+// from several threads. It returns the earliest error in the input, regardless of the number of
+// threads. The cache is the exception: it is already in training layout, so open_cache() maps it
+// and returns a TrainingSet directly.
+
+#include <string>
+
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+
+/// A hint that is appended to errors about a row whose first token may be meant as LABEL:WEIGHT.
+inline constexpr const char* kWeightHint =
+    "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
+
+/// Parses whole lines of svmlight/LIBSVM text into a Dataset, which may have no rows.
+///
+///   line    = [labels] [qid:N] {id:value} [# comment]
+///   labels  = number {"," number}          see Dataset::extra_labels
+///   id      = 1 … 2³¹ − 1, in any order, but unique within a line; qid is ignored
+///   number  = [+|-] digits [. digits] [e[+|-]digits], and ".5", "1."
+///
+/// Spaces and tabs separate tokens and may indent a line. Lines end in LF or CRLF, which the last
+/// line may omit. A row may lack features or labels; blank and comment lines are skipped. Numbers
+/// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
+///
+/// The features of each row are sorted, and the fingerprint is not set. An error names the first
+/// invalid line, counted from the start of `text`, and uses `name` as the file name.
+[[nodiscard]] Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name);
+
+/// Parses a complete svmlight text, like parse_svmlight_lines(), but fails if it has no rows.
+[[nodiscard]] Result<Dataset> parse_svmlight(const TextBuffer& text, const std::string& name);
+
+/// Returns the error for the svmlight input `name` that contains no rows.
+[[nodiscard]] DataError no_rows_error(const std::string& name);
+
+/// Writes `dataset` as svmlight text, whose labels and entries parse back bit for bit.
+///
+/// Each line is `label id:value id:value …`, with ascending ids and the shortest exact form of each
+/// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
+/// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
+[[nodiscard]] WriteResult write_svmlight(const Dataset& dataset, unsigned threads,
+                                     const ByteSink& write);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/line_reader.hpp"
+
+namespace hogwild::sgd {
+
+/// A callback that parses a chunk of whole lines into rows, such as parse_svmlight_lines(). It must
+/// be safe to call concurrently.
+using ChunkParser = std::function<Result<Dataset>(const TextBuffer&, const std::string& name)>;
+
+/// The numbers of rows and lines that were read from a text.
+struct TextExtent {
+  std::uint64_t rows = 0;
+  std::uint64_t lines = 0;
+};
+
+/// Parses the chunks of `reader` in parallel and passes the rows to `sink`, numbered from
+/// `first_row`. Returns the numbers of rows and lines read. `progress` may be null.
+///
+/// Each thread holds one chunk, and decompression overlaps with parsing. On failure, it returns the
+/// earliest error, and `sink` may have received some rows. A decompression error shortly after a
+/// parse error takes precedence, as the likely cause. Exceptions from `sink` propagate.
+[[nodiscard]] Result<TextExtent> feed_chunks(LineReader& reader, const ChunkParser& parse,
+                                             unsigned threads, LoadProgress* progress,
+                                             RowSink& sink, std::uint64_t first_row = 0);
+
+/// Reads the svmlight files that `path` expands to (see list_files()) and passes their rows to
+/// `sink`, with the weights from any `FILE.weight`. Returns the files with their line offsets.
+///
+/// Decompressing a file is sequential, so several compressed files are read concurrently. Rows of
+/// later files are buffered, in about `memory_bytes`, until their row numbers are known. `progress`
+/// may be null. Errors: the first invalid line; no rows; a weight count that differs from the rows.
+[[nodiscard]] Result<std::vector<SourceFile>> feed_text_files(const std::string& path,
+                                                              unsigned threads,
+                                                              std::uint64_t memory_bytes,
+                                                              LoadProgress* progress,
+                                                              RowSink& sink);
+
+/// Splits regular files into segments that can be read independently. A compressed file is one
+/// segment. Uncompressed text gives a few hundred segments of 64 KiB to 64 MiB, more of them above
+/// 16 GiB, and larger ones above 1 TiB. The result depends only on file sizes and magic numbers.
+[[nodiscard]] std::vector<TextSegment> split_text_files(const std::vector<std::string>& files);
+
+/// Parses one segment on the calling thread and passes its rows, numbered from 0, to `sink`. There
+/// may be no rows. Fails if it is cancelled or the text is invalid; line numbers refer to the file.
+[[nodiscard]] Result<void> feed_segment(const TextSegment& segment, RowSink& sink,
+                                   const CancelCheck& is_cancelled = {});
+
+/// Returns a sample of rows: the first rows of up to 32 evenly spaced segments, from 1 to 8 MiB of
+/// text in total. The sample's line numbers are meaningless. Fails if the sampled text is invalid.
+[[nodiscard]] Result<Dataset> sample_segments(const std::vector<TextSegment>& segments);
+
+/// Converts the line number of `error` from relative to `segment` to relative to its file. This
+/// reads the file up to the start of the segment.
+[[nodiscard]] DataError locate_error(const TextSegment& segment, DataError error);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,173 @@
+#include "sgd/data/io/input_file.hpp"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cerrno>
+#include <cstring>
+#include <expected>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+namespace hogwild::sgd {
+
+namespace {
+
+std::string describe_read_error() { return "cannot be read: " + std::generic_category().message(errno); }
+
+}  // namespace
+
+std::vector<std::string> list_files(const std::string& path) {
+  namespace fs = std::filesystem;
+  std::vector<std::string> files;
+  std::error_code error;
+  if (fs::is_directory(path, error)) {
+    for (const auto& entry : fs::directory_iterator(path, error)) {
+      const std::string name = entry.path().filename();
+      const bool is_hidden = name.starts_with('.') || name.starts_with('_');
+      const bool is_broken_link = !entry.exists(error);  // Reading reports it.
+      if (!is_hidden && (entry.is_regular_file(error) || is_broken_link))
+        files.push_back(entry.path());
+    }
+    std::ranges::sort(files);
+  } else if (path != "-" && !fs::exists(path, error)) {
+    glob_t found{};
+    if (glob(path.c_str(), 0, nullptr, &found) == 0) {
+      files.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+    }
+    globfree(&found);
+  }
+  std::erase_if(files, [&](const std::string& file) {
+    return file.ends_with(kWeightSuffix) &&
+           fs::exists(file.substr(0, file.size() - kWeightSuffix.size()), error);
+  });
+  if (files.empty()) files.push_back(path);
+  return files;
+}
+
+bool has_weight_file(const std::string& file) {
+  std::error_code error;
+  return exists(std::filesystem::symlink_status(file + std::string(kWeightSuffix), error));
+}
+
+std::uint64_t regular_file_size(const std::string& file) {
+  std::error_code error;
+  const auto size = std::filesystem::file_size(file, error);
+  return error ? 0 : size;
+}
+
+std::string read_file_prefix(const std::string& path, std::size_t size) {
+  if (path == "-" || regular_file_size(path) == 0) return {};
+  std::string bytes(size, '\0');
+  bytes.resize(InputFile(path).read(bytes));
+  return bytes;
+}
+
+InputFile::InputFile(std::string path, LoadProgress* progress)
+    : name_(std::move(path)),
+      progress_(progress),
+      descriptor_(name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC)) {
+  struct stat file {};
+  if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
+    fail("cannot be opened: " + std::generic_category().message(errno));
+  } else if (S_ISDIR(file.st_mode)) {
+    fail("a directory; expected a file, or for DATA a directory with files in it");
+  } else if (S_ISREG(file.st_mode)) {
+    const auto size = static_cast<std::size_t>(file.st_size);
+    if (progress_ != nullptr) progress_->total_bytes += size;
+    if (name_ != "-") size_ = size;
+  }
+}
+
+InputFile::~InputFile() {
+  if (descriptor_ > STDIN_FILENO) close(descriptor_);
+}
+
+void InputFile::fail(std::string reason) {
+  if (status_) status_ = file_error(name_, std::move(reason));
+}
+
+Result<MappedFile> InputFile::map() const {
+  if (!status_) return std::unexpected(status_.error());
+  if (size_ == 0) {
+    return file_error(name_,
+                    "cannot be mapped; expected the name of a regular file that is not empty");
+  }
+  void* const memory = mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, descriptor_, 0);
+  if (memory == MAP_FAILED) return file_error(name_, describe_read_error());
+  const auto unmap = [memory](const std::string_view* bytes) {
+    munmap(memory, bytes->size());
+    delete bytes;
+  };
+  return MappedFile(new std::string_view(static_cast<const char*>(memory), size_), unmap);
+}
+
+/// Returns the offset of the first line that starts at or after `offset`, or the end of the file.
+std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
+  if (offset == 0) return 0;
+  for (--offset;;) {
+    char page[4096];
+    const ssize_t got = pread(descriptor_, page, sizeof page, static_cast<off_t>(offset));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) fail(describe_read_error());
+    if (got <= 0) return offset;
+    const std::string_view bytes(page, static_cast<std::size_t>(got));
+    if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
+    offset += bytes.size();
+  }
+}
+
+void InputFile::restrict_to_lines(std::uint64_t first, std::uint64_t last) {
+  const std::uint64_t begin = find_line_start(first);
+  remaining_ = std::max(find_line_start(last), begin) - begin;
+  if (lseek(descriptor_, static_cast<off_t>(begin), SEEK_SET) < 0) fail(describe_read_error());
+}
+
+std::string_view InputFile::peek(std::size_t min_bytes) {
+  assert(min_bytes <= kBufferBytes);
+  buffer_.resize(kBufferBytes);
+  for (std::size_t got = 1; unread_.size() < min_bytes && got > 0;) {
+    if (!unread_.empty()) std::memmove(buffer_.data(), unread_.data(), unread_.size());
+    got = read_file(std::span(buffer_).subspan(unread_.size()));
+    unread_ = {buffer_.data(), unread_.size() + got};
+  }
+  return unread_;
+}
+
+void InputFile::consume(std::size_t count) {
+  assert(count <= unread_.size());
+  unread_.remove_prefix(count);
+}
+
+std::size_t InputFile::read(std::span<char> buffer) {
+  if (unread_.empty()) return read_file(buffer);
+  const std::size_t count = unread_.copy(buffer.data(), buffer.size());
+  consume(count);
+  return count;
+}
+
+std::size_t InputFile::read_file(std::span<char> buffer) {
+  if (!status_) return 0;
+  ssize_t got = -1;
+  do {
+    got = ::read(descriptor_, buffer.data(), std::min<std::uint64_t>(buffer.size(), remaining_));
+  } while (got < 0 && errno == EINTR);
+  if (got < 0) fail(describe_read_error());
+  struct stat now {};
+  if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
+    fail("became shorter while it was read");
+  }
+  const auto count = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
+  remaining_ -= count;
+  read_bytes_ += count;
+  if (progress_ != nullptr) progress_->bytes += count;
+  return count;
+}
+
+}  // namespace hogwild::sgd

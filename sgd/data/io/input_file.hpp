@@ -1,0 +1,111 @@
+#pragma once
+
+// sgd/data/io/ turns paths into bytes and lines. It knows nothing about rows or features.
+//
+// list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
+// pipe or standard input sequentially, or maps a regular file into memory; the binary formats use
+// the mapping. LineReader sits on top of InputFile. It detects gzip, bzip2 and zstd by their magic
+// numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line boundaries,
+// so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
+//
+//   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
+//
+// A TextSegment names a byte range of a file that can be read independently, so that each node can
+// read only its own shard of a large input.
+//
+// Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
+// the error. Always check status() at the end of the input.
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+
+/// The suffix of a row-weight file: the weights for the data file `FILE` are in `FILE.weight`.
+inline constexpr std::string_view kWeightSuffix = ".weight";
+
+/// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
+///
+/// Skips row-weight files and, in a directory, names that start with '.' or '_'. Never returns an
+/// empty list: if nothing matches, it returns `path` itself, so that opening it reports the error.
+[[nodiscard]] std::vector<std::string> list_files(const std::string& path);
+
+/// Returns true if `FILE.weight` exists, even if it is unreadable or a broken link.
+[[nodiscard]] bool has_weight_file(const std::string& file);
+/// Returns the size of `file` in bytes, or 0 if it is missing or not a regular file.
+[[nodiscard]] std::uint64_t regular_file_size(const std::string& file);
+
+/// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
+/// destroyed. Access raises SIGBUS if another process truncates the file; main() handles that.
+using MappedFile = std::shared_ptr<const std::string_view>;
+
+/// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
+/// It never opens a pipe, because closing it again would break the pipe for the writer.
+[[nodiscard]] std::string read_file_prefix(const std::string& path, std::size_t size);
+
+/// Reads a file, a pipe or standard input sequentially, with a buffer for peeking ahead.
+///
+/// After an error, the input appears to have ended, so check status() at the end.
+/// Thread safety: not thread-safe.
+class InputFile {
+ public:
+  /// The size of the internal buffer, and thus the most that peek() can be asked for.
+  static constexpr std::size_t kBufferBytes = std::size_t{1} << 18U;
+
+  /// Opens `path`, where "-" means standard input. A failure is reported by status(). If `progress`
+  /// is not null, the file size and the bytes read are added to it.
+  explicit InputFile(std::string path, LoadProgress* progress = nullptr);
+  InputFile(const InputFile&) = delete;
+  InputFile& operator=(const InputFile&) = delete;
+  ~InputFile();
+
+  /// Maps the whole file into memory. Fails for a pipe, standard input or an empty file.
+  [[nodiscard]] Result<MappedFile> map() const;
+  /// Limits the input to the lines whose first byte lies in the byte range [first, last).
+  /// REQUIRES: the input is a regular file, and nothing has been read yet.
+  void restrict_to_lines(std::uint64_t first, std::uint64_t last);
+  /// Returns at least `min_bytes` upcoming bytes without consuming them, or fewer at the end of the
+  /// input. The view is valid until the next call. REQUIRES: min_bytes <= kBufferBytes.
+  [[nodiscard]] std::string_view peek(std::size_t min_bytes);
+  /// Advances past the first `count` bytes that peek() returned.
+  void consume(std::size_t count);
+  /// Reads up to buffer.size() bytes and returns their number. Returns 0 only at the end or on
+  /// error.
+  [[nodiscard]] std::size_t read(std::span<char> buffer);
+  /// Records an error, which ends the input. Only the first error is kept.
+  void fail(std::string reason);
+
+  /// Returns the number of bytes consumed so far.
+  [[nodiscard]] std::uint64_t offset() const { return read_bytes_ - unread_.size(); }
+  [[nodiscard]] const std::string& name() const { return name_; }
+  /// Returns the first error, or success if there was none.
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+
+ private:
+  [[nodiscard]] std::uint64_t find_line_start(std::uint64_t offset);
+  [[nodiscard]] std::size_t read_file(std::span<char> buffer);
+
+  // Fixed after construction.
+  std::string name_;
+  LoadProgress* progress_;
+  int descriptor_;
+  /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
+  std::size_t size_ = 0;
+
+  std::vector<char> buffer_;
+  std::string_view unread_;  ///< the peeked but unconsumed bytes in buffer_
+  std::uint64_t read_bytes_ = 0;
+  std::uint64_t remaining_ = std::numeric_limits<std::uint64_t>::max();  ///< the read limit
+  Result<void> status_;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,235 @@
+#include "sgd/data/io/line_reader.hpp"
+
+#include <bzlib.h>
+#include <fmt/format.h>
+#include <zlib.h>
+#include <zstd.h>
+
+#include <algorithm>
+#include <memory>
+#include <new>
+#include <utility>
+
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/formats/csr_file.hpp"
+
+namespace hogwild::sgd {
+
+struct LineReader::Compression {
+  const char* name;
+  /// The format's term for its members, for error messages.
+  const char* members;
+  Decompressor (*begin_member)();  ///< throws std::bad_alloc
+};
+
+namespace {
+
+using StepResult = std::expected<LineReader::DecompressStep, std::string>;
+
+/// Returns a zlib or bzip2 stream that is finalized with `end` before it is freed.
+template <class Stream>
+std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
+  return {new Stream{}, [end](Stream* stream) {
+            end(stream);
+            delete stream;
+          }};
+}
+
+/// Calls `code` once on a zlib or bzip2 stream. Returns its result code and the progress made.
+template <class Stream, class Code>
+std::pair<int, LineReader::DecompressStep> run_step(Stream& stream, std::string_view compressed,
+                                           std::span<char> buffer, Code code) {
+  const auto clamp_size = [](std::size_t size) {
+    return static_cast<unsigned>(std::min<std::size_t>(size, 1U << 30U));
+  };
+  // The C APIs are not const-correct, but they do not write to the input.
+  stream.next_in = reinterpret_cast<decltype(stream.next_in)>(const_cast<char*>(compressed.data()));
+  stream.next_out = reinterpret_cast<decltype(stream.next_out)>(buffer.data());
+  const unsigned offered = stream.avail_in = clamp_size(compressed.size());
+  const unsigned free = stream.avail_out = clamp_size(buffer.size());
+  const int result = code(&stream);
+  return {result, {offered - stream.avail_in, free - stream.avail_out, false}};
+}
+
+LineReader::Decompressor begin_gzip() {
+  constexpr int kGzipOnly = 16;
+  const auto stream = new_stream(inflateEnd);
+  if (inflateInit2(stream.get(), MAX_WBITS + kGzipOnly) != Z_OK) throw std::bad_alloc();
+  return [stream](std::string_view compressed, std::span<char> buffer) -> StepResult {
+    auto [result, step] =
+        run_step(*stream, compressed, buffer, [](z_stream* state) { return inflate(state, Z_NO_FLUSH); });
+    if (result == Z_MEM_ERROR) throw std::bad_alloc();
+    step.has_ended_member = result == Z_STREAM_END;
+    if (result == Z_OK || result == Z_STREAM_END || result == Z_BUF_ERROR) return step;
+    return std::unexpected(stream->msg == nullptr ? "" : stream->msg);
+  };
+}
+
+LineReader::Decompressor begin_bzip2() {
+  const auto stream = new_stream(BZ2_bzDecompressEnd);
+  if (BZ2_bzDecompressInit(stream.get(), 0, 0) != BZ_OK) throw std::bad_alloc();
+  return [stream](std::string_view compressed, std::span<char> buffer) -> StepResult {
+    auto [result, step] = run_step(*stream, compressed, buffer, BZ2_bzDecompress);
+    if (result == BZ_MEM_ERROR) throw std::bad_alloc();
+    step.has_ended_member = result == BZ_STREAM_END;
+    if (result == BZ_OK || result == BZ_STREAM_END) return step;
+    return std::unexpected(result == BZ_DATA_ERROR ? "a checksum differs" : "");
+  };
+}
+
+LineReader::Decompressor begin_zstd() {
+  const std::shared_ptr<ZSTD_DCtx> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
+  if (!context) throw std::bad_alloc();
+  return [context](std::string_view compressed, std::span<char> buffer) -> StepResult {
+    ZSTD_inBuffer in{compressed.data(), compressed.size(), 0};
+    ZSTD_outBuffer out{buffer.data(), buffer.size(), 0};
+    const std::size_t result = ZSTD_decompressStream(context.get(), &out, &in);
+    if (ZSTD_isError(result) != 0U) return std::unexpected(ZSTD_getErrorName(result));
+    return LineReader::DecompressStep{in.pos, out.pos, result == 0};
+  };
+}
+
+/// Returns the compression format whose magic number starts `bytes`, or null for plain text.
+const LineReader::Compression* detect_compression(std::string_view bytes) {
+  static constexpr LineReader::Compression kGzip{"gzip", "gzip members", begin_gzip};
+  static constexpr LineReader::Compression kBzip2{"bzip2", "bzip2 streams", begin_bzip2};
+  static constexpr LineReader::Compression kZstd{"zstd", "zstd frames", begin_zstd};
+  if (bytes.starts_with("\x1f\x8b")) return &kGzip;
+  if (bytes.size() < 4) return nullptr;
+  if (bytes.starts_with("BZh") && bytes[3] >= '1' && bytes[3] <= '9') return &kBzip2;
+  // Frames with magic 0x184D2A50 to 0x184D2A5F are skippable. pzstd starts its files with one.
+  const bool is_skippable = (bytes[0] & 0xf0) == 0x50 && bytes.substr(1, 3) == "\x2a\x4d\x18";
+  return bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable ? &kZstd : nullptr;
+}
+
+}  // namespace
+
+bool looks_compressed(std::string_view bytes) { return detect_compression(bytes) != nullptr; }
+
+std::string describe_unsupported_format(std::string_view prefix) {
+  using namespace std::string_view_literals;
+  const auto has = [&](std::string_view bytes, std::size_t at = 0) {
+    return prefix.substr(std::min(at, prefix.size())).starts_with(bytes);
+  };
+  const auto suggest_iconv = [](std::string_view name) {
+    return fmt::format("the text is {0}; convert it: iconv -f {0} -t UTF-8 OLD >NEW", name);
+  };
+  if (has("PK\x03\x04") || has("\xd0\xcf\x11\xe0")) {
+    return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
+  }
+  if (has("\xfd\x37zX")) return "the file is packed with xz; unpack it: xz -dk FILE";
+  if (has("\x04\x22\x4d\x18")) return "the file is packed with lz4; unpack it: lz4 -d FILE";
+  if (has("PAR1\x15")) return "the file is Parquet; write the table as CSV";
+  if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
+    return "the file is a tar archive; unpack it: tar -xf FILE";
+  }
+  if (has("\xff\xfe\0\0"sv) || has("\0\0\xfe\xff"sv)) return suggest_iconv("UTF-32");
+  if (has("\xff\xfe") || has("\xfe\xff")) return suggest_iconv("UTF-16");
+  // UTF-16 without a byte order mark: every second byte of ASCII text is 0.
+  const auto is_zero = [&](std::size_t at) { return has("\0"sv, at); };
+  if (is_zero(0) == is_zero(1) || is_zero(0) != is_zero(2) || is_zero(1) != is_zero(3)) return {};
+  return suggest_iconv(is_zero(0) ? "UTF-16BE" : "UTF-16LE");
+}
+
+std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
+  if (looks_compressed(prefix)) return std::unexpected("the text is still packed; unpack it first");
+  if (!looks_like_cache(prefix) && !looks_like_csr(prefix)) {
+    std::string reason = describe_unsupported_format(prefix);
+    if (reason.empty()) return {};
+    return std::unexpected(std::move(reason));
+  }
+  return std::unexpected(fmt::format("{}, not text; such rows must be the only DATA, in a regular, unpacked file",
+                     looks_like_csr(prefix) ? "rows as CSR (.csr)" : "a cache (.hwd)"));
+}
+
+LineReader::LineReader(std::string path, LoadProgress* progress)
+    : input_(std::move(path), progress) {}
+
+LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes)
+    : input_(segment.file), chunk_bytes_(chunk_bytes) {
+  input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
+}
+
+std::optional<TextBuffer> LineReader::next() {
+  if (at_end_) return std::nullopt;
+  const bool is_first = text_bytes_ == 0;
+  if (is_first) compression_ = detect_compression(input_.peek(4));
+  TextBuffer text;
+  text.append(std::exchange(partial_line_, {}));
+  while (!at_end_) {
+    // A line longer than a chunk doubles the buffer, so that it is copied only a few times.
+    fill(text, text.size() < chunk_bytes_ ? chunk_bytes_ - text.size() : text.size());
+    const std::size_t newline = text.view().rfind('\n');
+    if (at_end_ || newline == std::string_view::npos) continue;
+    partial_line_ = text.view().substr(newline + 1);
+    text.resize(newline + 1);
+    break;
+  }
+  if (is_first) {
+    if (const auto valid = validate_text_prefix(text.view()); !valid) input_.fail(valid.error());
+    text = TextBuffer::copy_of(text.view());
+  }
+  if (!status() || text.size() == 0) return std::nullopt;
+  return text;
+}
+
+void LineReader::fill(TextBuffer& text, std::size_t count) {
+  std::size_t filled = text.size();
+  text.resize(filled + count);
+  while (filled < text.size() && !at_end_) {
+    const std::span buffer(text.data() + filled, text.size() - filled);
+    const std::size_t got = is_compressed() ? decompress_into(buffer) : input_.read(buffer);
+    at_end_ = got == 0;
+    filled += got;
+    text_bytes_ += got;
+  }
+  text.resize(filled);
+}
+
+/// Returns the number of bytes written to `buffer`, or 0 at the end and after an error.
+std::size_t LineReader::decompress_into(std::span<char> buffer) {
+  while (status() && (decompressor_ || begin_member())) {
+    const std::string_view bytes = input_.peek(1);
+    const auto step = decompressor_(bytes, buffer);
+    if (!step) {
+      fail("are corrupt" + (step.error().empty() ? "" : " (" + step.error() + ")"));
+      break;
+    }
+    input_.consume(step->consumed);
+    if (step->has_ended_member) decompressor_ = nullptr;
+    if (step->produced > 0) return step->produced;
+    if (decompressor_ && step->consumed == 0) fail(bytes.empty() ? "end early" : "are corrupt");
+  }
+  return 0;
+}
+
+bool LineReader::begin_member() {
+  if (detect_compression(input_.peek(4)) == compression_) {
+    decompressor_ = compression_->begin_member();
+    return true;
+  }
+  // Accept zero padding, as tape archives have it, but only if it extends to the end of the file.
+  while (input_.peek(1).starts_with('\0')) input_.consume(1);
+  if (input_.peek(1).empty()) return false;
+  input_.fail(
+      fmt::format("byte {} follows the last of the {} and is no beginning of another one; expected "
+                  "the end of the file",
+                  input_.offset() + 1, compression_->members));
+  return false;
+}
+
+void LineReader::fail(const std::string& what) {
+  input_.fail(
+      fmt::format("the {} data {}, {} bytes of text after the beginning; expected complete {}",
+                  compression_->name, what, text_bytes_, compression_->members));
+}
+
+Result<TextBuffer> read_decompressed(const std::string& path) {
+  TextBuffer text;
+  LineReader reader(path);
+  while (const auto chunk = reader.next()) text.append(chunk->view());
+  if (!reader.status()) return std::unexpected(reader.status().error());
+  return text;
+}
+
+}  // namespace hogwild::sgd

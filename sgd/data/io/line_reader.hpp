@@ -1,0 +1,100 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+
+/// A section of svmlight input that can be read independently: either a whole compressed file, or
+/// the lines of an uncompressed file that start in the byte range [first, first + bytes).
+struct TextSegment {
+  std::string file;
+  std::uint64_t first = 0;
+  std::uint64_t bytes = 0;
+};
+
+/// Returns true if `bytes` starts with the magic number of gzip, bzip2 or zstd. Needs 4 bytes.
+[[nodiscard]] bool looks_compressed(std::string_view bytes);
+
+/// Recognizes unsupported file formats (such as zip, xz, Parquet or UTF-16) from a file's first 512
+/// bytes. Returns a message that says how to convert the file, or "" if none is recognized.
+[[nodiscard]] std::string describe_unsupported_format(std::string_view prefix);
+/// Checks that a file that starts with `prefix` may be plain text. Returns an error message if it
+/// is compressed, a binary cache, a CSR file, or in a recognized unsupported format.
+[[nodiscard]] std::expected<void, std::string> validate_text_prefix(std::string_view prefix);
+
+/// Reads a file, a pipe or standard input as a sequence of chunks that consist of whole lines.
+///
+/// It detects gzip, bzip2 and zstd from the first bytes and decompresses on the fly, holding only
+/// one chunk and one partial line in memory. Concatenated compressed members form one text, and
+/// zero padding may follow the last. The first chunk is normalized by TextBuffer::copy_of(). Chunk
+/// boundaries depend only on the text.
+/// Thread safety: calls must not overlap.
+class LineReader {
+ public:
+  /// The target chunk size. A chunk is larger if a single line is; the last may be much smaller.
+  static constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;
+
+  /// Opens `path`, where "-" means standard input. Adds the bytes read to `progress`, if not null.
+  explicit LineReader(std::string path, LoadProgress* progress = nullptr);
+  /// Opens the lines of `segment` only, to be read in chunks of about `chunk_bytes`.
+  explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes);
+
+  /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
+  /// the last ends in a newline.
+  [[nodiscard]] std::optional<TextBuffer> next();
+  /// Returns the first error: the file is unreadable; the compressed data is corrupt, truncated or
+  /// followed by garbage; or validate_text_prefix() rejected the decompressed text.
+  [[nodiscard]] const Result<void>& status() const { return input_.status(); }
+
+  [[nodiscard]] const std::string& name() const { return input_.name(); }
+  /// Returns true if the input is compressed. Valid after the first call to next().
+  [[nodiscard]] bool is_compressed() const { return compression_ != nullptr; }
+
+  /// The progress of one Decompressor call. No progress means that more input is needed.
+  struct DecompressStep {
+    std::size_t consumed;  ///< compressed bytes read
+    std::size_t produced;  ///< decompressed bytes written
+    bool has_ended_member;
+  };
+  /// Decompresses one member (a gzip member, bzip2 stream or zstd frame) incrementally. Each call
+  /// runs until the input is used up, the output is full or the member ends. For corrupt data, it
+  /// returns the library's message, which may be empty.
+  using Decompressor =
+      std::function<std::expected<DecompressStep, std::string>(std::string_view, std::span<char>)>;
+  /// Describes one compression format.
+  struct Compression;
+
+ private:
+  /// Appends `count` bytes to `text`, or fewer at the end of the input.
+  void fill(TextBuffer& text, std::size_t count);
+  std::size_t decompress_into(std::span<char> buffer);
+  /// Starts decompressing the next member. Returns false at the end of the file or on an error.
+  bool begin_member();
+  void fail(const std::string& what);
+
+  InputFile input_;
+  std::size_t chunk_bytes_ = kChunkBytes;
+  const Compression* compression_ = nullptr;  ///< null for plain text
+  Decompressor decompressor_;                     ///< empty between members
+  bool at_end_ = false;
+  std::string partial_line_;  ///< the start of the next chunk
+  std::uint64_t text_bytes_ = 0;  ///< decompressed bytes read so far
+};
+
+/// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
+/// Returns the errors of LineReader::status().
+[[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
+
+}  // namespace hogwild::sgd

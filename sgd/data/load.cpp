@@ -1,0 +1,267 @@
+#include "sgd/data/load.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <expected>
+#include <filesystem>
+#include <set>
+
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/training/declared_schema.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/training/training_set_builder.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if the first record of `table` has at least two column names of the table `first`,
+/// but differs from its header. A file without any header is fine: it may be a piece of a split
+/// file.
+bool has_different_header(std::string_view table, std::string_view first) {
+  const auto read_header_names = [](std::string_view text) {
+    TableRecord header;
+    if (!CsvReader(text, {}, detect_delimiter(text)).next(header)) header.fields.clear();
+    for (std::string& name : header.fields) name = std::string(trim(name));
+    while (!header.fields.empty() && header.fields.back().empty()) header.fields.pop_back();
+    return header.fields;
+  };
+  const std::vector<std::string> actual = read_header_names(table);
+  const std::vector<std::string> expected = read_header_names(first);
+  const auto is_name = [&](const std::string& field) {
+    return !field.empty() && !parse_formatted_number(field) &&
+           std::ranges::count(expected, to_lower(field), to_lower) > 0;
+  };
+  return actual != expected && std::ranges::count_if(actual, is_name) >= 2;
+}
+
+/// Dispatches a DataSource to the reader of its format, and then finishes the builder that it fed.
+class SourceLoader {
+ public:
+  SourceLoader(const DataSource& source, unsigned threads, const LoadOptions& options)
+      : source_(source), threads_(threads), options_(options) {}
+
+  /// Passes all rows to `sink`. For CSV and text, `wants_names` also collects the feature names,
+  /// which takes another pass over the input.
+  Result<void> feed(RowSink& sink, bool wants_names) {
+    using enum DataSource::Kind;
+    if (source_.kind == kSvmlight || source_.kind == kCsvOrText) note_subdirectory();
+    if (source_.kind == kSvmlight) return feed_svmlight(sink);
+    if (source_.kind == kCsvOrText) {
+      const Result<void> fed = feed_table_files(sink, wants_names);
+      return fed ? fed : std::unexpected(locate_error(files_, fed.error()));
+    }
+    if (source_.kind == kCsr) return feed_csr_file(source_.path, threads_, options_.progress, sink);
+    if (source_.kind == kLyrl2004) return feed_lyrl2004(source_, threads_, options_.progress, sink);
+    if (source_.kind == kSynthetic) {
+      feed_synthetic_rcv1(source_, threads_, sink);
+      return {};
+    }
+    const auto cache = open_cache(source_.path, threads_, options_.progress);
+    if (!cache) return std::unexpected(cache.error());
+    feed_dataset(to_dataset(*cache, threads_, options_.spill), threads_, sink);
+    return {};
+  }
+
+  Dataset finish(DatasetBuilder& builder) const {
+    Dataset dataset = std::move(builder).finish(source_.name(), threads_);
+    dataset.files = files_;
+    return dataset;
+  }
+
+  Result<TrainingSet> finish(TrainingSetBuilder& builder) const {
+    auto set =
+        std::move(builder).finish(source_.name(), threads_, options_.file, options_.progress);
+    if (!set) return std::unexpected(locate_error(files_, set.error()));
+    if (!names_.empty()) set->names = join_names(names_, set->feature_index.features());
+    return set;
+  }
+
+ private:
+  void note_subdirectory() const {
+    std::error_code error;
+    for (const auto& entry : std::filesystem::directory_iterator(source_.path, error)) {
+      if (options_.recipe_context == nullptr || !entry.is_directory(error)) continue;
+      return options_.recipe_context->notes.push_back(
+          fmt::format("subdirectories such as {} are not read; a pattern can name their files",
+                      entry.path().string()));
+    }
+  }
+
+  Result<void> feed_svmlight(RowSink& sink) {
+    auto files =
+        feed_text_files(source_.path, threads_, options_.spill.memory_bytes / 16, options_.progress, sink);
+    if (!files) return std::unexpected(files.error());
+    files_ = std::move(*files);
+    for (const SourceFile& file : files_) {
+      if (options_.recipe_context == nullptr || !has_weight_file(file.name)) continue;
+      options_.recipe_context->notes.push_back(
+          fmt::format("rows have the weights in {}{}", file.name, kWeightSuffix));
+    }
+    return {};
+  }
+
+  /// Reads all files of the source and concatenates them.
+  Result<TextBuffer> read_table_files() {
+    TextBuffer all;
+    std::uint64_t lines = 0;
+    const std::vector<std::string> names = list_files(source_.path);
+    for (const std::string& name : names) {
+      auto text = read_decompressed(name);
+      if (!text || names.size() == 1) return text;
+      if (source_.format == InputFormat::kCsv && has_different_header(text->view(), all.view())) {
+        return file_error(name, "its columns differ from those of " + names.front() +
+                                  "; expected the same ones, in the same order");
+      }
+      if (text->size() > 0 && !text->view().ends_with('\n')) text->append("\n");
+      files_.push_back({name, lines});
+      lines += static_cast<std::uint64_t>(std::ranges::count(text->view(), '\n'));
+      all.append(text->view());
+    }
+    return all;
+  }
+
+  Result<void> feed_table_files(RowSink& sink, bool wants_names) {
+    RecipeContext* const context = options_.recipe_context;
+    const std::string& path = source_.path;
+    const std::string format = enum_name(kInputFormatNames, *source_.format);
+    if (context == nullptr || (!context->recipe && !context->options)) {
+      return file_error(
+          path, "the data is " + format +
+                    ", and the training data was not; expected svmlight text, or --recipe with the "
+                    "recipe that made the training data");
+    }
+    if (context->recipe && context->recipe->format != *source_.format) {
+      return file_error(
+          path, fmt::format("read as {0}, and the recipe is for {1}; expected --from {1}", format,
+                            enum_name(kInputFormatNames, context->recipe->format)));
+    }
+    auto text = read_table_files();
+    if (!text) return std::unexpected(text.error());
+    if (!context->recipe) {
+      context->options->format = *source_.format;
+      auto fitted = fit_recipe(*context->options, *text, path, context->notes);
+      if (!fitted) return std::unexpected(fitted.error());
+      context->recipe = std::move(*fitted);
+    }
+    const Result<void> fed = feed_table(*context->recipe, *text, path, threads_, sink,
+                                 context->needs_labels ? &context->notes : nullptr);
+    if (fed && wants_names) names_ = name_features(*context->recipe, *text);
+    if (fed && context->text) context->text = std::move(*text);
+    return fed;
+  }
+
+  const DataSource& source_;
+  unsigned threads_;
+  const LoadOptions& options_;
+  std::vector<SourceFile> files_;  ///< the text files that were read, to locate errors
+  FeatureNames names_;
+};
+
+}  // namespace
+
+std::uint64_t estimate_row_bytes(const DataSource& source, std::uint64_t memory_bytes) {
+  constexpr std::uint64_t kMaxSampleBytes = std::uint64_t{1} << 23U;
+  constexpr std::uint64_t kMaxExpansion = 16;  // bytes of rows per byte of input
+  if (source.kind != DataSource::Kind::kSvmlight || source.path == "-") return 0;
+  std::uint64_t bytes = 0;
+  const std::vector<std::string> files = list_files(source.path);
+  for (const std::string& file : files) bytes += regular_file_size(file);
+  if (bytes == 0 || bytes < memory_bytes / kMaxExpansion) return 0;
+  LoadProgress read;
+  LineReader reader(files.front(), &read);
+  std::uint64_t row_bytes = 0;
+  for (std::uint64_t bytes_read = 0; bytes_read < kMaxSampleBytes;) {
+    const auto chunk = reader.next();
+    if (!chunk) break;
+    const auto rows = parse_svmlight_lines(*chunk, {});
+    if (!rows) break;
+    row_bytes += rows->rows.byte_count();
+    bytes_read += chunk->size();
+  }
+  const double fraction_read = static_cast<double>(read.bytes) / static_cast<double>(bytes);
+  return fraction_read == 0.0 ? 0 : static_cast<std::uint64_t>(static_cast<double>(row_bytes) / fraction_read);
+}
+
+Result<Dataset> load_data(const DataSource& source, unsigned threads, const LoadOptions& options) {
+  if (source.kind == DataSource::Kind::kCache) {
+    const auto never = [](const DataError&) {};  // unreachable, because no entry is read
+    const auto set = open_cache(source.path, threads, options.progress,
+                                options.has_entries ? CorruptionHandler() : never);
+    if (!set) return std::unexpected(set.error());
+    Dataset dataset = options.has_entries ? to_dataset(*set, threads, options.spill)
+                                          : to_dataset_without_entries(*set);
+    dataset.name = source.path;
+    return dataset;
+  }
+  SourceLoader loader(source, threads, options);
+  DatasetBuilder builder(options.spill, options.has_entries);
+  if (const auto fed = loader.feed(builder, false); !fed) return std::unexpected(fed.error());
+  Dataset dataset = loader.finish(builder);
+  if (source.kind == DataSource::Kind::kSynthetic) dataset.shared_source = source.name();
+  return dataset;
+}
+
+Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
+                                  const LoadOptions& options) {
+  if (source.kind == DataSource::Kind::kCache) {
+    auto set = open_cache(source.path, threads, options.progress, options.spill.on_corruption);
+    const bool wants_regression = options.kind == LabelKind::kRegression;
+    if (!set || !options.kind || set->labels.is_regression() == wants_regression) return set;
+    if (!wants_regression || set->labels.is_multilabel) {
+      return file_error(
+          source.text,
+          wants_regression ? "rows have several labels; expected one number each"
+                        : "its labels are numbers, too many for classes; expected --loss squared");
+    }
+    set->relabel(LabelEncoding::regression());
+    return set;
+  }
+  SourceLoader loader(source, threads, options);
+  TrainingSetBuilder builder(options.kind, options.spill);
+  if (const auto fed = loader.feed(builder, true); !fed) return std::unexpected(fed.error());
+  auto set = loader.finish(builder);
+  if (set && source.kind == DataSource::Kind::kSynthetic) set->shared_source = source.name();
+  return set;
+}
+
+Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source, double test_fraction,
+                                                     unsigned threads, const LoadOptions& options) {
+  // Both splits are in memory at the same time, so they divide the limit between them.
+  const auto scaled_policy = [&options](double fraction) {
+    SpillPolicy spill = options.spill;
+    spill.memory_bytes = static_cast<std::uint64_t>(fraction * static_cast<double>(spill.memory_bytes));
+    return spill;
+  };
+  SourceLoader loader(source, threads, options);
+  TrainingSetBuilder train(options.kind, scaled_policy(1 - test_fraction));
+  DatasetBuilder test(scaled_policy(test_fraction));
+  TrainTestSplitter splitter(test_fraction, train, test);
+  if (const auto fed = loader.feed(splitter, true); !fed) return std::unexpected(fed.error());
+  if (splitter.train_rows() == 0 || splitter.test_rows() == 0) {
+    return file_error(
+        source.name(),
+        fmt::format(
+            "{} of {} rows would be held out; expected more rows, another share, or --test DATA",
+            splitter.test_rows(), splitter.train_rows() + splitter.test_rows()));
+  }
+  auto set = loader.finish(train);
+  if (!set) return std::unexpected(set.error());
+  Dataset held_out = loader.finish(test);
+  // All rows of a rare class may have been held out, but the model still needs an output for it.
+  std::set<float> labels = set->labels.is_regression() ? std::set<float>() : distinct_labels(held_out);
+  for (const float label : find_present_labels(*set)) labels.insert(label);
+  if (labels.size() > 1) {
+    const auto declared = apply_schema({.labels = {labels.begin(), labels.end()}}, *set);
+    if (!declared) return file_error(source.name(), declared.error());
+  }
+  return std::pair(std::move(*set), std::move(held_out));
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,200 @@
+#include "sgd/data/training/training_rows.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cstdlib>
+#include <exception>
+#include <expected>
+#include <iterator>
+#include <mutex>
+#include <tuple>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/training/training_set_builder.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Removes all entries whose index is kNoIndex, and compacts the matrix in place.
+void drop_unknown(CsrMatrix& rows) {
+  std::uint64_t kept = 0;
+  std::uint64_t entry = 0;
+  for (std::size_t row = 0; row < rows.row_count(); ++row) {
+    for (const std::uint64_t end = rows.starts()[row + 1]; entry < end; ++entry) {
+      if (rows.all_features()[entry] == FeatureIndex::kNoIndex) continue;
+      rows.all_features()[kept] = rows.all_features()[entry];
+      rows.all_values()[kept++] = rows.all_values()[entry];
+    }
+    rows.starts()[row + 1] = kept;
+  }
+  rows.truncate(rows.row_count(), kept);
+}
+
+/// Returns a Dataset with the decoded `labels` and the metadata of `set`, but no rows.
+Dataset make_label_dataset(const TrainingSet& set, const RowLabels& labels) {
+  Dataset dataset = decode_labels(labels, set.labels);
+  dataset.shared_source = set.shared_source;
+  dataset.feature_count = set.feature_count;
+  dataset.fingerprint = set.fingerprint;
+  return dataset;
+}
+
+}  // namespace
+
+struct TrainingRows::Segments {
+  struct Segment {
+    std::uint64_t first_row = 0;
+    std::mutex load_mutex;
+    std::atomic<bool> is_loaded{false};
+    TrainingRows rows;
+  };
+
+  std::vector<Segment> all;
+  SegmentLoader loader;
+  CorruptionHandler on_corruption;
+
+  Segment& find(std::uint64_t row) {
+    return *std::prev(std::ranges::upper_bound(all, row, {}, &Segment::first_row));
+  }
+};
+
+TrainingRows::TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t feature_count,
+                           std::shared_ptr<const RowVerifier> verifier)
+    : rows_(std::make_shared<CsrMatrix>(std::move(rows))),
+      labels_(std::make_shared<const RowLabels>(std::move(labels))),
+      row_count_(rows_->row_count()),
+      nonzero_count_(rows_->nonzero_count()),
+      feature_count_(feature_count),
+      verifier_(std::move(verifier)) {
+  assert(labels_->row_count() == row_count_);
+}
+
+TrainingRows::TrainingRows(const TrainingRows& reference, std::span<const std::uint64_t> segment_rows,
+                           std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption)
+    : lazy_(std::make_shared<Segments>(std::vector<Segments::Segment>(segment_rows.size()),
+                                       std::move(loader), std::move(on_corruption))),
+      labels_(reference.labels_),
+      row_count_(0),
+      nonzero_count_(nonzeros),
+      feature_count_(reference.feature_count_) {
+  for (std::size_t i = 0; i < segment_rows.size(); ++i) {
+    lazy_->all[i].first_row = std::exchange(row_count_, row_count_ + segment_rows[i]);
+  }
+}
+
+bool TrainingRows::load(std::uint64_t row, const CancelCheck& is_cancelled) const {
+  if (!lazy_ || is_loaded(row)) return true;
+  auto& segment = lazy_->find(row);
+  const std::lock_guard lock(segment.load_mutex);
+  if (segment.is_loaded) return true;
+  try {
+    auto rows = lazy_->loader(static_cast<std::size_t>(&segment - lazy_->all.data()), is_cancelled);
+    if (rows) {
+      segment.rows = std::move(*rows);
+      segment.is_loaded = true;
+      return true;
+    }
+    if (is_cancelled && is_cancelled()) return false;
+    lazy_->on_corruption(rows.error());
+  } catch (const std::exception& error) {
+    lazy_->on_corruption({.file = "the training data", .reason = error.what()});
+  }
+  std::abort();
+}
+
+TrainingRows::Location TrainingRows::find(std::uint64_t row) const {
+  if (!lazy_) return {*this, row};
+  const auto& segment = lazy_->find(row);
+  if (!segment.is_loaded) std::ignore = load(row, {});
+  assert(row - segment.first_row < segment.rows.row_count());
+  return {segment.rows, row - segment.first_row};
+}
+
+bool TrainingRows::is_loaded(std::uint64_t row) const {
+  return lazy_ ? lazy_->find(row).is_loaded.load() : !verifier_ || verifier_->is_verified[row / kChecksumBlockRows];
+}
+
+std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows) {
+  // Each segment takes a memory mapping, and Linux allows 65,530 per process by default.
+  const std::uint64_t size =
+      std::max(std::clamp<std::uint64_t>(std::bit_floor(total_rows / 256), kChecksumBlockRows, 1U << 20U),
+               std::bit_ceil(total_rows / 16'384 + 1));
+  std::vector<std::uint64_t> segments(rows / size, size);
+  if (rows % size != 0) segments.push_back(rows % size);
+  return segments;
+}
+
+std::vector<std::size_t> training_order(std::size_t rows) {
+  std::vector<std::pair<std::uint64_t, std::size_t>> keyed(rows);
+  for (std::size_t row = 0; row < rows; ++row) keyed[row] = {row_key(row), row};
+  std::sort(keyed.begin(), keyed.end());
+  std::vector<std::size_t> order(rows);
+  for (std::size_t row = 0; row < rows; ++row) order[row] = keyed[row].second;
+  return order;
+}
+
+Result<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads, LabelKind kind) {
+  TrainingSetBuilder builder(kind);
+  feed_dataset(dataset, threads, builder);
+  auto set = std::move(builder).finish(dataset.name, threads);
+  if (set) set->shared_source = dataset.shared_source;
+  return set;
+}
+
+Dataset to_dataset_without_entries(const TrainingSet& set) {
+  Dataset dataset = make_label_dataset(set, set.rows.labels());
+  const auto owner = std::make_shared<const TrainingRows>(set.rows);
+  dataset.rows = {Array<std::uint64_t>::view(set.rows.unverified().starts(), owner), {}, {}};
+  return dataset;
+}
+
+Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& spill) {
+  constexpr std::size_t kStep = 4096;
+  const CsrMatrix& from = set.rows.sparse();
+  const std::vector<std::size_t> source = training_order(from.row_count());
+  std::vector<std::size_t> position(source.size());  // training row of each source row
+  for (std::size_t row = 0; row < source.size(); ++row) position[source[row]] = row;
+  Dataset dataset = make_label_dataset(set, set.rows.labels().select_rows(position));
+  const TempFileFactory create_file = spill.factory_if_too_large(from.byte_count());
+  dataset.rows = allocate_rows(from.row_count(), from.nonzero_count(), create_file);
+  const auto starts = dataset.rows.starts();
+  for (std::size_t row = 0; row < position.size(); ++row) {
+    starts[row + 1] = starts[row] + from.features(position[row]).size();
+  }
+  // Rows are read sequentially but written at random, so each pass writes a range of rows that fits
+  // in half of the memory limit.
+  const std::size_t halves = 2 * from.byte_count() / (spill.memory_bytes + 1);
+  const std::size_t passes = create_file ? std::min<std::size_t>(halves + 1, 256) : 1;
+  for (std::size_t pass = 0; pass < passes; ++pass) {
+    parallel_for_ranges(source.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
+      for (std::size_t row = first; row < last; ++row) {
+        if (source[row] * passes / source.size() != pass) continue;
+        const std::uint64_t entry = starts[source[row]];
+        // Renumbering kept the order of the entries, so the restored features ascend again.
+        std::ranges::transform(from.features(row), dataset.rows.all_features().data() + entry,
+                               [&](std::uint32_t index) { return set.feature_index.to_feature(index); });
+        std::ranges::transform(from.values(row), dataset.rows.all_values().data() + entry,
+                               [factor = set.scale.factor](float value) { return value / factor; });
+      }
+    });
+  }
+  return dataset;
+}
+
+Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference, unsigned threads) {
+  constexpr std::size_t kStep = std::size_t{1} << 17U;
+  auto labels = encode_labels(dataset, reference.labels);
+  if (!labels) return std::unexpected(labels.error());
+  CsrMatrix& rows = dataset.rows;
+  std::atomic<bool> has_unknown{false};
+  parallel_for_ranges(rows.nonzero_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
+    const std::span features = rows.all_features().subspan(first, last - first);
+    for (std::uint32_t& feature : features) feature = reference.feature_index.to_index(feature);
+    for (float& value : rows.all_values().subspan(first, last - first)) value *= reference.scale.factor;
+    if (std::ranges::count(features, FeatureIndex::kNoIndex) > 0) has_unknown = true;
+  });
+  if (has_unknown) drop_unknown(rows);
+  return TrainingRows(std::move(rows), std::move(*labels), reference.feature_index.size());
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,240 @@
+#include "sgd/data/load.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/evp.h>
+
+#include <array>
+#include <boost/test/unit_test.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "tests/sgd/data/caches.hpp"
+#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/data/files.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+BOOST_FIXTURE_TEST_SUITE(source, Files)
+
+BOOST_AUTO_TEST_CASE(paths_and_standard_input_default_to_svmlight) {
+  for (const char* path : {"-", "train.svm", "/data/a b?c=d", "./synth:rcv1", "synth"}) {
+    const auto source = parse_data_source(path);
+    BOOST_TEST((source->kind == DataSource::Kind::kSvmlight && source->path == path), path);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(file_extension_selects_the_format_unless_overridden) {
+  const auto detect = [](std::string_view text, std::optional<InputFormat> format = {}) {
+    return parse_data_source(text, format)->format;
+  };
+  for (const char* path : {"a.csv", "dir.x/a.tsv", "a.csv.gz", "a.tsv.bz2", "a.csv.zst"}) {
+    BOOST_TEST((detect(path) == InputFormat::kCsv), path);
+  }
+  for (const char* path : {"-", "a.svm", "a.txt", "a.csv/b", "csv", "a.gz"}) {
+    BOOST_TEST(!detect(path).has_value(), path);
+  }
+  BOOST_TEST((detect("a.svm", InputFormat::kCsv) == InputFormat::kCsv));
+  BOOST_TEST((detect("a.csv", InputFormat::kText) == InputFormat::kText));
+}
+
+BOOST_AUTO_TEST_CASE(settings_are_optional_and_in_any_order) {
+  const std::pair<const char*, const char*> names[] = {
+      {"synth:rcv1", "synth:rcv1?n=23149&seed=1&part=test"},
+      {"synth:rcv1?", "synth:rcv1?n=23149&seed=1&part=test"},
+      {"synth:rcv1?part=train", "synth:rcv1?n=200000&seed=1&part=train"},
+      {"synth:rcv1?seed=18446744073709551615&n=100000000",
+       "synth:rcv1?n=100000000&seed=18446744073709551615&part=test"},
+      {"lyrl2004:/data/rcv1", "lyrl2004:/data/rcv1?part=test"},
+      {"lyrl2004:a?b/c?part=train&topic=CCAT", "lyrl2004:a?b/c?topic=CCAT&part=train"}};
+  for (const auto& [text, name] : names) {
+    BOOST_TEST(parse_data_source(text, {}, DataSplit::kTest).value().name() == name);
+  }
+  BOOST_TEST(parse_data_source(std::string_view("a\0b", 3)).error().ends_with("no zero byte"));
+}
+
+BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
+  write_file("part-1", "+1 1:1\n# none\n-1 2:1\n# the last line\n");
+  write_file("part-2", gzip("-1 3:1"));
+  write_file("part-2.weight", "2\n");
+  write_file("part-3", "");  // as Spark writes it
+  write_file("part-4", "+1 9:1\n");
+  write_file("_SUCCESS", "");
+  write_file(".hidden", "?");
+  const Dataset expected = parse_valid("+1 1:1\n-1 2:1\n-1 3:1\n+1 9:1\n");
+  for (const char* name : {".", "part-*"}) {
+    const auto all = load(path_of(name));
+    BOOST_TEST_REQUIRE(all.has_value(), name);
+    BOOST_TEST(equal_rows(all->rows, expected.rows), name);
+    BOOST_TEST((all->weight == std::vector<float>{1, 1, 2, 1}), name);
+  }
+  BOOST_TEST(load(path_of("no-*")).error().message().starts_with(path_of("no-*")));
+  BOOST_TEST(load(path_of("part-3")).error().reason.starts_with("no rows"));
+
+  // An error names the right file and line, whether it is found during or after parsing.
+  write_file("part-5", "# none\n+1 9:x\n");
+  BOOST_TEST(load(path_of("part-?")).error().message().starts_with(path_of("part-5") + ":2:6: "));
+  write_file("part-5", "# none\n 9:1\n");
+  const DataSource source = *parse_data_source(path_of("part-?"));
+  const std::string place = path_of("part-5") + ":2:1: no label";
+  BOOST_TEST(load_training(source, 1).error().message().starts_with(place));
+  BOOST_TEST(infer_label_encoding(load(path_of("part-?")).value()).error().message().starts_with(place));
+}
+
+BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first_error) {
+  std::string all;
+  for (int file = 0; file < 8; ++file) {
+    std::string text;  // the first file takes longest
+    for (int row = 0; row < (file == 0 ? 20'000 : file - 1); ++row)
+      text += std::to_string(file) + " 1:1\n";
+    write_file(std::to_string(file), gzip(text));
+    all += text;
+  }
+  const auto load_with = [&](std::uint64_t memory) {
+    return load_data(*parse_data_source(path_of(".")), 4,
+                     {.spill = {.memory_bytes = memory, .create_file = create_anonymous_file}});
+  };
+  for (const std::uint64_t memory : {0U, 1U << 30U}) {
+    BOOST_TEST(load_with(memory).value().fingerprint == parse_valid(all).fingerprint);
+  }
+  write_file("0", gzip(all + "x\n"));
+  write_file("2", gzip("y\n"));
+  BOOST_TEST(load_with(0).error().file.ends_with("/0"));
+}
+
+BOOST_AUTO_TEST_CASE(fingerprint_is_stable) {
+  // Caches store the fingerprint and nodes compare it, so changing it breaks compatibility.
+  BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint == 5733359089833367081U);
+}
+
+BOOST_AUTO_TEST_CASE(any_difference_changes_the_fingerprint) {
+  std::set<std::uint64_t> seen;
+  const char* const texts[] = {
+      "+1 1:0.5 7:-2\n-1 2:1\n",  "-1 2:1\n+1 1:0.5 7:-2\n",          // order of rows
+      "-1 1:0.5 7:-2\n-1 2:1\n",  "+1 1:0.5 8:-2\n-1 2:1\n",          // a label, an id
+      "+1 1:0.5 7:-3\n-1 2:1\n",  "+1 1:0.5000001 7:-2\n-1 2:1\n",    // values
+      "+1 1:0.5\n-1 2:1\n",       "+1 1:0.5 7:-2\n-1\n",              // fewer entries
+      "+1 1:0.5 7:-2\n",          "+1 1:0.5 7:-2\n-1 2:1\n-1 2:1\n",  // other numbers of rows
+      "+1 1:0.5 7:-2\n-1 2:0\n",  "+1 1:0.5 7:-2\n-1 2:1 3:0\n",      // zeros count
+      " 1:0.5 7:-2\n-1 2:1\n",    "0 1:0.5 7:-2\n-1 2:1\n",           // no label is not label 0
+      "1,2 1:0.5 7:-2\n-1 2:1\n", "+1 1:-2 7:0.5\n-1 2:1\n",          // values swapped
+      "+1\n-1 2:1 1:0.5 7:-2\n",                                      // entries in another row
+  };
+  for (const char* text : texts) {
+    BOOST_TEST(seen.insert(parse_valid(text).fingerprint).second, text);
+  }
+}
+
+constexpr std::size_t kHeaderBytes = 32;
+
+BOOST_AUTO_TEST_CASE(a_csr_file_has_the_rows_and_the_fingerprint_of_the_text) {
+  std::string text =
+      "+1 1:0.5 3:2\n-1\n3:1 70000:0.25\n";  // a row without features, one without label
+  for (int row = 0; row < 10'000; ++row) {
+    text += std::to_string(row % 2) + " " + std::to_string(row % 50 + 1) + ":1e-3 99:7\n";
+  }
+  const Dataset from_text = parse_valid(text);
+  for (const char* name : {"rows.csr", "unnamed"}) {
+    const std::string path = write_file(name, to_csr_bytes(from_text));
+    for (const unsigned threads : {1U, 3U}) {
+      const auto dataset = load(path, threads);
+      BOOST_TEST_REQUIRE(dataset.has_value());
+      BOOST_TEST(equal_contents(*dataset, from_text));
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
+  const std::string original = to_csr_bytes(parse_valid("1 1:1 2:2\n-1 2:3 4:5\n"));
+  const auto load_error = [&](const std::string& file) {
+    const std::string path = write_file("rows.csr", file);
+    const auto dataset = load(path);
+    return dataset ? "accepted" : dataset.error().message().substr(path.size() + 2);
+  };
+  const auto with = [&](std::size_t at, auto number) {
+    std::string changed = original;
+    std::memcpy(changed.data() + at, &number, sizeof number);
+    return load_error(changed);
+  };
+  constexpr std::size_t kFeatures = kHeaderBytes + 3 * 8;
+  constexpr std::size_t kValues = kFeatures + 4 * 4;
+  constexpr std::size_t kLabels = kValues + 4 * 4;
+  constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
+  BOOST_TEST(load_error(original) == "accepted");
+  for (std::size_t size = 1; size < original.size(); ++size) {
+    BOOST_TEST(load_error(original.substr(0, size)) != "accepted");
+  }
+  BOOST_TEST(load_error(to_csr_bytes({.rows = CsrMatrix(0, 0)})) == "no rows; expected at least one");
+  BOOST_TEST(load_error(original + "x") == "has 97 bytes, which do not fit 2 rows of 4 values in all");
+  BOOST_TEST(with(8, ~std::uint64_t{0})
+                 .ends_with("do not fit 18446744073709551615 rows of 4 values in all"));
+  BOOST_TEST(with(24, std::uint64_t{7}) ==
+             "its fourth number is 7; expected 1 for rows with weights, else 0");
+  BOOST_TEST(with(kHeaderBytes + 8, std::uint64_t{5}) ==
+             "its row offsets do not ascend from 0 to 4");
+  BOOST_TEST(with(kFeatures + 4, std::uint32_t{0}) ==
+             "row 0, counted from 0: feature 0 after 0; expected ascending features, each once");
+  BOOST_TEST(with(kFeatures + 12, std::uint32_t{0x7fffffff}) ==
+             "row 1, counted from 0: feature 2147483647; expected less than 2147483647");
+  BOOST_TEST(with(kValues + 8, kNan) ==
+             "row 1, counted from 0: the value of feature 1 is nan; expected a finite number");
+  BOOST_TEST(with(kLabels, std::numeric_limits<float>::infinity()) ==
+             "row 0, counted from 0: label inf; expected a finite number, or NaN for none");
+}
+
+BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
+  const std::string text = "1 1:1\n-1 2:1\n1 2:0.5 3:1\n";
+  const std::string path = write_file("rows.svm", text);
+  const auto plain = load(path);
+  write_file("rows.svm.weight", "0.5\n 2e0\r\n0");
+  const auto weighted = load(path, 3);
+  BOOST_TEST_REQUIRE(weighted.has_value());
+  BOOST_TEST((weighted->weight == std::vector{0.5F, 2.0F, 0.0F}));
+  BOOST_TEST(weighted->fingerprint != plain->fingerprint);
+  BOOST_TEST(equal_contents(*load(write_file("rows.csr", to_csr_bytes(*weighted))), *weighted));
+  BOOST_TEST(equal_contents(*load(write_file("rows.hwd", to_cache_bytes(*weighted))), *weighted));
+  const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
+  RecipeContext context{.options = RecipeOptions{.columns = {{"n", ColumnKind::kWeight}}}};
+  const auto table = load_data(*parse_data_source(write_file("rows.csv", csv)), 1, {.recipe_context = &context});
+  BOOST_TEST((table.value().weight == weighted->weight));
+  write_file("rows.svm.weight", "1\n1\n1\n");
+  BOOST_TEST(equal_contents(*load(path), *plain));
+}
+
+std::string sha256(std::string_view bytes) {
+  std::array<unsigned char, 32> digest{};
+  unsigned size = 0;
+  EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, EVP_sha256(), nullptr);
+  return fmt::format("{:02x}", fmt::join(digest, ""));
+}
+
+BOOST_AUTO_TEST_CASE(first_thousand_synthetic_rows_of_each_split_match_the_published_hashes) {
+  BOOST_TEST(sha256(write_all(synthetic_rows(1000))) ==
+             "d95985f75c478e9d161629b81d0a25ffc87d1d5ca3601ea54be1c177888d930f");
+  BOOST_TEST(sha256(write_all(valid(load("synth:rcv1?n=1000&part=test")))) ==
+             "e0ec334fef15f92232efd668a3c3905702cd38f644e26468f16c391391821c6c");
+}
+
+BOOST_AUTO_TEST_CASE(
+    synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text) {
+  const Dataset one = valid(load("synth:rcv1?n=5000&seed=7", 1));
+  BOOST_TEST(equal_contents(one, valid(load("synth:rcv1?n=5000&seed=7", 7))));
+  const std::string text = write_all(one);
+  BOOST_TEST(equal_contents(parse_valid(text), one));
+  BOOST_TEST(text.starts_with(write_all(valid(load("synth:rcv1?n=300&seed=7")))));
+  BOOST_TEST(!text.starts_with(write_all(synthetic_rows(1000))));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::sgd
