@@ -30,7 +30,7 @@
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/learn/sums_layout.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::daemon {

@@ -27,9 +27,9 @@
 #include "daemon/training/search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/json.hpp"
-#include "sgd/learn/sums_layout.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::daemon {
 namespace {

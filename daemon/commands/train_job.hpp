@@ -9,7 +9,7 @@
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/local_trainer.hpp"
 #include "daemon/training/training_data.hpp"
-#include "sgd/model/main_effects.hpp"
+#include "sgd/model/feature_importance.hpp"
 
 /// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
 /// (train_output.cpp).

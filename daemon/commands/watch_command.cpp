@@ -22,7 +22,7 @@
 #include "http/events.hpp"
 #include "http/json.hpp"
 #include "http/status_text.hpp"
-#include "sgd/model/main_effects.hpp"
+#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 namespace {

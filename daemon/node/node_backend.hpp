@@ -33,7 +33,7 @@
 #include "http/server.hpp"
 #include "membership/swim.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/learn/pace.hpp"
+#include "sgd/learn/workers/worker_control.hpp"
 
 namespace hogwild::daemon {
 namespace {

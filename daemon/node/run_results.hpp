@@ -15,7 +15,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/uploader.hpp"
-#include "sgd/model/main_effects.hpp"
+#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 

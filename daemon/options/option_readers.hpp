@@ -18,7 +18,7 @@
 #include "http/json.hpp"
 #include "http/status.hpp"
 #include "http/url.hpp"
-#include "sgd/learn/rule.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 /// Parsers that convert the text of an option to a value, and helpers that bind a parser to a
 /// member of Options. The member's type selects the parser, unless the option table names one.

@@ -35,9 +35,9 @@
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/learn/class_weight.hpp"
-#include "sgd/learn/kernels.hpp"
-#include "sgd/learn/loss.hpp"
+#include "sgd/learn/rule/class_weight.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/rule/loss.hpp"
 #include "sgd/replica/run_settings.hpp"
 
 namespace hogwild::daemon {

@@ -7,7 +7,7 @@
 
 #include "http/json.hpp"
 #include "http/status.hpp"
-#include "sgd/learn/measures.hpp"
+#include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::daemon {
 

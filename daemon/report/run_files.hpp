@@ -12,9 +12,9 @@
 #include "daemon/options/options.hpp"
 #include "http/status.hpp"
 #include "http/uploader.hpp"
-#include "sgd/model/main_effects.hpp"
+#include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::daemon {
 

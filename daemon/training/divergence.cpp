@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "daemon/training/split_text.hpp"
-#include "sgd/learn/evaluate.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::daemon {
 namespace {

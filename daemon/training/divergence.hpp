@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "daemon/training/training_data.hpp"
-#include "sgd/learn/model.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/rule/weights.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/replica/run_info.hpp"
 
 /// The check that keeps `train` and nodes from reporting a diverged model as a success.

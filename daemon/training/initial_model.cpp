@@ -18,9 +18,9 @@
 #include "daemon/host/exit_code.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/learn/evaluate.hpp"
-#include "sgd/learn/loss.hpp"
-#include "sgd/learn/worker.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/workers/worker.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "daemon/training/training_data.hpp"
-#include "sgd/learn/published_sums.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/run_info.hpp"
 

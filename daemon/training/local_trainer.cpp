@@ -9,7 +9,7 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/replica/run_info.hpp"
 
 namespace hogwild::daemon {

@@ -1,9 +1,9 @@
 #pragma once
 
 #include "sgd/data/training/feature_index.hpp"
-#include "sgd/learn/model.hpp"
-#include "sgd/learn/sigmoid.hpp"
-#include "sgd/model/main_effects.hpp"
+#include "sgd/learn/rule/weights.hpp"
+#include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/replica/run_info.hpp"
 

@@ -14,8 +14,8 @@
 #include "http/numbers.hpp"
 #include "http/text.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/learn/evaluate.hpp"
-#include "sgd/learn/rule.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,7 +1,7 @@
 #include "daemon/training/state_evaluation.hpp"
 
 #include "daemon/training/divergence.hpp"
-#include "sgd/learn/rule.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::daemon {
 namespace {

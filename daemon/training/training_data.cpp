@@ -22,7 +22,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/load.hpp"
-#include "sgd/learn/sums_layout.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/replica/part.hpp"
 
 namespace hogwild::daemon {

@@ -33,7 +33,7 @@
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/evaluate.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/replica/part.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/transfer.hpp"

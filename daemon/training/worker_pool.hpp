@@ -7,7 +7,7 @@
 #include <thread>
 #include <vector>
 
-#include "sgd/learn/worker.hpp"
+#include "sgd/learn/workers/worker.hpp"
 
 namespace hogwild::daemon {
 

@@ -24,7 +24,7 @@
 
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/learn/measures.hpp"
+#include "sgd/learn/metrics/metrics.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {

@@ -25,7 +25,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/row_queue.hpp"
+#include "sgd/learn/workers/row_queue.hpp"
 #include "sgd/replica/block_tally.hpp"
 
 namespace hogwild::sgd {

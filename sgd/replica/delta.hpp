@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/published_sums.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
 

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/learn/rule.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::sgd {
 

@@ -6,8 +6,8 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/learn/sums_layout.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/run_outbox.hpp"
 

@@ -25,7 +25,7 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/learn/model.hpp"
+#include "sgd/learn/rule/weights.hpp"
 #include "sgd/replica/part.hpp"
 #include "sgd/replica/peers.hpp"
 #include "sgd/replica/records.hpp"

@@ -5,7 +5,7 @@
 
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/learn/rule.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::sgd {
 namespace {

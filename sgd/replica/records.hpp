@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/learn/measures.hpp"
+#include "sgd/learn/metrics/metrics.hpp"
 #include "sgd/replica/evaluator.hpp"
-#include "sgd/replica/history.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/replica/replica.hpp"
 #include "sgd/replica/round_messages.hpp"

@@ -4,7 +4,7 @@
 #include <map>
 #include <optional>
 
-#include "sgd/learn/round_board.hpp"
+#include "sgd/learn/workers/round_barrier.hpp"
 #include "sgd/replica/monitor.hpp"
 #include "sgd/replica/recovery.hpp"
 #include "sgd/replica/row_supply.hpp"

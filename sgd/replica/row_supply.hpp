@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "sgd/learn/own_work.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/joined_run.hpp"
 #include "sgd/base/rates.hpp"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "sgd/data/training/declared_schema.hpp"
-#include "sgd/learn/class_weight.hpp"
-#include "sgd/learn/loss.hpp"
+#include "sgd/learn/rule/class_weight.hpp"
+#include "sgd/learn/rule/loss.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/row_queue.hpp"
+#include "sgd/learn/workers/row_queue.hpp"
 #include "sgd/replica/block_plan.hpp"
 #include "sgd/replica/block_tally.hpp"
 #include "sgd/base/ids.hpp"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "daemon/training/worker_pool.hpp"
-#include "sgd/learn/evaluate.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 

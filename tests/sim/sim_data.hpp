@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/evaluate.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "sgd/replica/run_outbox.hpp"
 

@@ -6,7 +6,7 @@
 #include <random>
 #include <utility>
 
-#include "sgd/learn/worker.hpp"
+#include "sgd/learn/workers/worker.hpp"
 #include "sgd/replica/run_info.hpp"
 #include "tests/sim/sim_resources.hpp"
 

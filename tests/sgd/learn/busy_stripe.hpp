@@ -3,7 +3,7 @@
 #include <latch>
 #include <thread>
 
-#include "sgd/learn/own_work.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
 
 namespace hogwild::sgd {
 

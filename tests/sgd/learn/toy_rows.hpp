@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/model.hpp"
+#include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,0 +1,48 @@
+#if defined(__x86_64__)
+#include <immintrin.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+#if defined(__clang__)
+#pragma clang attribute push(__attribute__((target("avx2,fma"))), apply_to = function)
+#else
+#pragma GCC push_options
+#pragma GCC target("avx2,fma")
+#endif
+
+#include "sgd/learn/kernels/kernel_body.hpp"
+#include "sgd/learn/kernels/sparse_dot_x86.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+struct Avx2 : X86DotProducts {
+  // On x86, each aligned 32-bit element of a vector load is read atomically.
+  static void load_sums(const std::int32_t* from, std::int32_t* to) {
+    for (std::size_t i = 0; i < kTileSize; i += 8) {
+      __m256i sums = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(from + i));
+      asm volatile("" : "+x"(sums));  // forces a single load, so that all uses see one value
+      _mm256_storeu_si256(reinterpret_cast<__m256i*>(to + i), sums);
+    }
+  }
+};
+
+}  // namespace
+
+const Kernels kAvx2Kernels = make_kernels<Avx2>(InstructionSet::kAvx2);
+
+}  // namespace hogwild::sgd
+#if defined(__clang__)
+#pragma clang attribute pop
+#else
+#pragma GCC pop_options
+#endif
+#endif

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/rule/loss.hpp"
+
+namespace hogwild::sgd {
+
+/// Maps a score s to the probability P(s) = 1 / (1 + e^(slope·s + offset)) (Platt 1999). The slope
+/// is negative if higher scores indicate the positive class. The default is the logistic function.
+struct Sigmoid {
+  double slope = -1.0;
+  double offset = 0.0;
+
+  /// Returns the probability of the positive class for `score`. No score causes an overflow.
+  [[nodiscard]] double operator()(double score) const {
+    const double t = slope * score + offset;
+    return t >= 0.0 ? std::exp(-t) / (1.0 + std::exp(-t)) : 1.0 / (1.0 + std::exp(t));
+  }
+
+  /// Returns the log-odds ln(P / (1 − P)) for `score`, clamped to ±1e300.
+  [[nodiscard]] double log_odds(double score) const {
+    constexpr double kMaxLogOdds = 1e300;
+    return std::clamp(-(slope * score + offset), -kMaxLogOdds, kMaxLogOdds);
+  }
+
+  /// Returns the sigmoid for 1 − P. It is more accurate than a subtraction when P is close to 1.
+  [[nodiscard]] Sigmoid complement() const { return {-slope, -offset}; }
+
+  friend bool operator==(const Sigmoid&, const Sigmoid&) = default;
+};
+
+/// One Sigmoid per output of a model. It is empty if the model cannot predict probabilities.
+using Sigmoids = std::vector<Sigmoid>;
+
+/// Fits a sigmoid that maps `scores` to probabilities (Platt scaling). The scores should come from
+/// rows that the model was not trained on.
+///
+/// Maximises the likelihood by Newton's method with backtracking. The targets are (N₊+1)/(N₊+2) and
+/// 1/(N₋+2) instead of 1 and 0, which keeps the result finite if a class is missing or the classes
+/// are separable. The result is deterministic.
+/// Source: Lin, Lin and Weng, "A note on Platt's probabilistic outputs for support vector machines"
+/// (2007).
+/// REQUIRES: both spans have the same size, and all scores are finite.
+[[nodiscard]] Sigmoid fit_sigmoid(std::span<const double> scores,
+                                  std::span<const bool> is_positive);
+
+/// Returns how many of `rows` training rows are held out to calibrate probabilities: a tenth, but
+/// at most 20,000. Returns 0 if probabilities are not wanted, or for the logistic loss, which needs
+/// no calibration. Callers hold out the last rows, which are a random sample after the shuffle.
+[[nodiscard]] constexpr std::uint64_t calibration_row_count(Loss loss, bool wants_probabilities,
+                                                     std::uint64_t rows) {
+  constexpr std::uint64_t kMaxCalibrationRows = 20'000;
+  if (!wants_probabilities || loss == Loss::kLogistic) return 0;
+  return rows / 10 < kMaxCalibrationRows ? rows / 10 : kMaxCalibrationRows;
+}
+
+/// Returns the sigmoids that map a model's scores to probabilities: `fitted` if it is not empty, or
+/// else `outputs` logistic functions if `loss` is logistic. Otherwise returns an empty vector.
+[[nodiscard]] Sigmoids resolve_sigmoids(std::optional<Loss> loss, const Sigmoids& fitted,
+                                   std::size_t outputs);
+
+/// Converts the scores of one row to probabilities, in place.
+///
+/// A single score becomes the probability of the positive class. Multi-label scores are converted
+/// independently. Multiclass scores become the softmax of their log-odds. Unlike normalised
+/// sigmoids, this keeps the order of large scores, and it usually gives a lower log loss.
+/// REQUIRES: sigmoids.size() == scores.size().
+void to_probabilities(const Sigmoids& sigmoids, bool is_multilabel, std::span<double> scores);
+
+}  // namespace hogwild::sgd

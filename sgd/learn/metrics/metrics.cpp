@@ -1,0 +1,261 @@
+#include "sgd/learn/metrics/metrics.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <memory>
+
+#include "sgd/base/parallel.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr double kLogLossUnit = 1.0 / (1 << 26);
+
+double ratio(std::uint64_t numerator, std::uint64_t denominator) {
+  return denominator == 0 ? 0.0 : static_cast<double>(numerator) / static_cast<double>(denominator);
+}
+
+/// Returns the unweighted mean of `metric` over the labels. As in scikit-learn, it omits classes
+/// that are neither present nor predicted, except in multi-label data.
+template <typename Metric>
+double mean_over_labels(const Metrics& metrics, Metric metric) {
+  double sum = 0.0;
+  std::size_t count = 0;
+  for (const LabelCounts& counts : metrics.labels) {
+    if (!metrics.is_multilabel && counts.actual + counts.predicted == 0) continue;
+    sum += metric(counts);
+    ++count;
+  }
+  return count == 0 ? 0.0 : sum / static_cast<double>(count);
+}
+
+void append(std::vector<double>& to, std::vector<double>&& from) {
+  if (to.empty()) {
+    to = std::move(from);
+  } else {
+    to.insert(to.end(), from.begin(), from.end());
+  }
+}
+
+/// Adds one row to `accumulator`. May overwrite `score`.
+void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
+                 std::span<double> score, MetricsAccumulator& accumulator) {
+  const auto positives = positive_outputs(rows, row);
+  const auto unseen = [&](std::uint32_t output) {
+    return rows.labels().unseen()[output - score.size()];
+  };
+  const auto add_probability = [&](std::size_t c, bool is_actual) {
+    if (sigmoids.empty()) return;
+    accumulator.add_probability((is_actual ? sigmoids[c] : sigmoids[c].complement())(score[c]));
+  };
+  if (score.size() == 1) {
+    accumulator.add_prediction(positives.empty() ? 0 : 1, score[0] > 0.0 ? 1 : 0);
+    accumulator.add_score(!positives.empty(), score[0]);
+    return add_probability(0, !positives.empty());
+  }
+  if (rows.labels().is_multilabel()) {
+    accumulator.add_row();
+    auto next = positives.begin();
+    for (std::size_t c = 0; c < score.size(); ++c) {
+      const bool is_actual = next != positives.end() && *next == c;
+      if (is_actual) ++next;
+      accumulator.add_label(c, is_actual, score[c] > 0.0);
+      add_probability(c, is_actual);
+    }
+    for (; next != positives.end(); ++next) accumulator.add_unseen_label(unseen(*next));
+    return;
+  }
+  assert(positives.size() == 1);
+  const auto best = static_cast<std::uint32_t>(std::ranges::max_element(score) - score.begin());
+  if (positives[0] >= score.size()) return accumulator.add_unseen_class(unseen(positives[0]), best);
+  accumulator.add_prediction(positives[0], best);
+  if (sigmoids.empty()) return;
+  to_probabilities(sigmoids, false, score);
+  accumulator.add_probability(score[positives[0]]);
+}
+
+}  // namespace
+
+double compute_precision(const LabelCounts& counts) { return ratio(counts.true_positives, counts.predicted); }
+
+double compute_recall(const LabelCounts& counts) { return ratio(counts.true_positives, counts.actual); }
+
+double Metrics::majority_accuracy() const {
+  std::uint64_t max_count = 0;
+  for (const LabelCounts& counts : labels) max_count = std::max(max_count, counts.actual);
+  return ratio(max_count, rows);
+}
+
+double Metrics::balanced_accuracy() const {
+  double sum = 0.0;
+  std::size_t present = 0;
+  for (const LabelCounts& counts : labels) {
+    if (counts.actual == 0) continue;
+    sum += compute_recall(counts);
+    ++present;
+  }
+  return present == 0 ? 0.0 : sum / static_cast<double>(present);
+}
+
+double Metrics::accuracy() const {
+  std::uint64_t correct = 0;
+  for (const LabelCounts& counts : labels) correct += counts.true_positives;
+  return ratio(correct, rows);
+}
+
+double Metrics::relative_error() const {
+  if (rows == 0 || is_multilabel) return 1.0;
+  return is_regression() ? 1.0 - regression.r2 : (1.0 - accuracy()) / (1.0 - majority_accuracy());
+}
+
+bool Metrics::is_no_better_than_guessing() const {
+  if (rows == 0 || is_multilabel || !(relative_error() >= 1.0)) return false;
+  return is_regression() || balanced_accuracy() < 1.2 / static_cast<double>(labels.size());
+}
+
+double Metrics::macro_precision() const { return mean_over_labels(*this, compute_precision); }
+
+double Metrics::macro_recall() const { return mean_over_labels(*this, compute_recall); }
+
+double Metrics::macro_f1() const {
+  return mean_over_labels(*this, [](const LabelCounts& counts) { return compute_f1(counts); });
+}
+
+MetricsAccumulator::MetricsAccumulator(std::size_t labels, bool is_multilabel)
+    : is_multilabel_(is_multilabel),
+      labels_(labels),
+      confusion_(is_multilabel || labels > kMaxConfusionClasses ? 0 : labels * labels) {}
+
+void MetricsAccumulator::add_prediction(std::uint32_t actual, std::uint32_t predicted) {
+  ++rows_;
+  labels_[predicted].predicted += 1;
+  if (actual == kNoLabel) return;
+  labels_[actual].actual += 1;
+  labels_[actual].true_positives += actual == predicted ? 1U : 0U;
+  if (!confusion_.empty()) confusion_[actual * labels_.size() + predicted] += 1;
+}
+
+void MetricsAccumulator::add_unseen_class(float actual, std::uint32_t predicted) {
+  ++rows_;
+  labels_[predicted].predicted += 1;
+  ++unseen_[{actual, predicted}];
+}
+
+void MetricsAccumulator::add_label(std::size_t label, bool is_actual, bool is_predicted) {
+  LabelCounts& counts = labels_[label];
+  counts.actual += is_actual ? 1U : 0U;
+  counts.predicted += is_predicted ? 1U : 0U;
+  counts.true_positives += is_actual && is_predicted ? 1U : 0U;
+}
+
+void MetricsAccumulator::add_probability(double probability) {
+  const double loss = -std::log(std::max(probability, std::numeric_limits<double>::epsilon()));
+  // The loss is non-finite only if the score was NaN.
+  loss_ += std::isfinite(loss) ? static_cast<std::uint64_t>(std::llround(loss / kLogLossUnit)) : 0;
+  ++loss_count_;
+}
+
+MetricsAccumulator& MetricsAccumulator::operator+=(MetricsAccumulator&& other) {
+  if (labels_.empty()) return *this = std::move(other);
+  rows_ += other.rows_;
+  for (std::size_t i = 0; i < other.labels_.size(); ++i) labels_[i] += other.labels_[i];
+  for (std::size_t i = 0; i < other.confusion_.size(); ++i) confusion_[i] += other.confusion_[i];
+  for (const auto& [key, count] : other.unseen_) unseen_[key] += count;
+  append(positive_scores_, std::move(other.positive_scores_));
+  append(negative_scores_, std::move(other.negative_scores_));
+  loss_ += other.loss_;
+  loss_count_ += other.loss_count_;
+  return *this;
+}
+
+Metrics MetricsAccumulator::finish() && {
+  Metrics metrics{.rows = rows_, .is_multilabel = is_multilabel_, .labels = std::move(labels_)};
+  const std::size_t known = metrics.labels.size();
+  for (const auto& [key, count] : unseen_) {
+    if (metrics.unseen.empty() || metrics.unseen.back() != key.first) {
+      metrics.unseen.push_back(key.first);
+      metrics.labels.emplace_back();
+    }
+    metrics.labels.back().actual += count;
+  }
+  const std::size_t labels = metrics.labels.size();
+  if (!confusion_.empty() && labels <= kMaxConfusionClasses) {
+    metrics.confusion.resize(labels * labels);
+    for (std::size_t i = 0; i < known; ++i) {
+      std::copy_n(&confusion_[i * known], known, &metrics.confusion[i * labels]);
+    }
+    std::size_t row = known;
+    for (const auto& [key, count] : unseen_) {
+      if (metrics.unseen[row - known] != key.first) ++row;
+      metrics.confusion[row * labels + key.second] = count;
+    }
+  }
+  metrics.roc_auc = roc_auc(positive_scores_, negative_scores_);
+  if (loss_count_ > 0) {
+    metrics.log_loss = static_cast<double>(loss_) * kLogLossUnit / static_cast<double>(loss_count_);
+  }
+  return metrics;
+}
+
+double roc_auc(std::vector<double>& positive, std::vector<double>& negative) {
+  if (positive.empty() || negative.empty()) return std::numeric_limits<double>::quiet_NaN();
+  std::sort(positive.begin(), positive.end());
+  std::sort(negative.begin(), negative.end());
+  // Counts correctly ordered pairs twice and ties once, to stay in integers. The count is at most
+  // 2·(n/2)², which fits 64 bits for the maximum of 2³¹ rows.
+  std::uint64_t twice = 0;
+  auto below = negative.begin();
+  auto not_above = negative.begin();
+  for (const double score : positive) {
+    while (below != negative.end() && *below < score) ++below;
+    not_above = std::max(not_above, below);
+    while (not_above != negative.end() && *not_above <= score) ++not_above;
+    twice +=
+        static_cast<std::uint64_t>((below - negative.begin()) + (not_above - negative.begin()));
+  }
+  return static_cast<double>(twice) /
+         (2.0 * static_cast<double>(positive.size()) * static_cast<double>(negative.size()));
+}
+
+Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const Sigmoids& sigmoids,
+                 unsigned threads) {
+  assert(weights.output_count() == rows.output_count());
+  assert(sigmoids.empty() || sigmoids.size() == rows.output_count());
+  const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel());
+  MetricsAccumulator all = empty;
+  const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
+    MetricsAccumulator accumulator = empty;
+    std::vector<double> score(rows.output_count());
+    for (std::uint64_t row = first; row < last; ++row) {
+      compute_scores(weights, rows, row, score);
+      add_row_metrics(rows, row, sigmoids, score, accumulator);
+    }
+    if (turn.wait()) all += std::move(accumulator);
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(rows.row_count(), 1024, threads, add).value();
+  return std::move(all).finish();
+}
+
+Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan calibration_rows) {
+  assert(calibration_rows.first < calibration_rows.last && calibration_rows.last <= rows.row_count());
+  const std::size_t outputs = rows.output_count();
+  const std::size_t count = calibration_rows.count();
+  std::vector<double> score(outputs);
+  std::vector<double> scores(count * outputs);  // grouped by output
+  const auto is_positive = std::make_unique<bool[]>(count * outputs);
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::uint64_t row = calibration_rows.first + i;
+    compute_scores(weights, rows, row, score);
+    for (std::size_t c = 0; c < outputs; ++c) scores[c * count + i] = score[c];
+    for (const std::uint32_t c : positive_outputs(rows, row)) is_positive[c * count + i] = true;
+  }
+  Sigmoids sigmoids;
+  for (std::size_t c = 0; c < outputs; ++c) {
+    sigmoids.push_back(fit_sigmoid({&scores[c * count], count}, {&is_positive[c * count], count}));
+  }
+  return sigmoids;
+}
+
+}  // namespace hogwild::sgd

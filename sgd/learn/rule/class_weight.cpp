@@ -1,0 +1,144 @@
+#include "sgd/learn/rule/class_weight.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <charconv>
+#include <cmath>
+#include <set>
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::string_view kBalanced = "balanced";
+
+bool parse_finite_float(std::string_view text, float& value) {
+  if (text.starts_with('+')) text.remove_prefix(1);
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  return error == std::errc() && end == text.data() + text.size() && std::isfinite(value);
+}
+
+float balanced_weight(std::uint64_t rows, std::uint64_t classes, std::uint64_t class_rows) {
+  return static_cast<float>(
+      static_cast<double>(rows) /
+      (static_cast<double>(classes) * static_cast<double>(std::max<std::uint64_t>(1, class_rows))));
+}
+
+}  // namespace
+
+std::string ClassWeightSetting::to_string() const {
+  if (is_balanced) return std::string(kBalanced);
+  std::string text;
+  for (const auto& [label, weight] : by_label) {
+    if (!text.empty()) text += ',';
+    text += label;
+    text += '=';
+    text += format_label(weight);
+  }
+  return text;
+}
+
+std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) {
+  ClassWeightSetting updated = *this;
+  if (text == kBalanced) {
+    if (!by_label.empty()) return std::unexpected("expected either balanced or weights by label");
+    is_balanced = true;
+    return {};
+  }
+  for (bool is_last = false; !is_last;) {
+    const std::size_t comma = std::min(text.find(','), text.size());
+    is_last = comma == text.size();
+    const std::string_view item = text.substr(0, comma);
+    text.remove_prefix(is_last ? comma : comma + 1);
+    const std::size_t equals = item.rfind('=');
+    float number = 0;
+    float weight = 0;
+    if (equals == std::string_view::npos || equals == 0 || !parse_finite_float(item.substr(equals + 1), weight) ||
+        weight <= 0 || weight > kMaxWeight) {
+      return std::unexpected(
+          "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at "
+          "most 1e6");
+    }
+    if (is_balanced) return std::unexpected("expected either balanced or weights by label");
+    std::string label(item.substr(0, equals));
+    if (parse_finite_float(label, number)) label = format_label(number);
+    if (!updated.by_label.emplace(label, weight).second) {
+      return std::unexpected("label " + label + " has a weight already");
+    }
+  }
+  if (updated.to_string().size() > kMaxTextBytes) {
+    return std::unexpected("expected fewer labels: 4096 bytes of LABEL=WEIGHT at most");
+  }
+  *this = std::move(updated);
+  return {};
+}
+
+std::expected<ClassWeightSetting, std::string> ClassWeightSetting::parse(std::string_view text) {
+  ClassWeightSetting setting;
+  if (text.empty()) return setting;
+  if (auto added = setting.add(text); !added) return std::unexpected(std::move(added.error()));
+  return setting;
+}
+
+ClassWeightSetting ClassWeightSetting::with_numeric_labels(std::span<const std::string> names) const {
+  ClassWeightSetting numbered = *this;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    auto label = numbered.by_label.extract(names[i]);
+    if (label.empty()) continue;
+    label.key() = std::to_string(i + 1);
+    numbered.by_label.insert(std::move(label));
+  }
+  return numbered;
+}
+
+std::expected<void, std::string> validate_class_weights(const ClassWeightSetting& setting, const LabelEncoding& labels,
+                                   std::span<const std::string> names) {
+  if (setting.by_label.empty()) return {};
+  std::set<std::string, std::less<>> known;
+  for (const float label : labels.labels) known.insert(format_label(label, names));
+  for (const auto& [label, weight] : setting.by_label) {
+    if (known.contains(label)) continue;
+    std::string text =
+        "--class-weight has the label " + label + ", which the training rows have not; expected ";
+    constexpr std::size_t kMaxListedLabels = 8;
+    for (std::size_t i = 0; i < std::min(kMaxListedLabels, labels.labels.size()); ++i) {
+      text += (i > 0 ? ", " : "") + format_label(labels.labels[i], names);
+    }
+    return std::unexpected(text + (labels.labels.size() > kMaxListedLabels ? ", …" : ""));
+  }
+  return {};
+}
+
+std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
+                                          const LabelEncoding& labels,
+                                          std::span<const std::uint64_t> positives,
+                                          std::uint64_t rows, std::span<const std::string> names) {
+  if (setting.empty()) return {};
+  assert(positives.size() == labels.output_count());
+  const auto find_weight = [&](float label) {
+    const auto found = setting.by_label.find(format_label(label, names));
+    return found == setting.by_label.end() ? 1.0F : found->second;
+  };
+  std::vector<ClassWeight> weights(labels.output_count());
+  for (std::size_t c = 0; c < weights.size(); ++c) {
+    ClassWeight& weight = weights[c];
+    const bool is_pair = labels.is_binary() || labels.is_multilabel;
+    if (setting.is_balanced) {
+      weight.positive = balanced_weight(rows, is_pair ? 2 : labels.labels.size(), positives[c]);
+      if (is_pair) weight.negative = balanced_weight(rows, 2, rows - positives[c]);
+    } else if (labels.is_binary()) {
+      weight = {find_weight(labels.positive()), find_weight(labels.negative())};
+    } else {
+      weight.positive = find_weight(labels.labels[c]);
+    }
+  }
+  return weights;
+}
+
+std::vector<std::uint64_t> count_positives(const RowLabels& labels) {
+  std::vector<std::uint64_t> counts(labels.output_count());
+  for (const float target : labels.targets()) counts[0] += target > 0 ? 1U : 0U;
+  for (const std::uint32_t output : labels.all_positives()) ++counts[output];
+  return counts;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,59 @@
+#include "sgd/learn/rule/shared_sums.hpp"
+
+#include <cassert>
+#include <optional>
+
+namespace hogwild::sgd {
+
+std::uint64_t compute_digest(const SumsSnapshot& snapshot) {
+  std::uint64_t digest = 0;
+  std::uint32_t cell = 0;
+  for (const std::int64_t value : snapshot.scalars) {
+    digest += digest_weight(cell++) * static_cast<std::uint64_t>(value);
+  }
+  for (const std::int64_t value : snapshot.sums) {
+    digest += digest_weight(cell++) * static_cast<std::uint64_t>(value);
+  }
+  return digest;
+}
+
+SharedSums::SharedSums(SumsLayout layout)
+    : layout_(layout),
+      scalars_(layout.scalar_count()),
+      sums_(layout.padded_sum_count()),
+      version_(layout.tile_count()) {}
+
+void SharedSums::add(std::span<const CellDelta> deltas) {
+  std::uint64_t digest = 0;
+  std::optional<std::uint32_t> tile;  // a changed tile whose version is not yet incremented
+  for (const CellDelta& delta : deltas) {
+    digest += digest_weight(delta.cell) * static_cast<std::uint64_t>(delta.value);
+    if (delta.cell < layout_.scalar_count()) {
+      add_scalar(delta.cell, delta.value);
+      continue;
+    }
+    const std::uint32_t index = delta.cell - layout_.scalar_count();
+    if (tile && *tile != index / kTileSize) increment_version(*tile);
+    tile = index / kTileSize;
+    add_sum(index, delta.value);
+  }
+  if (tile) increment_version(*tile);
+  digest_ += digest;
+}
+
+void SharedSums::install(const SumsSnapshot& snapshot) {
+  assert(snapshot.scalars.size() == scalars_.size());
+  assert(snapshot.sums.size() == layout_.sum_count());
+  digest_ = compute_digest(snapshot);
+  overflowed_index_ = -1;
+  // Each cell is stored once, so a concurrent reader sees either its old or its new value.
+  for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
+    std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_relaxed);
+  }
+  for (std::uint32_t index = 0; index < layout_.sum_count(); ++index) {
+    std::atomic_ref(sums_[index]).store(snapshot.sums[index], std::memory_order_relaxed);
+  }
+  for (std::uint32_t tile = 0; tile < layout_.tile_count(); ++tile) increment_version(tile);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,145 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+
+namespace hogwild::sgd {
+
+/// An integer to add to one cell of the replicated state. SumsLayout defines the cell numbers.
+struct CellDelta {
+  std::uint32_t cell = 0;
+  std::int64_t value = 0;
+
+  friend bool operator==(const CellDelta&, const CellDelta&) = default;
+};
+
+/// A copy of all cells of SharedSums at one point in time.
+struct SumsSnapshot {
+  std::vector<std::int64_t> scalars;  ///< Counters and intercepts, indexed by cell.
+  std::vector<std::int32_t> sums;  ///< Gradient sums, indexed by feature·outputs + output.
+
+  /// Returns the number of training rows that the snapshot includes.
+  [[nodiscard]] std::uint64_t updates() const { return static_cast<std::uint64_t>(scalars[0]); }
+};
+
+/// Returns the pseudo-random multiplier of `cell` in the digest (checksum) of SharedSums. It is
+/// odd, so any change to a single cell changes the digest.
+[[nodiscard]] constexpr std::uint64_t digest_weight(std::uint32_t cell) { return mix64(cell) | 1U; }
+/// Returns the checksum that SharedSums::digest() has when its cells equal `snapshot`.
+[[nodiscard]] std::uint64_t compute_digest(const SumsSnapshot& snapshot);
+
+/// Holds the replicated state of a run: integer gradient sums, intercepts and counters.
+///
+/// Integer addition commutes, so nodes that applied the same deltas hold the same cells and the
+/// same digest, in any order of arrival. compute_weights() derives the model from the cells.
+///
+/// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
+/// call scalar(), sum(), updates() and version(). The result may be stale, which has the same effect
+/// as a delayed message.
+/// Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
+class SharedSums {
+ public:
+  /// The maximum magnitude of a gradient sum. A run stops beyond it, well before the sum wraps.
+  static constexpr std::int32_t kMaxSum = 1 << 30;
+
+  /// Creates a state in which all cells are 0.
+  explicit SharedSums(SumsLayout layout);
+
+  [[nodiscard]] const SumsLayout& layout() const { return layout_; }
+
+  /// Adds `delta` to its cell and updates the digest. REQUIRES: delta.cell < layout().cell_count().
+  void add(CellDelta delta) {
+    digest_ += digest_weight(delta.cell) * static_cast<std::uint64_t>(delta.value);
+    if (delta.cell < layout_.scalar_count()) {
+      add_scalar(delta.cell, delta.value);
+    } else {
+      const std::uint32_t index = delta.cell - layout_.scalar_count();
+      add_sum(index, delta.value);
+      increment_version(index / kTileSize);
+    }
+  }
+
+  /// Adds each of `deltas` to its cell and updates the digest. It is fastest if they are sorted by
+  /// cell. REQUIRES: every cell is below layout().cell_count().
+  void add(std::span<const CellDelta> deltas);
+
+  /// Returns a counter or intercept, which may be stale. REQUIRES: cell < layout().scalar_count().
+  [[nodiscard]] std::int64_t scalar(std::uint32_t cell) const {
+    return std::atomic_ref(scalars_[cell]).load(std::memory_order_relaxed);
+  }
+  /// Returns the gradient sum at `index` = feature·outputs + output, in units of kSumUnit. It may
+  /// be stale. REQUIRES: index < layout().sum_count().
+  [[nodiscard]] std::int32_t sum(std::uint32_t index) const {
+    return std::atomic_ref(sums_[index]).load(std::memory_order_relaxed);
+  }
+  /// Returns the number of training rows that the sums include, from all nodes. It may be stale.
+  [[nodiscard]] std::uint64_t updates() const {
+    return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
+  }
+  /// Returns a counter that increases after each change to the sums of `tile`. Sums that are read
+  /// after this call are at least as recent as the counter. Any thread may call it.
+  [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
+    return std::atomic_ref(version_[tile]).load(std::memory_order_acquire);
+  }
+  /// Returns a pointer to the gradient sums from `index` on, for vector loads in the kernels. The
+  /// network thread may change each sum at any time. REQUIRES: index < layout().sum_count().
+  [[nodiscard]] const std::int32_t* raw_sums(std::uint32_t index) const {
+    return sums_.data() + index;
+  }
+
+  /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
+  /// not depend on the order of additions. Network thread only.
+  [[nodiscard]] std::uint64_t digest() const { return digest_; }
+  /// Returns the index of the latest sum that exceeded ±kMaxSum, or -1. Network thread only.
+  [[nodiscard]] std::int64_t overflowed_index() const { return overflowed_index_; }
+
+  /// Returns a copy of the counters and intercepts. Network thread only.
+  [[nodiscard]] std::vector<std::int64_t> copy_scalars() const { return scalars_; }
+  /// Returns a copy of all cells. Network thread only.
+  [[nodiscard]] SumsSnapshot snapshot() const {
+    return {scalars_, {sums_.begin(), sums_.begin() + layout_.sum_count()}};
+  }
+  /// Replaces all cells with `snapshot` and recomputes the digest. Network thread only.
+  /// REQUIRES: `snapshot` has the sizes of layout().
+  void install(const SumsSnapshot& snapshot);
+
+ private:
+  // There is only one writer, so a load and a store suffice and no locked instruction is needed.
+  void add_scalar(std::uint32_t cell, std::int64_t value) {
+    const std::atomic_ref ref(scalars_[cell]);
+    const auto sum = static_cast<std::uint64_t>(ref.load(std::memory_order_relaxed)) +
+                     static_cast<std::uint64_t>(value);
+    ref.store(static_cast<std::int64_t>(sum), std::memory_order_relaxed);
+  }
+  void add_sum(std::uint32_t index, std::int64_t value) {
+    const std::atomic_ref ref(sums_[index]);
+    const auto sum =
+        static_cast<std::int32_t>(static_cast<std::uint32_t>(ref.load(std::memory_order_relaxed)) +
+                                  static_cast<std::uint32_t>(value));
+    ref.store(sum, std::memory_order_relaxed);
+    if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
+  }
+  // Release: a thread that reads the new version also sees the new sums.
+  void increment_version(std::uint32_t tile) {
+    const std::atomic_ref ref(version_[tile]);
+    ref.store(ref.load(std::memory_order_relaxed) + 1, std::memory_order_release);
+  }
+
+  // Fixed after construction.
+  SumsLayout layout_;
+  // Written by the network thread and read by any thread. They are mutable because std::atomic_ref
+  // cannot refer to a const object before C++26.
+  mutable std::vector<std::int64_t> scalars_;
+  mutable std::vector<std::int32_t> sums_;  ///< Padded to whole tiles.
+  mutable std::vector<std::uint32_t> version_;  ///< One per tile.
+  // Network thread only.
+  std::uint64_t digest_ = 0;
+  std::int64_t overflowed_index_ = -1;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,108 @@
+#include "sgd/learn/rule/target_scale.hpp"
+
+#include <Eigen/Cholesky>
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <vector>
+
+namespace hogwild::sgd {
+namespace {
+
+/// The minimum unit as a fraction of the centre. Targets with less spread count as constant.
+constexpr double kMinRelativeSpread = 1e-5;
+
+/// Returns the upper median. Reorders `values`.
+double select_median(std::vector<float>& values) {
+  const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
+  std::nth_element(values.begin(), middle, values.end());
+  return static_cast<double>(*middle);
+}
+
+/// The ratio of the standard deviation to the median absolute deviation of a normal distribution.
+constexpr double kMadToStddev = 1.4826;
+/// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
+constexpr double kHuberTuningConstant = 1.345;
+
+/// Returns the spread of the residuals of a Huber fit (iteratively reweighted least squares).
+/// REQUIRES: `x` has more rows than columns.
+double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
+  constexpr int kIterations = 12;
+  // In-sample residuals are smaller than the residuals of new rows.
+  const double optimism = std::sqrt(static_cast<double>(x.rows() + x.cols()) /
+                                    static_cast<double>(x.rows() - x.cols()));
+  Eigen::VectorXd residual = y;
+  for (int iteration = 0;; ++iteration) {
+    std::vector<float> magnitudes;
+    for (const double each : residual) magnitudes.push_back(static_cast<float>(std::abs(each)));
+    const double spread = kMadToStddev * select_median(magnitudes) * optimism;
+    if (iteration == kIterations || !(spread > 0)) return spread;
+    const Eigen::VectorXd weight = (kHuberTuningConstant * spread / residual.array().abs()).min(1.0);
+    const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
+    Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
+    gram.diagonal() *= 1 + 1e-10;  // columns may be linearly dependent
+    residual = y - x * gram.ldlt().solve(weighted.transpose() * y);
+  }
+}
+
+}  // namespace
+
+TargetStats compute_target_stats(std::span<const float> values) {
+  if (values.empty()) return {};
+  TargetStats stats;
+  const auto count = static_cast<double>(values.size());
+  for (const float value : values) stats.mean += static_cast<double>(value) / count;
+  double variance = 0.0;
+  for (const float value : values) {
+    const double gap = static_cast<double>(value) - stats.mean;
+    variance += gap * gap / count;
+  }
+  stats.stddev = std::sqrt(variance);
+  std::vector<float> copy(values.begin(), values.end());
+  stats.median = select_median(copy);
+  for (float& value : copy) value = std::abs(value - static_cast<float>(stats.median));
+  stats.median_abs_deviation = select_median(copy);
+  return stats;
+}
+
+TargetStats compute_target_stats(const TrainingRows& rows) {
+  TargetStats stats = compute_target_stats(rows.targets());
+  const auto count = static_cast<Eigen::Index>(std::min<std::uint64_t>(rows.row_count(), 1024));
+  const auto features = std::min<Eigen::Index>(rows.feature_count(), 64);
+  if (count < features + 4) return stats;
+  Eigen::MatrixXd x = Eigen::MatrixXd::Zero(count, features + 1);
+  Eigen::VectorXd y(count);
+  for (Eigen::Index i = 0; i < count; ++i) {
+    const auto row = static_cast<std::uint64_t>(i);
+    const auto indices = rows.features(row);
+    const auto values = rows.values(row);
+    for (std::size_t k = 0; k < indices.size(); ++k) {
+      if (indices[k] < features) x(i, indices[k]) = static_cast<double>(values[k]);
+    }
+    x(i, features) = 1;
+    y[i] = static_cast<double>(rows.target(row)) - stats.median;
+  }
+  const double desired_width = kHuberTuningConstant * estimate_residual_spread(x, y);
+  const double width = static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
+  // Only powers of two are used, so that CPUs that round differently get the same result.
+  while (stats.huber_halvings < kMaxHuberHalvings &&
+         width / (1U << stats.huber_halvings) > std::sqrt(2.0) * desired_width) {
+    ++stats.huber_halvings;
+  }
+  return stats;
+}
+
+TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {
+  if (!is_regression(loss)) return {};
+  // The median absolute deviation is 0 if more than half of the targets are equal.
+  const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
+  const double centre = is_robust ? stats.median : stats.mean;
+  const double spread = is_robust ? kMadToStddev * stats.median_abs_deviation : stats.stddev;
+  const double unit =
+      has_bias ? std::max(spread, kMinRelativeSpread * std::abs(centre)) : std::hypot(spread, centre);
+  const double narrowed = is_robust && has_bias ? unit / (1U << stats.huber_halvings) : unit;
+  return {.centre = has_bias ? static_cast<double>(static_cast<float>(centre)) : 0.0,
+          .unit = unit > 0.0 ? narrowed : 1.0};
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/rule/loss.hpp"
+
+namespace hogwild::sgd {
+
+/// The location and spread of the targets of a regression. All fields are 0 for classification.
+struct TargetStats {
+  double mean = 0.0;
+  double stddev = 0.0;  ///< The standard deviation.
+  double median = 0.0;
+  double median_abs_deviation = 0.0;  ///< The median of |y − median|.
+  /// The number of times the Huber width is halved to match the residuals; 0 if they are unknown.
+  std::uint32_t huber_halvings = 0;
+
+  friend bool operator==(const TargetStats&, const TargetStats&) = default;
+};
+
+/// The maximum of TargetStats::huber_halvings.
+inline constexpr std::uint32_t kMaxHuberHalvings = 5;
+
+/// Returns the mean, median and deviations of `values`, with `huber_halvings` left at 0. The result
+/// is reproducible bit for bit. Makes a temporary copy of the values.
+[[nodiscard]] TargetStats compute_target_stats(std::span<const float> values);
+/// Returns the statistics of the regression targets of `rows`, including `huber_halvings`.
+///
+/// An outlier pulls the model in proportion to the Huber width, so the width must match the
+/// residuals and not the spread of the targets (Huber 1964). The residuals are estimated by a
+/// robust fit to the first 1,024 rows and 64 features, which takes 12 least-squares solves.
+[[nodiscard]] TargetStats compute_target_stats(const TrainingRows& rows);
+
+/// The normalisation of regression targets. Training sees (y − centre) / unit instead of y, so that
+/// its step sizes do not depend on the magnitude of the targets.
+struct TargetScale {
+  double centre = 0.0;  ///< Exactly representable as a 32-bit float.
+  double unit = 1.0;  ///< Always positive.
+};
+
+/// Returns the normalisation of regression targets for `loss`, or the identity for classification.
+///
+/// The squared loss uses the mean and the standard deviation. The Huber loss must resist outliers,
+/// so it uses the median, and 1.4826 times the median absolute deviation, halved
+/// `stats.huber_halvings` times. Without an intercept, targets are scaled but not centred.
+[[nodiscard]] TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,119 @@
+#pragma once
+
+// sgd/learn/rule/ holds the mathematics of the learner: the replicated state, and the rule that
+// turns this state into weights. See docs/algorithm.md for the derivation and the sources.
+//
+// Nodes share sums of gradients instead of weights (dual averaging). The sums are integers, so
+// nodes that apply the same deltas in any order compute the same weights.
+//
+//   SumsLayout    numbers the cells of the state: counters, intercepts and gradient sums.
+//   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
+//   UpdateRule    holds the constants of a run: Loss, λ, preconditioner, ClassWeight, TargetScale.
+//   Weights       is the model that compute_weights() derives from a SumsSnapshot and the rule.
+//
+// Terms and symbols that are used throughout sgd/learn/:
+//
+//   update     one training row processed; t is the number of updates so far
+//   output     one score of the model: one per class or label, but only one for two classes
+//   position   feature·outputs + output, an index into the gradient sums or the weights
+//   tile       kTileSize consecutive positions, the unit of change tracking
+//   slope      −ℓ′, the negative derivative of the loss
+//   S_j, q     the gradient sum of feature j, and its unit kSumUnit
+//   A          the squared-gradient sum Σ ℓ′² of an output
+//   sv_j       the preconditioner of feature j
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "sgd/learn/rule/class_weight.hpp"
+#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/rule/target_scale.hpp"
+
+namespace hogwild::sgd {
+
+/// Fixed-point units of the integers that nodes exchange (docs/algorithm.md, "State").
+inline constexpr double kSumUnit = 1.0 / 64.0;  ///< Unit q of a gradient sum.
+inline constexpr double kSquaredGradientUnit = 1.0 / 256.0;  ///< Unit of Σ ℓ′².
+inline constexpr double kLossUnit = 1.0 / 256.0;  ///< Unit of the summed training loss.
+inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept.
+
+/// Holds the constants of the formula that turns gradient sums into weights:
+///
+///     w_j = soft(S_j·q, λ₁·t) / (δ + λ·t + sv_j·√(A + 1)),  soft(z, τ) = sign(z)·max(0, |z| − τ)
+struct UpdateRule {
+  Loss loss = Loss::kHinge;
+  bool has_bias = false;  ///< True if the model has an intercept.
+  /// The L2 strength λ, converted to the scaled training rows.
+  double lambda = 1e-4;
+  double delta = 1.0;  ///< δ, the denominator at t = 0; see initial_denominator().
+  /// The preconditioner sv: each feature's root mean square. Larger values give shorter steps.
+  std::vector<float> preconditioner;
+  /// For each feature that standardization scaled, the factor that converts its squared weight to
+  /// the units of the original data. Empty means 1 for all features. Only the reported objective
+  /// uses it, because training regularises all features equally.
+  std::vector<double> penalty_factor{};
+  double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
+  /// The class weights of each output. Empty means that all weights are 1.
+  std::vector<ClassWeight> class_weight{};
+  /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
+  /// it. Objectives that differ only by a factor therefore take the same steps. For classification
+  /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
+  double loss_scale = 1.0;
+  TargetScale target{};  ///< The normalisation of regression targets.
+  /// The number of updates that the initial sums of a warm start represent. It is added to t.
+  double initial_updates = 0.0;
+  /// The number of squared gradients that A contains at a warm start. It exceeds `initial_updates`
+  /// if the initial model was trained on other rows, whose influence must survive further training.
+  double initial_gradient_count = 0.0;
+  /// The number of updates after which the run ends, or 0 to turn off the final decay.
+  double total_updates = 0.0;
+
+  [[nodiscard]] std::uint32_t feature_count() const {
+    return static_cast<std::uint32_t>(preconditioner.size());
+  }
+  /// Returns the number of updates at the end of the run over which the weight of a row falls from
+  /// 1 to 0, which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
+  [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
+  /// Returns the effective t after `updates` updates, with `initial_updates` and the final decay.
+  [[nodiscard]] double effective_updates(double updates) const {
+    const double decay = decay_updates();
+    if (decay == 0.0 || updates <= total_updates - decay) return initial_updates + updates;
+    const double weight = std::max(0.0, (total_updates - updates) / decay);
+    return initial_updates + total_updates - decay * (1.0 + weight * weight) / 2.0;
+  }
+  /// Returns δ + λ·t, the part of the denominator that all features share, after `updates` updates.
+  [[nodiscard]] double denominator(double updates) const {
+    return delta + lambda * effective_updates(updates);
+  }
+  /// Returns the L1 threshold λ₁·t after `updates` updates. Smaller sums give a weight of 0.
+  [[nodiscard]] double threshold(double updates) const { return l1 * effective_updates(updates); }
+};
+
+/// Returns δ, the initial denominator of the update rule. The first steps have the length 1/δ.
+///
+/// δ is 1 for most losses. The second derivative of the logistic loss is at most 1/4, so δ = 1/8
+/// gives the longest step that cannot move a row away from its best margin. With δ = 1, a single
+/// pass would hardly move rare features.
+///
+/// With the squared loss, δ grows with the number of training `nodes`. The look-ahead makes a
+/// node's steps `nodes` times as long, and a step that overshoots causes a still larger step.
+[[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
+  if (loss == Loss::kSquared) return std::max(1.0, static_cast<double>(nodes) / 6);
+  return loss == Loss::kLogistic ? 0.125 : 1.0;
+}
+
+/// Returns the maximum number of updates that the nodes of a regression run may make without seeing
+/// each other's work, once the cluster has made `updates` updates. Classification tolerates more,
+/// because there only some of the rows change the model.
+[[nodiscard]] constexpr double max_regression_staleness(double updates) {
+  return std::max(256.0, updates / 64);
+}
+
+/// Returns the per-feature step scale sv_j = √max(v_j, 0.01/rows), where v_j = mean_square[j] is
+/// the mean of x_j² over the `rows` training rows.
+[[nodiscard]] std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,
+                                           std::size_t rows);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+
+/// A dense linear model for the training rows, which are scaled and use the run's feature indices.
+///
+/// The weights of a feature are adjacent, so that one pass over a row computes all its scores.
+struct Weights {
+  std::vector<double> w;  ///< Feature j, output c is at w[j·output_count() + c].
+  std::vector<double> bias = {0};  ///< The intercept of each output.
+  /// TargetScale::unit, which the Huber loss needs. `w` and `bias` are already multiplied by it.
+  double unit = 1.0;
+  /// For each weight, its gradient sum divided by the L1 threshold and clamped to [−1, 1]. It shows
+  /// how close a zero weight is to becoming nonzero. Empty without L1 regularisation.
+  std::vector<float> subgradient{};
+
+  [[nodiscard]] std::uint32_t output_count() const {
+    return static_cast<std::uint32_t>(bias.size());
+  }
+};
+
+/// Computes the model from a snapshot of the gradient sums, by the formula in UpdateRule. For
+/// regression, the weights and intercepts are converted back to the unit of the targets.
+///
+/// All nodes get the same bits from equal snapshots: the code uses doubles in a fixed order of
+/// operations, and is compiled once for all CPUs, without fused multiply-add.
+/// REQUIRES: `snapshot` has rule.feature_count() sums per output.
+[[nodiscard]] Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule);
+
+/// The model from which a warm start (--init) begins.
+struct InitialWeights {
+  Weights weights;
+  /// For each output, the mean of ℓ′² at `weights`. It determines the first step sizes.
+  std::vector<double> mean_squared_gradient;
+  /// Each feature's root mean square in the earlier data (--keep-state), or empty if unknown.
+  std::vector<float> preconditioner{};
+};
+
+/// Returns the sums from which compute_weights() reproduces the weights of `start`, up to rounding
+/// of the sums. The update counter is 0. Returns nullopt if a weight is too large or not finite.
+[[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const UpdateRule& rule);
+
+}  // namespace hogwild::sgd

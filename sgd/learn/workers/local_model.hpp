@@ -1,0 +1,120 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "sgd/base/array.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+
+/// The factors with which LocalModel::exchange() rebuilds a worker's model for the next window of
+/// rows (docs/algorithm.md, "The worker").
+struct ExchangeFactors {
+  /// The look-ahead s, which multiplies this worker's unmerged gradients. It is divided by
+  /// WorkerControl::row_weight, so that an exchange merges the gradients with that weight.
+  float lookahead = 1.0F;
+  /// s_cluster, which multiplies the node's unpublished gradients. It is 0 in synchronous rounds.
+  float cluster_lookahead = 1.0F;
+  std::vector<float> rho;  ///< ρ = √(A + 1)/(δ + λ·t) for each output.
+};
+
+/// Selects how much of a wide LocalModel an exchange covers. kHot covers the first 2¹⁷ weights,
+/// which belong to the most frequent features, and kFull covers all weights.
+enum class ExchangeScope : std::uint8_t { kHot, kFull };
+
+/// Selects whether an exchange skips or waits for a PendingDelta stripe that is locked.
+enum class WhenBusy : std::uint8_t { kSkip, kWait };
+
+/// One worker's private floating-point copy of the model, on which it trains without locks.
+///
+/// The kernels write gradients into the copy through view(). exchange() moves these gradients, as
+/// integers, into the node's PendingDelta, and rebuilds the copy from the SharedSums. Rounding
+/// remainders stay in the copy, so no gradient is lost. A wide model exchanges only the tiles that
+/// have changed or whose step scale has drifted by more than 2 %.
+///
+/// Thread safety: only its worker may use it. Memory: 12 bytes per feature and output.
+class LocalModel {
+ public:
+  /// Allocates the model, which the first exchange() fills. `rule` and `kernels` must outlive it.
+  LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels);
+
+  /// Returns true if the model has more than 2¹⁷ weights, and therefore tracks which tiles changed.
+  [[nodiscard]] bool is_wide() const { return is_wide_; }
+
+  /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
+  [[nodiscard]] LocalModelView view() {
+    return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr};
+  }
+
+  /// Moves the worker's new gradients into `pending`, and rebuilds the model from `shared` and
+  /// `pending` with `factors`. Returns the number of stripes that it skipped because they were
+  /// locked.
+  ///
+  /// Stripes are visited cyclically from `first_stripe`. `scope` is ignored if the model is not
+  /// wide or a look-ahead has changed.
+  std::uint32_t exchange(PendingDelta& pending, const SharedSums& shared,
+                         const ExchangeFactors& factors, ExchangeScope scope, std::uint32_t first_stripe,
+                         WhenBusy when_busy = WhenBusy::kSkip);
+
+  /// Returns true if the last exchange may have left gradients unmerged, because it covered only
+  /// the hot features, skipped a stripe, or met a value that was too large to merge at once.
+  [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
+  /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
+  [[nodiscard]] bool has_overflowed() const { return has_overflowed_; }
+
+ private:
+  /// The inputs from which a tile was last built.
+  struct TileState {
+    std::uint32_t pending_version = 0;
+    std::uint32_t shared_version = 0;
+    float drift = 0.0F;  ///< FactorTracker::drift at that time.
+    float max_preconditioner = 0.0F;  ///< The maximum over the tile's features; constant.
+  };
+
+  /// Tracks the current factors, and how far they have drifted over all exchanges.
+  struct FactorTracker {
+    ExchangeFactors factors;
+    float built_lookahead = 1.0F;  ///< The look-ahead of the previous window.
+    bool must_rebuild = true;  ///< True if the change of factors invalidates every tile.
+    float drift = 0.0F;  ///< The sum over all exchanges of max |ln(ρ / previous ρ)|.
+    float max_rho = 0.0F;  ///< The maximum of ρ over the outputs.
+
+    void advance(const ExchangeFactors& next);
+    [[nodiscard]] bool is_stale(const TileState& state) const;
+  };
+
+  /// Fills the arrays. It runs in the first exchange, so that the workers do this in parallel.
+  void initialize();
+  void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const SharedSums& shared);
+  [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
+                                     const SharedSums& shared);
+  /// Returns the preconditioner of the kTileSize positions from `begin`, valid until the next call.
+  [[nodiscard]] const float* tile_preconditioner(std::uint32_t begin);
+  void skip_stripe(std::uint32_t stripe, const PendingDelta& pending);
+
+  // Fixed after construction.
+  const UpdateRule& rule_;
+  SumsLayout layout_;
+  const Kernels& kernels_;
+  bool is_wide_;
+  // One entry per position.
+  Array<float> u_;
+  Array<float> u_start_;  ///< u without the worker's unmerged gradients.
+  Array<float> inverse_scale_;  ///< im = 1/(1 + ρ·sv).
+  // One entry per tile.
+  std::vector<std::uint8_t> is_dirty_;
+  std::vector<TileState> tiles_;
+  // Updated by each exchange.
+  FactorTracker tracker_;
+  bool has_unmerged_ = false;
+  bool has_overflowed_ = false;
+  std::vector<float> repeated_rho_;  ///< The outputs' ρ, repeated so that each tile is a slice.
+  std::vector<float> tile_preconditioner_;  ///< The buffer of tile_preconditioner().
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,85 @@
+#include "sgd/learn/workers/pending_delta.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace hogwild::sgd {
+
+PendingDelta::PendingDelta(SumsLayout layout)
+    : layout_(layout),
+      stripe_count_((layout.sum_count() + kStripeSize - 1) / kStripeSize),
+      unsent_(layout.padded_sum_count()),
+      version_(std::size_t{stripe_count_} * kTilesPerStripe),
+      mutexes_(std::make_unique<std::timed_mutex[]>(stripe_count_)),
+      merged_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
+      sent_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
+      collected_version_(version_.size()) {}
+
+std::uint32_t PendingDelta::stripe_size(std::uint32_t stripe) const {
+  return std::min(kStripeSize, layout_.sum_count() - stripe_begin(stripe));
+}
+
+std::span<std::int32_t> PendingDelta::unsent(std::uint32_t stripe) {
+  return std::span(unsent_).subspan(stripe_begin(stripe), stripe_size(stripe));
+}
+
+void PendingDelta::collect(SharedSums& shared, std::vector<CellDelta>& out) {
+  drain([&](std::span<const CellDelta> deltas) {
+    shared.add(deltas);
+    out.insert(out.end(), deltas.begin(), deltas.end());
+  });
+}
+
+void PendingDelta::take(std::vector<CellDelta>& out) {
+  drain([&out](std::span<const CellDelta> deltas) {
+    out.insert(out.end(), deltas.begin(), deltas.end());
+  });
+}
+
+void PendingDelta::publish_to(SharedSums& shared) {
+  drain([&](std::span<const CellDelta> deltas) { shared.add(deltas); });
+}
+
+template <class Consumer>
+void PendingDelta::drain(const Consumer& consume) {
+  for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
+    const CellDelta delta{cell, unsent_scalar(cell)};
+    if (delta.value == 0) continue;
+    sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
+    consume({&delta, 1});
+  }
+  for (std::uint32_t stripe = 0; stripe < stripe_count_; ++stripe) {
+    const StripeLock lock(mutexes_[stripe], std::chrono::milliseconds(1));
+    if (!lock) continue;
+    for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
+      if (version_[b] == collected_version_[b]) continue;
+      collected_version_[b] = version_[b];
+      consume(take_tile(b));
+    }
+  }
+}
+
+/// Moves the nonzero sums of `tile` into tile_deltas_ and returns them. The loop has no branch on
+/// the values, because zeros are unpredictable.
+std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
+  const std::uint32_t begin = tile * kTileSize;
+  const std::uint32_t end = std::min(begin + kTileSize, layout_.sum_count());
+  std::size_t count = 0;
+  for (std::uint32_t i = begin; i < end; ++i) {
+    tile_deltas_[count] = {layout_.scalar_count() + i, std::exchange(unsent_[i], 0)};
+    count += tile_deltas_[count].value != 0 ? 1U : 0U;
+  }
+  return std::span(tile_deltas_).first(count);
+}
+
+void PendingDelta::reset() {
+  std::fill(unsent_.begin(), unsent_.end(), 0);
+  for (std::uint32_t& version : version_) ++version;  // makes local models rebuild their tiles
+  for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
+    merged_scalars_[cell].store(0, std::memory_order_relaxed);
+    sent_scalars_[cell].store(0, std::memory_order_relaxed);
+  }
+}
+
+}  // namespace hogwild::sgd

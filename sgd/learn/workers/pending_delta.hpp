@@ -1,0 +1,111 @@
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+
+namespace hogwild::sgd {
+
+/// Accumulates the gradients that this node's workers have computed and that the node has not yet
+/// published (W in docs/algorithm.md).
+///
+/// Workers add integers to it, and the network thread drains it to build the node's next deltas.
+/// Every integer is drained exactly once, unless the node crashes first.
+///
+/// Thread safety: the gradient sums are divided into stripes, each guarded by its own mutex.
+/// Counters and intercepts are relaxed atomics, because their additions are independent.
+class PendingDelta {
+ public:
+  /// The number of gradient sums that one mutex guards: 16 KiB, half of an L1 cache.
+  static constexpr std::uint32_t kStripeSize = 4096;
+  static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
+
+  explicit PendingDelta(SumsLayout layout);
+
+  [[nodiscard]] const SumsLayout& layout() const { return layout_; }
+  [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
+  /// Returns the index of the first gradient sum in `stripe`.
+  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const { return stripe * kStripeSize; }
+  /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
+  [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
+
+  /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
+  using StripeLock = std::unique_lock<std::timed_mutex>;
+
+  /// Tries to lock `stripe` without blocking. The result is false if another thread holds the lock.
+  /// REQUIRES: the caller does not hold this lock.
+  [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
+    return {mutexes_[stripe], std::try_to_lock};
+  }
+  /// Locks `stripe`, and blocks until that is possible. REQUIRES: the caller holds no stripe lock.
+  [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) { return StripeLock(mutexes_[stripe]); }
+  /// Returns the unpublished gradient sums of `stripe`. REQUIRES: the caller holds its lock.
+  [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
+
+  /// Returns the change counters of the tiles of `stripe`. Increment a tile's counter after adding
+  /// to unsent(), or the tile is not drained. REQUIRES: the caller holds the stripe's lock.
+  [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
+    return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
+  }
+
+  /// Adds `value` to a counter or intercept cell (see SumsLayout). Any thread may call it.
+  void add_scalar(std::uint32_t cell, std::int64_t value) {
+    merged_scalars_[cell].fetch_add(value, std::memory_order_relaxed);
+  }
+  /// Returns the unpublished part of a counter or intercept. Thread-safe, but may be stale.
+  [[nodiscard]] std::int64_t unsent_scalar(std::uint32_t cell) const {
+    return merged_scalars_[cell].load(std::memory_order_relaxed) -
+           sent_scalars_[cell].load(std::memory_order_relaxed);
+  }
+  /// Returns the number of rows merged since construction or reset(). Any thread may call it.
+  [[nodiscard]] std::uint64_t merged_updates() const {
+    return static_cast<std::uint64_t>(
+        merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));
+  }
+
+  /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
+  ///
+  /// Waits up to 1 ms for each locked stripe, and then leaves it for the next call. The wait
+  /// matters for small data sets, which get hundreds of epochs between two calls: old sums combined
+  /// with new counters would give a different model. Network thread only. Reads only the tiles that
+  /// have changed.
+  void collect(SharedSums& shared, std::vector<CellDelta>& out);
+  /// Drains all pending values and appends them to `out` in cell order. Unlike collect(), it leaves
+  /// the shared sums unchanged, as a synchronous round needs until its commit. Network thread only.
+  void take(std::vector<CellDelta>& out);
+  /// Drains all pending values and adds them to `shared`. Unlike collect(), it builds no list to
+  /// send, which saves a node without peers 16 bytes per cell. Network thread only.
+  void publish_to(SharedSums& shared);
+
+  /// Discards all pending values and resets the counters. REQUIRES: no worker is running.
+  void reset();
+
+ private:
+  template <class Consumer>
+  void drain(const Consumer& consume);
+  [[nodiscard]] std::span<const CellDelta> take_tile(std::uint32_t tile);
+
+  // Fixed after construction.
+  SumsLayout layout_;
+  std::uint32_t stripe_count_;
+  // Each stripe of these vectors is guarded by its entry in mutexes_.
+  std::vector<std::int32_t> unsent_;
+  std::vector<std::uint32_t> version_;  ///< One per tile.
+  std::unique_ptr<std::timed_mutex[]> mutexes_;
+  // Written and read by any thread, relaxed.
+  std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
+  // Written by the network thread and read by any thread, relaxed.
+  std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
+  // Network thread only.
+  std::vector<std::uint32_t> collected_version_;  ///< The values of version_ at the last drain.
+  std::array<CellDelta, kTileSize> tile_deltas_;  ///< The buffer of take_tile().
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,72 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/workers/row_queue.hpp"
+
+namespace hogwild::sgd {
+
+/// Divides the rows of a synchronous round among a node's workers, and detects when all are done.
+///
+/// The network thread opens a round, and each worker gets an equal, consecutive share of its rows.
+/// A worker trains until its share is done or the round is closed, merges its gradients, and then
+/// waits for the next round. Each row is either trained once or returned by untrained_rows().
+///
+/// Thread safety: only the network thread may call open(), close(), stop() and untrained_rows().
+/// Each worker calls wait_for_round(), next() and finish() with its own index.
+class RoundBarrier {
+ public:
+  /// The maximum number of rows that a worker trains between two checks for the end of the round.
+  static constexpr std::uint32_t kMaxBatchRows = 256;
+
+  /// Creates a barrier for `workers` threads. The last worker of each round calls `on_finished`.
+  RoundBarrier(std::uint32_t workers, std::function<void()> on_finished);
+
+  // ── Network thread ──
+  /// Starts a round on `rows` and wakes the workers. REQUIRES: !is_running().
+  void open(std::span<const RowRange> rows);
+  /// Ends the round early. Each worker stops after its current batch of rows.
+  void close() { is_closed_.store(true, std::memory_order_relaxed); }
+  /// Closes the current round and makes the workers exit once they have merged their gradients.
+  void stop();
+  /// Returns true from open() until all workers have called finish().
+  [[nodiscard]] bool is_running() const {
+    // Acquire: the caller then sees everything that the workers wrote.
+    return running_.load(std::memory_order_acquire) > 0;
+  }
+  /// Returns the rows of the last round that no worker reached, in order. REQUIRES: !is_running().
+  [[nodiscard]] std::vector<RowRange> untrained_rows() const;
+
+  // ── Worker threads ──
+  /// Blocks until a new round starts. Returns false after stop(), when the worker should exit.
+  [[nodiscard]] bool wait_for_round(std::uint32_t worker);
+  /// Returns the next batch of at most kMaxBatchRows rows for `worker`, or nullopt if its share is
+  /// done or the round is closed.
+  [[nodiscard]] std::optional<RowRange> next(std::uint32_t worker);
+  /// Reports that the calling worker has merged all its gradients of this round.
+  void finish(std::uint32_t worker);
+
+ private:
+  /// One worker's share of the current round, and its progress.
+  struct alignas(64) Assignment {
+    std::vector<RowRange> rows;  ///< Written by the network thread between rounds.
+    std::size_t range_index = 0;  ///< The first entry of `rows` that is not finished.
+    std::uint32_t done = 0;  ///< The number of rows already taken from that entry.
+    std::uint64_t last_round = 0;  ///< The value of round_ that this worker last saw.
+  };
+
+  std::vector<Assignment> assignments_;
+  std::function<void()> on_finished_;
+  std::atomic<std::uint64_t> round_{0};  ///< Workers wait for this counter to change.
+  std::atomic<std::uint32_t> running_{0};
+  std::atomic<bool> is_closed_{false};
+  std::atomic<bool> is_stopped_{false};
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,268 @@
+#include "sgd/learn/workers/worker.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <thread>
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::uint64_t kMinWindowRows = 64;
+/// The limit of the slope of the two squared losses while steps are long. The scaled squared hinge
+/// loss reaches it at the margin −7.
+constexpr float kMaxSlope = 8.0F;
+constexpr std::uint64_t kMaxWindowRows = 8192;
+/// The maximum number of rows between two full exchanges of a wide model.
+constexpr std::uint64_t kFullExchangeIntervalRows = 32768;
+
+/// Returns `amount` / `unit` rounded to an integer, and leaves the remainder in `amount`.
+std::int64_t take_units(double& amount, double unit) {
+  const double units = std::nearbyint(amount / unit);
+  amount -= units * unit;
+  return static_cast<std::int64_t>(units);
+}
+
+}  // namespace
+
+double compute_design_effect(const RowLabels& labels) {
+  constexpr double kMaxDesignEffect = 32.0;
+  if (labels.weights().empty()) return 1.0;
+  double squares = 0.0;
+  for (const double weight : labels.weights()) squares += weight * weight;
+  const double mean = labels.mean_weight();
+  return std::min(kMaxDesignEffect, squares / static_cast<double>(labels.row_count()) / (mean * mean));
+}
+
+Worker::Worker(const WorkerContext& context, std::uint32_t index)
+    : context_(context),
+      index_(index),
+      first_stripe_(static_cast<std::uint32_t>(std::uint64_t{context.pending.stripe_count()} * index /
+                                               context.workers)),
+      design_effect_(compute_design_effect(context.rows.labels())),
+      model_(context.rule, context.pending.layout(), context.kernels),
+      params_(context.pending.layout().outputs()),
+      stats_(context.pending.layout().outputs()),
+      remainders_(context.pending.layout().outputs()) {
+  assert(index < context.workers);
+  assert(context.pending.layout() == context.shared.layout());
+  const UpdateRule& rule = context.rule;
+  assert(context.pending.layout().outputs() == context.rows.output_count());
+  const auto scale = static_cast<float>(rule.loss_scale);
+  for (std::size_t c = 0; c < params_.class_weight.size(); ++c) {
+    const ClassWeight weight = rule.class_weight.empty() ? ClassWeight{} : rule.class_weight[c];
+    params_.class_weight[c] = {weight.positive / scale, weight.negative / scale};
+  }
+  params_.centre = static_cast<float>(rule.target.centre);
+  params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
+  params_.lambda = rule.lambda;
+  params_.l1 = rule.l1;
+  // Only the ratios of the sample weights matter, so they are normalised to a mean of 1.
+  params_.inverse_mean_weight = static_cast<float>(1.0 / context.rows.labels().mean_weight());
+  factors_.rho.resize(context.pending.layout().outputs());
+}
+
+void Worker::run() {
+  if (context_.barrier != nullptr) return run_rounds();
+  exchange();
+  while (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+    const std::uint64_t size = window_size();
+    while (stats_.updates < size && take_rows()) {
+      train(
+          static_cast<std::uint32_t>(std::min<std::uint64_t>(size - stats_.updates, rows_.count)));
+    }
+    if (stats_.updates > 0) {
+      const bool is_out_of_rows = stats_.updates < size;  // the worker may block next
+      rows_since_full_exchange_ += stats_.updates;
+      exchange(is_out_of_rows || is_full_exchange_due() ? ExchangeScope::kFull : ExchangeScope::kHot);
+      if (is_out_of_rows) context_.control.request_rows();
+    } else if (!context_.queue.wait()) {
+      break;
+    } else {
+      exchange();  // picks up the deltas that arrived while this worker was blocked
+    }
+  }
+  merge_remaining();
+}
+
+// The first exchange of a round rebuilds the local model from the committed state, and the second
+// merges the new gradients. Neither reads the work of other workers, so equal rounds give equal
+// bits.
+void Worker::run_rounds() {
+  RoundBarrier& barrier = *context_.barrier;
+  while (barrier.wait_for_round(index_)) {
+    if (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+      exchange();
+      while (const auto rows = barrier.next(index_)) {
+        rows_ = *rows;
+        train(rows_.count);
+      }
+      exchange();
+      merge_remaining();
+    }
+    barrier.finish(index_);
+  }
+}
+
+// Windows are short early in a run, when each update changes the model a lot. Later they are long,
+// to amortise the exchange. The windows of all workers together cover at most a quarter of the
+// rows, because a worker's gradients are invisible to the others until its window ends.
+std::uint64_t Worker::window_size() const {
+  const std::uint64_t updates =
+      context_.shared.updates() + static_cast<std::uint64_t>(std::max<std::int64_t>(
+                                     0, context_.pending.unsent_scalar(SumsLayout::kUpdatesCell)));
+  // In regression every row changes the model, so many workers must exchange more often.
+  const std::uint64_t windows = is_regression(context_.rule.loss) && context_.workers > 2 ? 16 : 4;
+  return std::clamp(std::min(updates, context_.rows.row_count()) / (windows * context_.workers),
+                    kMinWindowRows, kMaxWindowRows);
+}
+
+bool Worker::is_alone() const { return context_.control.lookahead.load(std::memory_order_relaxed) <= 1.0F; }
+
+// The rare features of a wide model touch nearly as many tiles in a short window as in a long one,
+// and seldom matter to other workers. So they are exchanged less often, unless the node has peers.
+bool Worker::is_full_exchange_due() const {
+  return !is_alone() ||
+         rows_since_full_exchange_ >= std::min(kFullExchangeIntervalRows, context_.rows.row_count() / (4 * context_.workers));
+}
+
+bool Worker::take_rows() {
+  if (rows_.count > 0) return true;
+  rows_ = context_.queue.pop().value_or(RowRange{});
+  if (rows_.count == 0) return false;
+  context_.control.on_popped(context_.queue.popped());
+  return true;
+}
+
+void Worker::train(std::uint32_t count) {
+  while (count > 0) {
+    if (!context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); })) {
+      rows_ = {};
+      return;
+    }
+    const auto [rows, first] = context_.rows.find(rows_.first);
+    const auto segment_rows =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
+    rows.verify(first, segment_rows);
+    context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_, model_.view(), stats_);
+    rows_.first += segment_rows;
+    rows_.count -= segment_rows;
+    count -= segment_rows;
+  }
+}
+
+void Worker::exchange(ExchangeScope scope) {
+  if (scope == ExchangeScope::kFull) rows_since_full_exchange_ = 0;
+  const auto is_finite = [](double value) { return std::isfinite(value); };
+  if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||
+      !std::all_of(stats_.bias.begin(), stats_.bias.end(), is_finite)) {
+    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+    clear_stats();
+    return;
+  }
+  merge_scalars();
+  open_window();
+  // A locked stripe is skipped for at most one window. The lock holder may have been descheduled,
+  // and meanwhile the local model drifts away, because it counts its own gradients s times.
+  const bool has_more_rows = rows_.count > 0 || context_.queue.popped() != context_.queue.pushed();
+  const bool may_skip = context_.barrier == nullptr && !has_skipped_stripe_ && has_more_rows;
+  const std::uint32_t skipped =
+      model_.exchange(context_.pending, context_.shared, factors_, scope, first_stripe_,
+                        may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
+  has_skipped_stripe_ = skipped > 0;
+  if (model_.has_overflowed()) context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+}
+
+void Worker::merge_scalars() {
+  const double row_weight = params_.lookahead / static_cast<double>(factors_.lookahead);
+  nonzeros_.fetch_add(stats_.nonzeros, std::memory_order_relaxed);
+  context_.pending.add_scalar(SumsLayout::kUpdatesCell, static_cast<std::int64_t>(stats_.updates));
+  for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
+    Remainders& remainder = remainders_[c];
+    remainder.squared_gradients += row_weight * stats_.squared_gradients[c] / design_effect_;
+    remainder.loss += row_weight * stats_.loss[c];
+    remainder.errors += row_weight * static_cast<double>(stats_.errors[c]);
+    context_.pending.add_scalar(SumsLayout::errors_cell(c), take_units(remainder.errors, 1.0));
+    context_.pending.add_scalar(SumsLayout::squared_gradient_cell(c), take_units(remainder.squared_gradients, kSquaredGradientUnit));
+    context_.pending.add_scalar(SumsLayout::loss_cell(c), take_units(remainder.loss, kLossUnit));
+    if (context_.rule.has_bias) {
+      // Uses the current, shorter step size, because a descheduled worker's gradient is stale.
+      const float gain =
+          bias_increment(stats_.bias[c], bias_step(c), static_cast<float>(params_.lookahead));
+      remainder.bias += static_cast<double>(gain / factors_.lookahead);
+      context_.pending.add_scalar(SumsLayout::bias_cell(c), take_units(remainder.bias, kBiasUnit));
+    }
+  }
+  clear_stats();
+}
+
+void Worker::clear_stats() {
+  stats_.updates = 0;
+  stats_.nonzeros = 0;
+  stats_.weight = 0.0;
+  std::fill(stats_.errors.begin(), stats_.errors.end(), 0);
+  for (auto* sums : {&stats_.squared_gradients, &stats_.loss, &stats_.bias}) {
+    std::fill(sums->begin(), sums->end(), 0.0);
+  }
+}
+
+// Estimates the cluster-wide value of a scalar cell. The node's unpublished part is multiplied by
+// s_cluster, to stand in for the work of other nodes. In synchronous rounds s_cluster is 0.
+double Worker::estimate_scalar(std::uint32_t cell, float cluster_lookahead) const {
+  return static_cast<double>(context_.shared.scalar(cell)) +
+         static_cast<double>(cluster_lookahead) * static_cast<double>(context_.pending.unsent_scalar(cell));
+}
+
+/// Returns √(A + 1), where A is the estimated squared-gradient sum of `output`.
+double Worker::gradient_norm(std::uint32_t output) const {
+  return std::sqrt(
+      std::max(0.0, estimate_scalar(SumsLayout::squared_gradient_cell(output), factors_.cluster_lookahead)) * kSquaredGradientUnit + 1.0);
+}
+
+float Worker::bias_step(std::uint32_t output) const {
+  if (!context_.rule.has_bias) return 0.0F;
+  const double scale = gradient_norm(output);
+  double damping = scale * scale / 16.0;
+  // In a warm start, A begins far above Σ ℓ′², which would freeze the intercept.
+  if (context_.rule.initial_gradient_count > context_.rule.initial_updates)
+    damping = std::min(damping, kMaxBiasDamping * scale);
+  return static_cast<float>(1.0 / (1.0 + scale + damping));
+}
+
+void Worker::open_window() {
+  const float lookahead = context_.control.lookahead.load(std::memory_order_relaxed);
+  const float row_weight = context_.control.row_weight.load(std::memory_order_relaxed);
+  const float cluster_lookahead = context_.barrier == nullptr ? lookahead : 0.0F;
+  // The local model must weight a row at least as much as the published sums will.
+  const float effective_lookahead = std::max(lookahead, row_weight);
+  factors_.cluster_lookahead = context_.barrier == nullptr ? effective_lookahead / row_weight : 0.0F;
+  factors_.lookahead = effective_lookahead * static_cast<float>(context_.workers) / row_weight;
+  params_.lookahead = static_cast<double>(effective_lookahead * static_cast<float>(context_.workers));
+  const double updates = std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
+  params_.threshold = context_.rule.threshold(updates);
+  params_.denominator = context_.rule.denominator(updates);
+  if (context_.rule.loss == Loss::kSquaredHinge || context_.rule.loss == Loss::kSquared) {
+    params_.max_slope =
+        kMaxSlope * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
+  }
+  if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
+    params_.weight = (context_.rule.total_updates - updates) / decay;
+    params_.weight_decrement = static_cast<double>(lookahead * static_cast<float>(context_.workers)) / decay;
+  }
+  for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
+    factors_.rho[c] = static_cast<float>(gradient_norm(c) / params_.denominator);
+    params_.bias[c] = static_cast<float>(estimate_scalar(SumsLayout::bias_cell(c), factors_.cluster_lookahead) * kBiasUnit);
+    params_.bias_step[c] = bias_step(c);
+  }
+}
+
+// Repeats the exchange until all gradients are merged. It gives up after an overflow, because a
+// huge value would need an unbounded number of exchanges.
+void Worker::merge_remaining() {
+  while (model_.has_unmerged() && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+    exchange();
+    std::this_thread::yield();
+  }
+}
+
+}  // namespace hogwild::sgd

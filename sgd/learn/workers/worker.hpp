@@ -1,0 +1,145 @@
+#pragma once
+
+// sgd/learn/workers/ holds the training loop of a worker thread, and everything that a node's
+// workers share with its network thread. It creates no threads itself.
+//
+//     network thread ──> RowQueue (async) or RoundBarrier (sync) ──> Worker
+//                                                                      │ trains
+//     SharedSums ─────────────────── rebuilds ───────────────────> LocalModel
+//         ^                                                            │ merges
+//         └── network thread (also sends deltas to peers) <──── PendingDelta
+//
+// Each Worker trains on a window of rows in its own LocalModel, without locks. Then it performs an
+// exchange: it merges its gradients as integers into the node's PendingDelta, and rebuilds the
+// local model from the SharedSums. The network thread drains the PendingDelta into the SharedSums,
+// to which it also adds the deltas of other nodes.
+//
+// A worker cannot see the concurrent work of others, so it multiplies its own gradients by the
+// look-ahead to estimate that work. WorkerControl carries the look-ahead to the workers, and their
+// requests for rows back. WorkerContext bundles the references to all shared objects.
+//
+// See sgd/learn/kernels/kernels.hpp for the symbols, and docs/algorithm.md, "The worker".
+
+#include <atomic>
+#include <cstdint>
+#include <vector>
+
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
+#include "sgd/learn/workers/worker_control.hpp"
+#include "sgd/learn/workers/local_model.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/workers/round_barrier.hpp"
+#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the design effect mean(w²)/mean(w)² of the sample weights w (Kish 1965), at most 32.
+///
+/// Uneven weights inflate the squared-gradient sum by this factor, compared with repeated rows.
+/// Workers divide by it so that steps do not become too short. It is capped because a few very
+/// heavy rows do need shorter steps.
+[[nodiscard]] double compute_design_effect(const RowLabels& labels);
+
+/// Limits the damping of the intercept in a warm start (--init). Its step size is at least about
+/// 1/(kMaxBiasDamping·√A), where A is the squared-gradient sum.
+inline constexpr double kMaxBiasDamping = 60.0;
+
+/// References to the objects that all workers of a node share. The objects must outlive the
+/// workers.
+struct WorkerContext {
+  const TrainingRows& rows;
+  const UpdateRule& rule;
+  const SharedSums& shared;
+  PendingDelta& pending;
+  RowQueue& queue;
+  WorkerControl& control;
+  const Kernels& kernels;
+  std::uint32_t workers = 1;  ///< The number of worker threads of this node.
+  /// The source of rows in synchronous mode, where it replaces `queue`. Null in asynchronous mode.
+  RoundBarrier* barrier = nullptr;
+};
+
+/// Runs the training loop of one thread: dual averaging with a look-ahead (docs/algorithm.md).
+///
+/// In asynchronous mode, the worker takes rows from the RowQueue and trains its LocalModel on them.
+/// After each window of rows, it merges its gradients into the node's PendingDelta and rebuilds the
+/// local model from the SharedSums. In synchronous mode, it does so once per round. Its result then
+/// depends only on the committed state and its rows, and not on timing.
+///
+/// Thread safety: any thread may call nonzeros(). All other calls must come from a single thread.
+/// Sources: asynchronous dual averaging (Duchi, Jordan and McMahan 2013). The look-ahead is the
+/// factor σ′ of CoCoA+ (Ma et al. 2015).
+class Worker {
+ public:
+  /// Creates worker number `index`. Each worker starts its exchanges at a different stripe, which
+  /// reduces lock contention. REQUIRES: index < context.workers.
+  Worker(const WorkerContext& context, std::uint32_t index);
+
+  /// Trains until the queue or the barrier ends the work or a value overflows. Merges all remaining
+  /// gradients before it returns, except after an overflow. It may be called again.
+  void run();
+
+  // The simulator calls these steps of run() directly, because it supplies the rows and never
+  // blocks.
+  /// Trains the local model on `rows`, without merging. REQUIRES: synchronize() has been called.
+  void train_rows(RowRange rows) {
+    rows_ = rows;
+    train(rows.count);
+  }
+  /// Returns true if run() would end the current window of an asynchronous run now.
+  [[nodiscard]] bool is_window_full() const { return stats_.updates >= window_size(); }
+  /// Merges all new gradients into the node's PendingDelta, and rebuilds the local model.
+  void synchronize() {
+    exchange();
+    merge_remaining();
+  }
+
+  /// Returns the number of nonzero feature values trained on so far. Any thread may call it.
+  [[nodiscard]] std::uint64_t nonzeros() const { return nonzeros_.load(std::memory_order_relaxed); }
+
+ private:
+  /// The rounding remainders of one output's scalars, which carry over to the next merge.
+  struct Remainders {
+    double squared_gradients = 0.0;
+    double loss = 0.0;
+    double errors = 0.0;
+    double bias = 0.0;
+  };
+
+  void run_rounds();
+  [[nodiscard]] std::uint64_t window_size() const;
+  [[nodiscard]] bool take_rows();
+  void train(std::uint32_t count);
+  void exchange(ExchangeScope scope = ExchangeScope::kFull);
+  [[nodiscard]] bool is_alone() const;
+  [[nodiscard]] bool is_full_exchange_due() const;
+  [[nodiscard]] double estimate_scalar(std::uint32_t cell, float cluster_lookahead) const;
+  [[nodiscard]] double gradient_norm(std::uint32_t output) const;
+  [[nodiscard]] float bias_step(std::uint32_t output) const;
+  void merge_scalars();
+  void clear_stats();
+  void open_window();
+  void merge_remaining();
+
+  // Fixed after construction.
+  WorkerContext context_;
+  std::uint32_t index_;
+  std::uint32_t first_stripe_;
+  double design_effect_;  ///< See compute_design_effect(). It is 1 without sample weights.
+  // The worker's thread only.
+  RowRange rows_;  ///< Rows that were taken but are not yet trained.
+  bool has_skipped_stripe_ = false;  ///< True if the last exchange skipped a locked stripe.
+  std::uint64_t rows_since_full_exchange_ = 0;
+  LocalModel model_;
+  ExchangeFactors factors_;
+  WindowParams params_;
+  WindowStats stats_;
+  std::vector<Remainders> remainders_;
+  // Any thread, relaxed.
+  std::atomic<std::uint64_t> nonzeros_{0};
+};
+
+}  // namespace hogwild::sgd

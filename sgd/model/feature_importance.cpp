@@ -1,0 +1,208 @@
+#include "sgd/model/feature_importance.hpp"
+
+#include <fmt/format.h>
+
+#include <Eigen/Core>
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <numeric>
+#include <unordered_map>
+#include <utility>
+
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/base/decimal.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// These limits make the table fit on one screen.
+constexpr std::size_t kMaxListedFeatures = 20;
+constexpr std::size_t kMaxFeaturesPerLabel = 10;
+constexpr std::size_t kMinFeaturesPerLabel = 3;
+
+/// Returns `name` with control characters replaced by spaces, and an empty category marked.
+std::string to_display_name(std::string_view name) {
+  std::string text(name);
+  if (name.ends_with('=')) text += "(empty)";
+  std::ranges::replace_if(
+      text, [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }, ' ');
+  return text;
+}
+
+/// Returns the name of label index `label`. Regression has the two labels "more" and "less".
+std::string output_name(const LinearModel& model, std::size_t label, const FeatureInfo& info) {
+  if (model.is_regression()) return label == 0 ? "more" : "less";
+  return format_label(model.labels[label], info.classes);
+}
+
+/// Holds the effect (weight times spread) of each named feature on each output. A category's weight
+/// is taken relative to the mean of its column; otherwise all categories could favour one label.
+class EffectMatrix {
+ public:
+  using Matrix = Eigen::Array<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
+
+  /// `info` must outlive this object.
+  EffectMatrix(const LinearModel& model, const FeatureInfo& info)
+      : info_(info),
+        effects_(Matrix::Map(model.weight.data(), std::ssize(info.name), model.output_count())) {
+    std::unordered_map<std::string_view, const RecipeColumn*> by_name;
+    for (const RecipeColumn& column : info.columns) by_name.emplace(column.name, &column);
+    std::map<const RecipeColumn*, std::vector<Eigen::Index>> categories;
+    // Features are called `COLUMN`, `COLUMN=VALUE` or `COLUMN:word`.
+    for (const std::string_view name : info.name) {
+      auto found = by_name.find(name);
+      for (std::size_t end = name.find_first_of("=:"); found == by_name.end() && end != name.npos;
+           end = name.find_first_of("=:", end + 1)) {
+        found = by_name.find(name.substr(0, end));
+      }
+      const RecipeColumn* const column = found == by_name.end() ? nullptr : found->second;
+      if (column != nullptr && column->kind == ColumnKind::kCategorical)
+        categories[column].push_back(std::ssize(column_));
+      column_.push_back(column);
+    }
+    const auto frequency = Eigen::ArrayXd::Map(info.frequency.data(), std::ssize(info.frequency));
+    for (const auto& [column, features] : categories) {
+      Matrix sum = Matrix::Zero(1, effects_.cols());
+      double rows = 0.0;
+      for (const Eigen::Index i : features) {
+        sum += frequency[i] * effects_.row(i);
+        rows += frequency[i];
+      }
+      for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
+    }
+    effects_.colwise() *= Eigen::ArrayXd::Map(info.spread.data(), effects_.rows());
+  }
+
+  /// Returns the effects of feature `i`, one per output.
+  [[nodiscard]] auto row(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
+
+  [[nodiscard]] std::string name(std::size_t i) const {
+    const RecipeColumn* const column = column_[i];
+    const std::string name = to_display_name(info_.name[i]);
+    if (column == nullptr || !column->is_number() || info_.name[i] != column->name) return name;
+    return (column->kind == ColumnKind::kDate ? "later " : "higher ") + name;
+  }
+
+  /// Returns the most important CSV columns, or an empty vector if there are fewer than two
+  /// columns.
+  [[nodiscard]] std::vector<FeatureImportance> rank_columns() const {
+    constexpr double kMinListedShare = 0.005;
+    if (info_.columns.size() < 2) return {};
+    std::vector<FeatureImportance> shares;
+    for (const auto& column : info_.columns) shares.push_back({.name = to_display_name(column.name)});
+    double total = 0.0;
+    for (std::size_t i = 0; i < column_.size(); ++i) {
+      if (column_[i] == nullptr) continue;
+      shares.begin()[column_[i] - info_.columns.data()].effect += row(i).square().sum();
+      total += row(i).square().sum();
+    }
+    std::ranges::stable_sort(shares, std::ranges::greater{}, &FeatureImportance::effect);
+    for (FeatureImportance& share : shares) share.effect /= total;
+    std::erase_if(shares, [](const FeatureImportance& share) { return !(share.effect >= kMinListedShare); });
+    shares.resize(std::min(shares.size(), kMaxFeaturesPerLabel));
+    return shares;
+  }
+
+ private:
+  const FeatureInfo& info_;
+  Matrix effects_;
+  std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
+};
+
+}  // namespace
+
+std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
+  const std::size_t outputs = model.output_count();
+  const bool is_named = !info.name.empty();
+  std::string out = is_named       ? "id,weight,name,label,effect\n"
+                    : outputs == 1 ? "id,weight\n"
+                                   : "id,weight,label\n";
+  const auto append_lines = [&](std::uint32_t id, const double* weight, std::string_view name,
+                                const double* effect) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      if (weight[c] == 0.0) continue;
+      append_number(id, out);
+      append_number(weight[c], out += ',');
+      if (is_named) append_field(name, out += ',');
+      if (is_named || outputs > 1) append_field(output_name(model, c, info), out += ',');
+      if (is_named) out += ',';
+      if (effect != nullptr) append_number(effect[c], out);
+      out += '\n';
+    }
+  };
+  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr);
+  std::vector<std::size_t> order(model.feature.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  const EffectMatrix effects(model, info);
+  const auto max_effect = [&](std::size_t i) { return effects.row(i).abs().maxCoeff(); };
+  if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
+  for (const std::size_t i : order) {
+    append_lines(model.feature[i] + 1, &model.weight[i * outputs], is_named ? info.name[i] : "",
+                 is_named ? effects.row(i).data() : nullptr);
+  }
+  return out;
+}
+
+std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info) {
+  const std::size_t outputs = model.output_count();
+  const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
+  const std::size_t per_label = std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
+  const EffectMatrix all(model, info);
+  std::vector<FeatureImportance> effects = all.rank_columns();
+  std::size_t listed = 0;
+  for (std::size_t label = 0; label < labels && listed < kMaxListedFeatures; ++label) {
+    // With a single output, negative effects favour the second label.
+    const double sign = label < outputs ? 1.0 : -1.0;
+    std::vector<std::pair<double, std::size_t>> found;
+    for (std::size_t i = 0; i < info.name.size(); ++i) {
+      const double effect = sign * all.row(i).data()[label < outputs ? label : 0];
+      if (effect > 0.0 && !info.name[i].empty()) found.emplace_back(-effect, i);
+    }
+    const std::size_t count = std::min(per_label, found.size());
+    std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
+                      found.end());
+    for (const auto& [effect, i] : std::span(found).first(count)) {
+      effects.push_back(
+          {.name = all.name(i), .label = output_name(model, label, info), .effect = -effect});
+    }
+    listed += count;
+  }
+  return effects;
+}
+
+std::string format_feature_importance(std::span<const FeatureImportance> effects, double relative_error) {
+  const auto is_large = [](const FeatureImportance& effect) { return effect.effect >= 1000.0; };
+  const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
+  std::string text;
+  const std::string* label = nullptr;
+  for (const FeatureImportance& effect : effects) {
+    if (label == nullptr || effect.label != *label) {
+      label = &effect.label;
+      text += label->empty() ? "what matters most:\n"
+                             : "what predicts \"" + *label + "\" (weight times spread):\n";
+    }
+    text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
+                           : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);
+  }
+  constexpr double kLeakageMaxError = 0.02;
+  constexpr double kLeakageMinShare = 0.8;
+  if (!(relative_error < kLeakageMaxError) || effects.empty() || !effects.front().label.empty() ||
+      effects.front().effect < kLeakageMinShare) {
+    return text;
+  }
+  const std::string& name = effects.front().name;
+  // A text column is expected to determine the label, so it gets no warning.
+  const auto is_word = [&](const FeatureImportance& effect) {
+    return effect.name.starts_with(name + ':');
+  };
+  if (std::ranges::any_of(effects, is_word)) return text;
+  return text + fmt::format(
+                    "column \"{0}\" alone gives nearly every answer; if it is not known in time, "
+                    "leave it out with --columns '{0}=ignored'\n",
+                    name);
+}
+
+}  // namespace hogwild::sgd

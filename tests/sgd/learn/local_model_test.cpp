@@ -1,0 +1,206 @@
+#include "sgd/learn/workers/local_model.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <optional>
+
+#include "tests/sgd/learn/busy_stripe.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(local_model)
+
+namespace {
+
+const Kernels& kernels() { return get_kernels(best_instruction_set()); }
+
+/// A LocalModel together with the shared objects that its exchanges need.
+struct Node {
+  explicit Node(std::uint32_t features, std::uint32_t outputs = 1)
+      : rule{.preconditioner = std::vector<float>(features, 0.1F)},
+        layout(features, outputs),
+        pending(layout),
+        shared(layout),
+        model(rule, layout, kernels()) {
+    factors.rho.assign(outputs, 2.0F);
+  }
+
+  std::uint32_t exchange(ExchangeScope scope = ExchangeScope::kFull) {
+    return model.exchange(pending, shared, factors, scope, 0);
+  }
+
+  /// Adds the gradient `amount` at `position` and marks its tile, as the training kernel does.
+  void learn(std::uint32_t position, float amount) {
+    const LocalModelView view = model.view();
+    view.u[position] += factors.lookahead * amount * view.inverse_scale[position];
+    if (view.is_dirty != nullptr) view.is_dirty[position / kTileSize] = 1;
+  }
+
+  std::int32_t shared_after_collect(std::uint32_t position) {
+    std::vector<CellDelta> deltas;
+    pending.collect(shared, deltas);
+    return shared.sum(position);
+  }
+
+  float weight(std::uint32_t position) { return model.view().u[position]; }
+
+  UpdateRule rule;
+  SumsLayout layout;
+  PendingDelta pending;
+  SharedSums shared;
+  ExchangeFactors factors;
+  LocalModel model;
+};
+
+constexpr std::uint32_t kNarrowFeatures = 10'000;
+constexpr std::uint32_t kWideFeatures = 200'000;
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(gradients_are_merged_in_whole_units_and_no_unit_is_lost) {
+  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
+    Node node(features);
+    BOOST_TEST((node.model.view().is_dirty == nullptr) == (features == kNarrowFeatures));
+    node.exchange();
+    for (int i = 0; i < 10; ++i) {
+      node.learn(features - 1, 0.71F / 64.0F);  // never a whole unit at once
+      node.exchange();
+    }
+    BOOST_TEST(node.shared_after_collect(features - 1) == 7);
+    BOOST_TEST(!node.model.has_unmerged());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(deltas_of_other_nodes_are_visible_after_the_next_exchange) {
+  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
+    Node node(features);
+    node.exchange();
+    node.shared.add({node.layout.scalar_count() + 77, 640});
+    BOOST_TEST(node.weight(77) == 0.0F);
+    node.exchange();
+    BOOST_TEST(std::abs(node.weight(77) - 10.0F / 1.2F) < 1e-5F);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(pending_work_of_another_worker_is_scaled_by_the_cluster_lookahead) {
+  Node node(kWideFeatures);
+  node.factors.cluster_lookahead = 4.0F;
+  LocalModel other(node.rule, node.layout, kernels());
+  node.exchange();
+  other.exchange(node.pending, node.shared, node.factors, ExchangeScope::kFull, 0);
+  node.learn(5, 1.0F);
+  node.exchange();
+  other.exchange(node.pending, node.shared, node.factors, ExchangeScope::kFull, 0);
+  BOOST_TEST(std::abs(other.view().u[5] - 4.0F / 1.2F) < 1e-5F);
+}
+
+BOOST_AUTO_TEST_CASE(a_locked_stripe_is_skipped_and_merged_later) {
+  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
+    Node node(features);
+    node.exchange();
+    node.learn(5, 3.0F);
+    {
+      const BusyStripe held(node.pending, 0);
+      BOOST_TEST(node.exchange() == 1U);
+      BOOST_TEST(node.model.has_unmerged());
+    }
+    BOOST_TEST(node.shared_after_collect(5) == 0);
+    BOOST_TEST(node.exchange() == 0U);
+    BOOST_TEST(!node.model.has_unmerged());
+    BOOST_TEST(node.shared_after_collect(5) == 192);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_new_lookahead_also_applies_to_a_skipped_stripe) {
+  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
+    Node node(features);
+    node.factors.lookahead = 2.0F;
+    node.exchange();
+    node.learn(5, 3.0F);
+    node.factors.lookahead = 8.0F;
+    {
+      const BusyStripe held(node.pending, 0);
+      BOOST_TEST(node.exchange() == 1U);
+    }
+    BOOST_TEST(std::abs(node.weight(5) - 8.0F * 3.0F / 1.2F) < 1e-4F);
+    node.learn(5, 1.0F);
+    node.exchange();
+    BOOST_TEST(node.shared_after_collect(5) == 256);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(an_unchanged_tile_tracks_rho_within_two_percent) {
+  Node node(kWideFeatures);
+  node.shared.add({node.layout.scalar_count() + 5, 640});
+  node.exchange();
+  float max_error = 0.0F;
+  bool was_skipped = false;
+  for (int i = 0; i < 300; ++i) {
+    node.factors.rho[0] *= 1.01F;
+    const float before = node.weight(5);
+    node.exchange();
+    was_skipped = was_skipped || node.weight(5) == before;
+    const float expected = 10.0F / (1.0F + node.factors.rho[0] * 0.1F);
+    max_error = std::max(max_error, std::abs(node.weight(5) / expected - 1.0F));
+  }
+  BOOST_TEST(was_skipped);
+  BOOST_TEST(max_error < 0.02F);
+}
+
+BOOST_AUTO_TEST_CASE(a_hot_exchange_leaves_rare_features_unchanged) {
+  Node node(kWideFeatures);
+  constexpr std::uint32_t kRare = kWideFeatures - 1;
+  node.exchange();
+  node.learn(0, 2.0F);
+  node.learn(kRare, 3.0F);
+  const float rare = node.weight(kRare);
+  node.exchange(ExchangeScope::kHot);
+  BOOST_TEST(node.model.has_unmerged());
+  BOOST_TEST(node.shared_after_collect(0) == 128);
+  BOOST_TEST(node.shared_after_collect(kRare) == 0);
+  BOOST_TEST(node.weight(kRare) == rare);
+  node.exchange();
+  BOOST_TEST(!node.model.has_unmerged());
+  BOOST_TEST(node.shared_after_collect(0) == 128);
+  BOOST_TEST(node.shared_after_collect(kRare) == 192);
+}
+
+BOOST_AUTO_TEST_CASE(a_narrow_model_or_a_new_lookahead_forces_a_full_exchange) {
+  for (const auto& [features, lookahead] :
+       {std::pair(kNarrowFeatures, 1.0F), {kWideFeatures, 4.0F}}) {
+    Node node(features);
+    node.exchange();
+    node.learn(features - 1, 3.0F);
+    node.factors.lookahead = lookahead;
+    node.exchange(ExchangeScope::kHot);
+    BOOST_TEST(!node.model.has_unmerged());
+    BOOST_TEST(node.shared_after_collect(features - 1) == 192);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(each_output_has_its_own_rho) {
+  Node node(4'001, 3);
+  node.factors.rho = {0.0F, 10.0F, 90.0F};
+  for (std::uint32_t c = 0; c < 3; ++c) {
+    node.shared.add({node.layout.scalar_count() + 4'000 * 3 + c, 640});
+  }
+  node.exchange();
+  BOOST_TEST(std::abs(node.weight(4'000 * 3) - 10.0F) < 1e-5F);
+  BOOST_TEST(std::abs(node.weight(4'000 * 3 + 1) - 5.0F) < 1e-5F);
+  BOOST_TEST(std::abs(node.weight(4'000 * 3 + 2) - 1.0F) < 1e-5F);
+}
+
+BOOST_AUTO_TEST_CASE(a_value_too_large_for_one_exchange_is_merged_in_several) {
+  Node node(kWideFeatures);
+  node.exchange();
+  node.learn(5, 100'000.0F);
+  node.exchange();
+  BOOST_TEST(node.model.has_unmerged());
+  node.exchange();
+  BOOST_TEST(!node.model.has_unmerged());
+  BOOST_TEST(node.shared_after_collect(5) == 6'400'000);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

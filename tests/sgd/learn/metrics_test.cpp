@@ -1,0 +1,217 @@
+#include "sgd/learn/metrics/metrics.hpp"
+
+#include <array>
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <random>
+
+#include "tests/sgd/learn/toy_rows.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(metrics)
+
+/// Returns the ROC AUC by comparing all pairs.
+double naive_auc(const std::vector<double>& positive, const std::vector<double>& negative) {
+  double sum = 0.0;
+  for (const double p : positive) {
+    for (const double n : negative) sum += p > n ? 1.0 : p == n ? 0.5 : 0.0;
+  }
+  return sum / static_cast<double>(positive.size() * negative.size());
+}
+
+/// Returns rows in which row i has only the feature feature[i], with the value 1.
+TrainingRows labelled_rows(const std::vector<std::uint32_t>& feature, RowLabels labels) {
+  std::vector<Entries> rows;
+  for (const std::uint32_t each : feature) rows.push_back({{each, 1.0F}});
+  return make_rows(rows, std::move(labels), 8);
+}
+
+BOOST_AUTO_TEST_CASE(roc_auc_is_the_fraction_of_ordered_pairs_with_ties_counted_half) {
+  std::mt19937 engine(11);
+  for (int round = 0; round < 50; ++round) {
+    std::vector<double> positive(1 + engine() % 30);
+    std::vector<double> negative(1 + engine() % 30);
+    for (double& score : positive) score = static_cast<double>(engine() % 9);  // many ties
+    for (double& score : negative) score = static_cast<double>(engine() % 9) - 2.0;
+    const double expected = naive_auc(positive, negative);
+    BOOST_TEST(roc_auc(positive, negative) == expected, boost::test_tools::tolerance(1e-14));
+  }
+  std::vector<double> some{1.0};
+  std::vector<double> none;
+  BOOST_TEST(std::isnan(roc_auc(some, none)));
+  BOOST_TEST(std::isnan(roc_auc(none, some)));
+}
+
+BOOST_AUTO_TEST_CASE(binary_metrics_match_a_calculation_by_hand) {
+  // Features 0 to 3 have the scores −1, 0, 1 and 2. A score of 0 predicts the negative class.
+  const Weights weights{.w = {-1.0, 0.0, 1.0, 2.0, 0, 0, 0, 0}, .bias = {0.0}};
+  const TrainingRows rows =
+      labelled_rows({0, 1, 2, 3, 3, 0}, RowLabels(std::vector<float>{-1, 1, 1, 1, -1, -1}));
+  const Metrics m = compute_metrics(weights, rows, Sigmoids(1), 1);
+  BOOST_TEST(m.rows == 6U);
+  BOOST_TEST((m.confusion == std::vector<std::uint64_t>{2, 1, 1, 2}));
+  BOOST_TEST(m.accuracy() == 4.0 / 6);
+  BOOST_TEST(evaluate(weights, rows, Loss::kHinge, 1).accuracy() == 4.0 / 6);
+  BOOST_TEST(m.majority_accuracy() == 0.5);
+  BOOST_TEST(compute_precision(m.labels[1]) == 2.0 / 3);
+  BOOST_TEST(compute_recall(m.labels[1]) == 2.0 / 3);
+  BOOST_TEST(compute_f1(m.labels[1]) == 4.0 / 6);
+  BOOST_TEST(m.balanced_accuracy() == 2.0 / 3, boost::test_tools::tolerance(1e-15));
+  BOOST_TEST(m.roc_auc == naive_auc({0, 1, 2}, {-1, 2, -1}));
+  const double loss = 2 * std::log1p(std::exp(-1.0)) + std::log(2.0) + std::log1p(std::exp(-1.0)) +
+                      std::log1p(std::exp(-2.0)) + std::log1p(std::exp(2.0));
+  BOOST_TEST(m.log_loss == loss / 6, boost::test_tools::tolerance(1e-7));
+}
+
+BOOST_AUTO_TEST_CASE(predicting_the_majority_class_scores_no_better_than_chance) {
+  const Weights weights{.w = std::vector<double>(8), .bias = {-1.0}};
+  std::vector<float> targets(100, -1.0F);
+  targets[0] = targets[1] = targets[2] = 1.0F;
+  const TrainingRows rows =
+      labelled_rows(std::vector<std::uint32_t>(100), RowLabels(std::move(targets)));
+  const Metrics m = compute_metrics(weights, rows, {}, 2);
+  BOOST_TEST(m.accuracy() == 0.97);
+  BOOST_TEST(m.majority_accuracy() == 0.97);
+  BOOST_TEST(m.balanced_accuracy() == 0.5);
+  BOOST_TEST(m.roc_auc == 0.5);
+  BOOST_TEST(compute_f1(m.labels[1]) == 0.0);
+  BOOST_TEST(std::isnan(m.log_loss));
+}
+
+// The figures are those of sklearn.metrics 1.9: accuracy_score, balanced_accuracy_score, and
+// precision_score, recall_score and f1_score with average="macro" and zero_division=0.
+BOOST_AUTO_TEST_CASE(unseen_classes_count_as_in_scikit_learn) {
+  struct Case {
+    std::vector<float> labels;  ///< The labels of the model.
+    std::vector<float> actual;
+    std::vector<float> predicted;
+    double majority;
+    std::array<double, 5> expected;
+  };
+  const Case cases[] = {
+      {{1, 2, 3},
+       {9, 9, 9, 9, 1, 1, 2, 3, 3, 5},
+       {1, 2, 1, 3, 1, 2, 2, 3, 1, 3},
+       0.4,
+       {0.3, 0.4, 0.183333333333333, 0.4, 0.246666666666667}},
+      {{-1, 1},
+       {7, 7, -1, 1, -1, 1, -1},
+       {1, -1, -1, 1, -1, -1, 1},
+       3.0 / 7,
+       {0.428571428571429, 0.388888888888889, 0.277777777777778, 0.388888888888889,
+        0.323809523809524}},
+      // A class of the model that is neither present nor predicted is omitted.
+      {{1, 2, 3},
+       {1, 1, 2, 9},
+       {1, 2, 2, 2},
+       0.5,
+       {0.5, 0.5, 0.444444444444444, 0.5, 0.388888888888889}},
+  };
+  for (const Case& test_case : cases) {
+    const LabelEncoding encoding{.labels = test_case.labels};
+    MetricsAccumulator accumulator(test_case.labels.size(), false);
+    for (std::size_t i = 0; i < test_case.actual.size(); ++i) {
+      const std::uint32_t predicted = encoding.find_output(test_case.predicted[i]);
+      const std::uint32_t actual = encoding.find_output(test_case.actual[i]);
+      if (actual == LabelEncoding::kNoOutput) {
+        accumulator.add_unseen_class(test_case.actual[i], predicted);
+      } else {
+        accumulator.add_prediction(actual, predicted);
+      }
+    }
+    const Metrics m = std::move(accumulator).finish();
+    const std::array<double, 5> found{m.accuracy(), m.balanced_accuracy(), m.macro_precision(),
+                                      m.macro_recall(), m.macro_f1()};
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      BOOST_TEST(found[i] == test_case.expected[i], boost::test_tools::tolerance(1e-13));
+    }
+    BOOST_TEST(m.majority_accuracy() == test_case.majority);
+    BOOST_TEST(compute_f1(m.labels).micro == m.accuracy(), boost::test_tools::tolerance(1e-13));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(unseen_labels_of_multilabel_rows_count_as_false_negatives) {
+  // True and predicted label sets: {3, 17} and {3, 17}; {3, 99} and {17}; {} and {4}; {99} and {}.
+  // f1_score: 4/9 and 1/3; precision and recall, macro: 0.375.
+  MetricsAccumulator accumulator(3, true);
+  for (const auto& [actual, predicted] :
+       std::vector<std::pair<std::vector<bool>, std::vector<bool>>>{
+           {{true, false, true}, {true, false, true}},
+           {{true, false, false}, {false, false, true}},
+           {{false, false, false}, {false, true, false}},
+           {{false, false, false}, {false, false, false}}}) {
+    accumulator.add_row();
+    for (std::size_t i = 0; i < 3; ++i) accumulator.add_label(i, actual[i], predicted[i]);
+  }
+  accumulator.add_unseen_label(99);
+  accumulator.add_unseen_label(99);
+  const Metrics m = std::move(accumulator).finish();
+  BOOST_TEST(compute_f1(m.labels).micro == 4.0 / 9, boost::test_tools::tolerance(1e-15));
+  BOOST_TEST(m.macro_f1() == 1.0 / 3, boost::test_tools::tolerance(1e-15));
+  BOOST_TEST(m.macro_precision() == 0.375);
+  BOOST_TEST(m.macro_recall() == 0.375);
+}
+
+BOOST_AUTO_TEST_CASE(the_confusion_matrix_counts_unseen_classes_as_errors) {
+  // There are three outputs, and feature f favours output f.
+  Weights weights{.w = std::vector<double>(24), .bias = {0, 0, 0}};
+  for (std::size_t f = 0; f < 3; ++f) weights.w[f * 3 + f] = 1.0;
+  const TrainingRows rows =
+      labelled_rows({0, 1, 2, 2, 1}, RowLabels(3, false, {0, 1, 2, 3, 4, 5}, {0, 1, 2, 0, 3}, {7}));
+  const Metrics m = compute_metrics(weights, rows, {}, 1);
+  BOOST_TEST(
+      (m.confusion == std::vector<std::uint64_t>{1, 0, 1, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}));
+  BOOST_TEST((m.unseen == std::vector<float>{7}));
+  BOOST_TEST(m.rows == 5U);
+  BOOST_TEST(m.accuracy() == 0.6);
+  BOOST_TEST(m.majority_accuracy() == 0.4);
+  BOOST_TEST(m.labels[1].predicted == 2U);  // includes the row of the unseen class
+  BOOST_TEST(m.labels[1].actual == 1U);
+  BOOST_TEST(m.balanced_accuracy() == (0.5 + 1 + 1 + 0) / 4, boost::test_tools::tolerance(1e-15));
+  BOOST_TEST(std::isnan(m.roc_auc));
+}
+
+BOOST_AUTO_TEST_CASE(an_unseen_class_has_the_loss_of_a_zero_score) {
+  const Weights weights{.w = {1, 0, 0, 0, 2, 0, 0, 0, 3}, .bias = {0, 0, 0}};
+  const auto compute_loss = [&](Loss loss, RowLabels labels) {
+    return evaluate(weights, make_rows({{{1, 1.0F}}}, std::move(labels), 3), loss, 1).mean_loss;
+  };
+  // The scores are 0, 2 and 0. The row's unseen class also gets the score 0.
+  const double rivals = std::exp(0.0) + std::exp(2.0) + std::exp(0.0);
+  BOOST_TEST(
+      compute_loss(Loss::kLogistic, RowLabels(3, false, {0, 1}, {3}, {9})) == std::log(1.0 + rivals),
+      boost::test_tools::tolerance(1e-12));
+  for (const Loss loss : {Loss::kHinge, Loss::kLogistic}) {
+    BOOST_TEST(compute_loss(loss, RowLabels(3, false, {0, 1}, {3}, {9})) ==
+               compute_loss(loss, RowLabels(3, false, {0, 0}, {})));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(metrics_match_the_evaluation_and_neither_depends_on_the_thread_count) {
+  const TrainingRows rows = toy_rows(20'000, 64, 0.2);
+  const Weights weights = toy_weights(64);
+  const Metrics one = compute_metrics(weights, rows, Sigmoids(1), 1);
+  const Evaluation evaluation = evaluate(weights, rows, Loss::kLogistic, 1);
+  BOOST_TEST(one.accuracy() == evaluation.accuracy());
+  BOOST_TEST(one.log_loss == evaluation.mean_loss, boost::test_tools::tolerance(1e-7));
+  for (const unsigned threads : {2U, 3U, 7U}) {
+    BOOST_TEST((compute_metrics(weights, rows, Sigmoids(1), threads) == one));
+    const Evaluation many = evaluate(weights, rows, Loss::kLogistic, threads);
+    BOOST_TEST(many.mean_loss == evaluation.mean_loss);
+    BOOST_TEST(many.correct == evaluation.correct);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(zero_probability_for_the_true_label_gives_a_finite_log_loss) {
+  MetricsAccumulator accumulator(2, false);
+  accumulator.add_probability(0.0);
+  BOOST_TEST(std::move(accumulator).finish().log_loss == 52 * std::log(2.0),
+             boost::test_tools::tolerance(1e-7));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::sgd

@@ -1,0 +1,75 @@
+#include "sgd/learn/rule/shared_sums.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <random>
+#include <vector>
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(shared_sums)
+
+namespace {
+
+const SumsLayout kLayout(1'000, 1);
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(adding_a_span_equals_adding_its_deltas_one_by_one) {
+  std::mt19937_64 random(7);
+  SharedSums one(kLayout);
+  SharedSums many(kLayout);
+  for (int round = 0; round < 200; ++round) {
+    std::vector<CellDelta> deltas;
+    for (std::uint32_t cell = 0; cell < kLayout.cell_count(); ++cell) {
+      if (random() % 5 != 0) continue;
+      deltas.push_back({cell, static_cast<std::int64_t>(random() % 200'001) - 100'000});
+    }
+    std::vector<std::uint32_t> before;
+    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b) before.push_back(many.version(b));
+    for (const CellDelta& delta : deltas) one.add(delta);
+    many.add(deltas);
+    BOOST_TEST(one.digest() == many.digest());
+    BOOST_TEST(many.digest() == compute_digest(many.snapshot()));
+    BOOST_TEST((one.snapshot().sums == many.snapshot().sums));
+    BOOST_TEST((one.snapshot().scalars == many.snapshot().scalars));
+    // The version of a tile changes if and only if a delta touched the tile.
+    std::vector<bool> has_changed(kLayout.tile_count());
+    for (const CellDelta& delta : deltas) {
+      if (delta.cell < kLayout.scalar_count()) continue;
+      has_changed[(delta.cell - kLayout.scalar_count()) / kTileSize] = true;
+    }
+    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b) {
+      BOOST_TEST((many.version(b) != before[b]) == has_changed[b]);
+    }
+  }
+  many.add(std::vector<CellDelta>{});
+  BOOST_TEST(one.digest() == many.digest());
+}
+
+BOOST_AUTO_TEST_CASE(the_index_of_an_overflowed_sum_is_reported) {
+  SharedSums sums(kLayout);
+  const std::uint32_t cell = kLayout.scalar_count() + 5;
+  sums.add(std::vector<CellDelta>{{cell, SharedSums::kMaxSum}});
+  BOOST_TEST(sums.overflowed_index() == -1);
+  sums.add(std::vector<CellDelta>{{cell, 1}});
+  BOOST_TEST(sums.overflowed_index() == 5);
+}
+
+BOOST_AUTO_TEST_CASE(the_digest_does_not_depend_on_the_order_of_additions) {
+  SharedSums forward(kLayout);
+  SharedSums backward(kLayout);
+  const std::vector<CellDelta> deltas = {{0, 10}, {2, -5}, {7, 3}, {100, -8}, {100, 2}, {900, 1}};
+  for (auto it = deltas.begin(); it != deltas.end(); ++it) forward.add(*it);
+  for (auto it = deltas.rbegin(); it != deltas.rend(); ++it) backward.add(*it);
+  BOOST_TEST(forward.digest() == backward.digest());
+  SharedSums installed(kLayout);
+  installed.add({50, 50});
+  installed.install(forward.snapshot());
+  BOOST_TEST(installed.digest() == forward.digest());
+  forward.add({100, 1});
+  BOOST_TEST(forward.digest() != backward.digest());
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

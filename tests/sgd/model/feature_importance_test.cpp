@@ -1,0 +1,71 @@
+#include "sgd/model/feature_importance.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+
+#include "tests/sgd/model/dense_model.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(feature_importance)
+
+BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) {
+  const FeatureInfo two{.name = {"small", "large", "", "against"},
+                         .spread = {0.1, 10.0, 1.0, 1.0},
+                         .classes = {"no", "yes"}};
+  const auto effects =
+      rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 1.0, 5.0, -3.0}}), two);
+  BOOST_TEST(
+      (effects == std::vector<FeatureImportance>{
+                      {"large", "yes", 10.0}, {"small", "yes", 0.2}, {"against", "no", 3.0}}));
+  BOOST_TEST(format_feature_importance(effects) ==
+             "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
+             "small\nwhat predicts \"no\" (weight times spread):\n"
+             "   3.0000  against\n");
+  const FeatureInfo three{.name = {"a", "b"}, .spread = {1.0, 1.0}};
+  BOOST_TEST(
+      (rank_features(dense({.labels = {1.0F, 2.0F, 3.0F}, .weight = {1, -1, 0, 0, 2, 3}}), three) ==
+       std::vector<FeatureImportance>{{"a", "1", 1.0}, {"b", "2", 2.0}, {"b", "3", 3.0}}));
+  BOOST_TEST(rank_features(dense({.weight = {1.0}}), {}).empty());
+}
+
+// Three quarters of the rows have news=yes. The raw weights of both values favour "leaves".
+BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
+  const FeatureInfo info{.name = {"news=yes", "news=no", "news=", "age"},
+                           .spread = {std::sqrt(0.75), 0.5, 0.0, 1.0},
+                           .frequency = {0.75, 0.25, 0.0, 0.0},
+                           .columns = {{"news", ColumnKind::kCategorical},
+                                       {"age", ColumnKind::kNumeric},
+                                       {"town", ColumnKind::kCategorical}},
+                           .classes = {"stays", "leaves"}};
+  const auto effects =
+      rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info);
+  BOOST_TEST_REQUIRE(effects.size() == 5U);
+  // The variance of news is 0.75*1^2 + 0.25*3^2 = 3, and that of age is 9.
+  BOOST_TEST(effects[0].name == "age");
+  BOOST_TEST(effects[0].label.empty());
+  BOOST_TEST(effects[0].effect == 0.75, boost::test_tools::tolerance(1e-12));
+  BOOST_TEST(effects[1].name == "news");
+  BOOST_TEST(effects[3].name == "news=no");
+  BOOST_TEST(effects[3].label == "leaves");
+  BOOST_TEST(effects[3].effect == 1.5, boost::test_tools::tolerance(1e-12));
+  BOOST_TEST(effects[4].name == "news=yes");
+  BOOST_TEST(effects[4].label == "stays");
+  BOOST_TEST(format_feature_importance(effects).starts_with(
+      "what matters most:\n     75 %  age\n     25 %  news\n"
+      "what predicts \"leaves\" (weight times spread):\n   3.0000  higher age\n"));
+}
+
+BOOST_AUTO_TEST_CASE(a_column_that_leaks_the_label_is_reported) {
+  const std::vector<FeatureImportance> effects{{"end date", "", 0.95}, {"end date=(empty)", "stays", 2.0}};
+  BOOST_TEST(format_feature_importance(effects, 0.001).ends_with("--columns 'end date=ignored'\n"));
+  BOOST_TEST(format_feature_importance(effects, 0.1).ends_with("end date=(empty)\n"));
+  const std::vector<FeatureImportance> words{{"review", "", 0.95}, {"review:good", "positive", 2.0}};
+  BOOST_TEST(format_feature_importance(words, 0.001).ends_with("review:good\n"));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::sgd
