@@ -31,7 +31,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
-#include "sgd/replica/run_settings.hpp"
+#include "sgd/job/settings.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -23,7 +23,7 @@
 #include "daemon/node/run_options.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/divergence.hpp"
-#include "daemon/training/run_model.hpp"
+#include "sgd/job/export_model.hpp"
 #include "daemon/training/search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/json.hpp"

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "sgd/replica/run_outbox.hpp"
+#include "sgd/run/messages/outbox.hpp"
 
 namespace hogwild::daemon {
 

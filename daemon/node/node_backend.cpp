@@ -14,7 +14,7 @@
 #include "daemon/options/option_table.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
-#include "daemon/training/run_model.hpp"
+#include "sgd/job/export_model.hpp"
 #include "http/json.hpp"
 #include "sgd/model/binary_model.hpp"
 

@@ -32,7 +32,7 @@
 #include "daemon/net/secure_channel.hpp"
 #include "daemon/net/send_rate.hpp"
 #include "membership/swim.hpp"
-#include "sgd/replica/run.hpp"
+#include "sgd/run/run.hpp"
 
 namespace hogwild::daemon {
 

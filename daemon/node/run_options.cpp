@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "sgd/replica/run_info.hpp"
+#include "sgd/job/run_spec.hpp"
 
 namespace hogwild::daemon {
 

@@ -16,7 +16,7 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/measures_report.hpp"
-#include "daemon/training/run_model.hpp"
+#include "sgd/job/export_model.hpp"
 #include "daemon/training/training_data.hpp"
 #include "http/status_text.hpp"
 

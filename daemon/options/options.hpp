@@ -38,7 +38,7 @@
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/replica/run_settings.hpp"
+#include "sgd/job/settings.hpp"
 
 namespace hogwild::daemon {
 

@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "daemon/report/measures_report.hpp"
-#include "sgd/replica/records.hpp"
-#include "sgd/replica/run.hpp"
+#include "sgd/run/messages/snapshot.hpp"
+#include "sgd/run/run.hpp"
 
 namespace hogwild::daemon {
 

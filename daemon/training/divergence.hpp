@@ -5,7 +5,7 @@
 #include "daemon/training/training_data.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/replica/run_info.hpp"
+#include "sgd/job/run_spec.hpp"
 
 /// The check that keeps `train` and nodes from reporting a diverged model as a success.
 /// See docs/results.md, "A diverged model".

@@ -6,7 +6,7 @@
 #include "daemon/training/training_data.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/replica/run_info.hpp"
+#include "sgd/job/run_spec.hpp"
 
 namespace hogwild::daemon {
 

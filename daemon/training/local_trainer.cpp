@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/replica/run_info.hpp"
+#include "sgd/job/run_spec.hpp"
 
 namespace hogwild::daemon {
 namespace {

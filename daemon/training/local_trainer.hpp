@@ -22,7 +22,7 @@
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/training/training_data.hpp"
 #include "daemon/training/worker_pool.hpp"
-#include "sgd/replica/block_plan.hpp"
+#include "sgd/sampling/block_sampler.hpp"
 
 namespace hogwild::daemon {
 

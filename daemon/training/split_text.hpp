@@ -10,7 +10,7 @@
 #include "daemon/options/options.hpp"
 #include "daemon/training/training_data.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
-#include "sgd/replica/part.hpp"
+#include "sgd/job/data_summary.hpp"
 
 // With --split on svmlight text, no node reads all the data. Loading has three steps:
 //

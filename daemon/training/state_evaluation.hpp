@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "daemon/training/training_data.hpp"
-#include "sgd/replica/run_info.hpp"
-#include "sgd/replica/run_outbox.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/run/messages/outbox.hpp"
 
 namespace hogwild::daemon {
 

@@ -23,7 +23,7 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
-#include "sgd/replica/part.hpp"
+#include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -34,9 +34,9 @@
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
-#include "sgd/replica/part.hpp"
-#include "sgd/replica/run_info.hpp"
-#include "sgd/replica/transfer.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/run/state/transfer.hpp"
 
 namespace hogwild::daemon {
 

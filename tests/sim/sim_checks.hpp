@@ -6,7 +6,7 @@
 #include <functional>
 #include <map>
 
-#include "tests/sgd/replica/toy_run.hpp"
+#include "tests/sgd/run/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
 
 namespace hogwild::sim {

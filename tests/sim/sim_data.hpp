@@ -9,8 +9,8 @@
 
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
-#include "sgd/replica/run_info.hpp"
-#include "sgd/replica/run_outbox.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/run/messages/outbox.hpp"
 
 namespace hogwild::sim {
 

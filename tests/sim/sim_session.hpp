@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "sgd/learn/workers/worker.hpp"
-#include "sgd/replica/run_info.hpp"
+#include "sgd/job/run_spec.hpp"
 #include "tests/sim/sim_resources.hpp"
 
 namespace hogwild::sim {

@@ -1,0 +1,128 @@
+#include "sgd/job/export_model.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/features/recipe.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Returns the intercepts for the original data, by undoing the centring of the features.
+std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
+                                       const sgd::RunConstants& constants) {
+  std::vector<double> intercept = weights.bias;
+  const std::size_t outputs = intercept.size();
+  for (std::size_t index = 0; index < constants.feature_mean.size(); ++index) {
+    if (constants.subtracted_mean(index) == 0.0) continue;
+    const double offset = constants.total_scale(index) * constants.subtracted_mean(index);
+    for (std::size_t c = 0; c < outputs; ++c) {
+      intercept[c] -= weights.w[index * outputs + c] * offset;
+    }
+  }
+  return intercept;
+}
+
+/// Returns the state that --keep-state stores in a model, in the ids and units of the input data.
+sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd::RunSpec& spec,
+                                  const sgd::FeatureIndex& features) {
+  const std::vector<double> squares = spec.mean_squares();
+  const std::size_t outputs = weights.subgradient.empty() ? 0 : weights.output_count();
+  sgd::TrainingState state;
+  for (const auto& [feature, index] : features.list_partition(0, 1)) {
+    if (squares[index] == 0.0) continue;
+    state.feature.push_back(feature);
+    state.scale.push_back(
+        sgd::TrainingState::to_scale(std::sqrt(squares[index]) / spec.constants.total_scale(index)));
+    for (std::size_t c = 0; c < outputs; ++c) {
+      state.subgradient.push_back(weights.subgradient[index * outputs + c]);
+    }
+  }
+  return state;
+}
+
+}  // namespace
+
+sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec& spec,
+                              const sgd::Sigmoids& sigmoids, const sgd::FeatureIndex* order,
+                              unsigned threads) {
+  const sgd::RunConstants& constants = spec.constants;
+  sgd::LinearModel model = sgd::make_empty_model(constants.labels);
+  model.loss = spec.settings.loss;
+  if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants);
+
+  const std::size_t outputs = model.output_count();
+  const sgd::FeatureIndex computed =
+      order == nullptr ? sgd::FeatureIndex::from_features(constants.feature_ids) : sgd::FeatureIndex{};
+  const sgd::FeatureIndex& features = order == nullptr ? computed : *order;
+  model.feature_count = features.id_count();
+  constexpr std::size_t kChunks = 256;
+  // The rare features at the end all have the same scale, which saves millions of lookups.
+  const auto& factors = constants.feature_scale;
+  std::size_t first_uniform = factors.size();
+  while (first_uniform > 0 && factors[first_uniform - 1] == factors.back()) --first_uniform;
+  const double unit = constants.total_scale(first_uniform);
+  model.feature.reserve(features.size());  // untouched pages cost no memory
+  model.weight.reserve(features.size() * outputs);
+  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, sgd::OrderedTicket& turn) {
+    constexpr std::size_t kPrefetchDistance = 32;  // in features
+    const auto indices = features.list_partition(chunk_index, kChunks);
+    sgd::LinearModel chunk;
+    chunk.feature.resize(indices.size());
+    chunk.weight.resize(indices.size() * outputs);
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < indices.size(); ++i) {
+      const std::size_t prefetched = indices[std::min(i + kPrefetchDistance, indices.size() - 1)].second;
+      __builtin_prefetch(&weights.w[prefetched * outputs]);
+      const auto [feature, index] = indices[i];
+      const double factor = index < first_uniform ? constants.total_scale(index) : unit;
+      bool is_used = false;
+      for (std::size_t c = 0; c < outputs; ++c) {
+        is_used |=
+            (chunk.weight[count * outputs + c] = weights.w[index * outputs + c] * factor) != 0;
+      }
+      chunk.feature[count] = feature;
+      count += is_used ? 1U : 0U;  // branchless, because zero weights are unpredictable
+    }
+    chunk.feature.resize(count);
+    chunk.weight.resize(count * outputs);
+    if (turn.wait()) {
+      model.feature.insert(model.feature.end(), chunk.feature.begin(), chunk.feature.end());
+      model.weight.insert(model.weight.end(), chunk.weight.begin(), chunk.weight.end());
+    }
+    return sgd::Result<void>();
+  };
+  sgd::parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+  model.sigmoids = sigmoids;
+  model.recipe = spec.recipe;
+  model.rows = spec.rows_learned();
+  if (spec.settings.keeps_state) model.state = export_training_state(weights, spec, features);
+  return model;
+}
+
+sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model, const sgd::RunSpec& spec) {
+  const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+  if (!recipe) return {};
+  sgd::FeatureInfo notes{.classes = recipe->classes};
+  if (spec.feature_names.empty()) return notes;
+  notes.columns = recipe->columns;
+  const sgd::RunConstants& constants = spec.constants;
+  const auto order = sgd::FeatureIndex::from_features(constants.feature_ids);
+  const std::vector<std::string_view> names = sgd::split_names(spec.feature_names);
+  for (const std::uint32_t feature : model.feature) {
+    const std::uint32_t index = order.to_index(feature);
+    notes.name.push_back(index < names.size() ? names[index] : std::string_view());
+    const double spread = constants.preconditioner[index] / constants.total_scale(index);
+    const double mean = constants.subtracted_mean(index);
+    notes.spread.push_back(spread);
+    notes.frequency.push_back(mean != 0.0 ? mean : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
+  }
+  return notes;
+}
+
+}  // namespace hogwild::daemon

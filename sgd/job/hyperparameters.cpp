@@ -1,0 +1,150 @@
+// Derives the hyperparameters of the update rule from a RunSpec. See docs/algorithm.md.
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/job/run_spec.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The number of epochs that an --init model counts as if its row count is unknown. A larger value
+/// better preserves a model that is already optimal. A smaller value adapts faster if the data or
+/// settings have changed.
+constexpr double kInitialEpochs = 2.0;
+/// With more initial updates than this, the integer sums would overflow during training.
+constexpr double kMaxInitialUpdates = 1e8;
+/// These factors set how strongly the rows of the --init model anchor the weights at their initial
+/// values (docs/algorithm.md, "Training that continues"). They were tuned by experiment, as a
+/// compromise between text and tabular data (bench/days.py).
+constexpr double kAnchorFactor = 0.0075;
+constexpr double kSquareAnchorFactor = 0.15;
+
+/// Returns a factor from 1 to 16 that flattens the step-size schedule: steps start smaller and
+/// decay more slowly. It exceeds 1 for small data with many epochs. Large late steps learn what
+/// depends on small differences between features, and the last tenth of the run averages out their
+/// noise. That averaging does not work with --init or --shard, so the factor is 1 there.
+double compute_step_flatness(const RunSpec& spec) {
+  if (!spec.settings.init.empty() || spec.settings.is_sharded) return 1.0;
+  const auto rows = static_cast<double>(spec.constants.rows);
+  const double cells =
+      rows * static_cast<double>(spec.constants.preconditioner.size()) * spec.constants.labels.output_count();
+  return std::clamp(std::min(spec.max_updates() / rows / 60, 800'000 / cells), 1.0, 16.0);
+}
+
+}  // namespace
+
+double RunSpec::loss_scale() const {
+  if (is_regression(settings.loss)) return target().unit * target().unit;
+  float largest = 0.0F;
+  for (const ClassWeight weight : class_weights()) {
+    largest = std::max({largest, weight.positive, weight.negative});
+  }
+  const double slope = settings.loss == Loss::kSquaredHinge ? 2.0 : 1.0;
+  return slope * (largest > 0.0F ? static_cast<double>(largest) : 1.0);
+}
+
+std::vector<ClassWeight> RunSpec::class_weights() const {
+  return compute_class_weights(settings.class_weight, constants.labels, constants.positives,
+                          constants.rows, parse_class_names(recipe));
+}
+
+double RunSpec::prior_rows() const {
+  return static_cast<double>(settings.init_rows().value_or(0)) / constants.mean_weight;
+}
+
+std::uint64_t RunSpec::extrapolate_nonzeros(std::uint64_t nonzeros) const {
+  const double factor = 1 + prior_rows() / static_cast<double>(constants.rows);
+  return static_cast<std::uint64_t>(std::min(static_cast<double>(nonzeros) * factor, 0x1p62));
+}
+
+TargetScale RunSpec::target() const {
+  // With --init, few or identical new targets say nothing about the spread of all targets, so the
+  // unit is estimated from their magnitude instead.
+  const bool is_unknown = !settings.init.empty() &&
+                          (constants.rows < 10 ||
+                           constants.target_stats.stddev <= 1e-9 * std::abs(constants.target_stats.mean));
+  return make_target_scale(constants.target_stats, settings.loss, settings.bias && !is_unknown);
+}
+
+// The new rows are trained on once per epoch, so the prior rows are counted once per epoch too.
+double RunSpec::initial_updates() const {
+  if (settings.init.empty()) return 0.0;
+  if (!settings.init_rows()) return kInitialEpochs * static_cast<double>(constants.rows);
+  const double epochs = max_updates() / static_cast<double>(trained_rows());
+  return std::min(kMaxInitialUpdates,
+                  prior_rows() * (epochs > 0.0 ? std::max(epochs, 1.0) : kMinDefaultEpochs));
+}
+
+std::uint64_t RunSpec::rows_learned() const {
+  const double weighted_rows = static_cast<double>(trained_rows()) * constants.mean_weight;
+  constexpr double kMaxCount = 0x1p62;
+  return static_cast<std::uint64_t>(std::clamp(std::nearbyint(weighted_rows), 1.0, kMaxCount)) +
+         std::min(settings.init_rows().value_or(0), static_cast<std::uint64_t>(kMaxCount));
+}
+
+std::vector<double> RunSpec::mean_squares() const {
+  const float absent_value = compute_preconditioner({0.0}, constants.rows).front();
+  const double prior_fraction = prior_rows() / (prior_rows() + static_cast<double>(constants.rows));
+  std::vector<double> squares;
+  for (const float preconditioner : constants.preconditioner) {
+    const double sv = preconditioner > absent_value ? static_cast<double>(preconditioner) : 0.0;
+    const double prior = prior_preconditioner.empty() ? sv : static_cast<double>(prior_preconditioner[squares.size()]);
+    squares.push_back(std::fma(prior_fraction, prior * prior, (1 - prior_fraction) * sv * sv));
+  }
+  return squares;
+}
+
+UpdateRule RunSpec::rule() const {
+  const double scale = loss_scale();
+  const TargetScale target = this->target();
+  const double prior_updates = initial_updates();
+  const double lambda =
+      std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
+  std::vector<double> square_unit(constants.feature_scale.begin(), constants.feature_scale.end());
+  for (double& factor : square_unit) factor *= factor;
+  double squared_gradient_sum = prior_updates;
+  std::vector<float> preconditioner =
+      prior_preconditioner.empty()
+          ? constants.preconditioner
+          : compute_preconditioner(mean_squares(),
+                      constants.rows + static_cast<std::uint64_t>(std::min(prior_rows(), 0x1p62)));
+  if (settings.init_rows() && prior_updates > 0) {
+    const double one_pass = std::min(prior_updates, prior_rows());
+    // Without --keep-state, step sizes are estimated from few rows and are noisy, so the anchor is
+    // stronger.
+    const double anchor_updates = prior_preconditioner.empty() ? prior_updates + one_pass : prior_updates;
+    squared_gradient_sum = std::max(prior_updates, std::pow(kAnchorFactor * anchor_updates, 2.0));
+    const double square_anchor = is_regression(settings.loss) ? 2 * kSquareAnchorFactor : kSquareAnchorFactor;
+    const double factor =
+        square_anchor * std::min(prior_updates - one_pass, kMaxAnchorUpdates) / std::sqrt(squared_gradient_sum + max_updates());
+    for (float& sv : preconditioner) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
+  }
+  double flatness = compute_step_flatness(*this);
+  if (settings.loss == Loss::kSquared || settings.loss == Loss::kSquaredHinge) {
+    // With squared losses, larger steps would overshoot on rows with a large norm, so only the
+    // first steps change. Making them smaller gives the integer sums a finer resolution, which
+    // matters if the residuals are small.
+    flatness = std::min(flatness, constants.target_stats.huber_halvings >= 3 ? 4.0 : 1.0);
+  } else {
+    for (float& sv : preconditioner) sv /= static_cast<float>(flatness);
+  }
+  return {.loss = settings.loss,
+          .has_bias = settings.bias,
+          .lambda = lambda,
+          .delta = flatness *
+                   initial_denominator(settings.loss, std::min(initial_members.size(), max_trainers())),
+          .preconditioner = std::move(preconditioner),
+          .penalty_factor = std::move(square_unit),
+          .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,
+          .class_weight = class_weights(),
+          .loss_scale = scale,
+          .target = target,
+          .initial_updates = prior_updates,
+          .initial_gradient_count = squared_gradient_sum,
+          // With --init, the last updates keep their full weight, because further runs may follow.
+          .total_updates = settings.init.empty() ? max_updates() : 0.0};
+}
+
+}  // namespace hogwild::sgd

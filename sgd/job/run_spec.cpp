@@ -1,0 +1,207 @@
+#include "sgd/job/run_spec.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <cstring>
+#include <limits>
+#include <string_view>
+#include <utility>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/sampling/segment_sampler.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxFeatureNamesBytes = std::size_t{1} << 28U;  // enough for 2²⁰ names
+constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;  // enough for 2²⁴ features
+constexpr std::size_t kMaxInitialMembers = 4096;
+constexpr double kMaxRunSeconds = 1e9;  // about 30 years
+/// The largest 0-based feature id.
+constexpr std::uint32_t kMaxFeatureId = DeclaredSchema::kMaxFeatures - 1;
+
+}  // namespace
+
+std::vector<std::uint64_t> RunSpec::segment_rows() const {
+  if (constants.text_id == 0) return split_into_segments(trained_rows(), constants.rows);
+  std::vector<std::uint64_t> rows;
+  for (const SegmentSummary& segment : constants.segments) rows.push_back(segment.rows);
+  return rows;
+}
+
+std::uint64_t RunSpec::block_count() const {
+  if (settings.is_sharded) return 0;
+  return settings.is_split ? SegmentSampler(segment_rows(), true, 0, 0).block_count()
+                           : BlockSampler::count_blocks(trained_rows());
+}
+
+double RunSpec::max_updates() const {
+  const double by_epochs = settings.epochs * static_cast<double>(trained_rows());
+  const auto by_updates = static_cast<double>(settings.updates);
+  if (by_epochs == 0.0 || by_updates == 0.0) return std::max(by_epochs, by_updates);
+  return std::min(by_epochs, by_updates);
+}
+
+std::size_t RunSpec::max_trainers() const {
+  constexpr double kMinUpdatesPerTrainer = 16'000;
+  constexpr double kUnlimited = 1e9;
+  const bool is_limited =
+      is_regression(settings.loss) && max_updates() > 0 && !settings.is_sharded && !settings.is_split;
+  return static_cast<std::size_t>(
+      is_limited ? std::clamp(max_updates() / kMinUpdatesPerTrainer, 1.0, kUnlimited) : kUnlimited);
+}
+
+bool are_valid_feature_ids(std::vector<std::uint32_t> features) {
+  std::ranges::sort(features);
+  return std::ranges::adjacent_find(features) == features.end() &&
+         (features.empty() || features.back() <= kMaxFeatureId);
+}
+
+std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments) {
+  std::uint64_t rows = 0;
+  for (const SegmentSummary& segment : segments) rows += segment.rows;
+  return rows;
+}
+
+namespace {
+
+/// Returns true if `labels` is empty (regression), or has two or more finite labels in strictly
+/// ascending order.
+bool are_valid_labels(const std::vector<float>& labels) {
+  if (labels.empty()) return true;
+  // Written as a negation so that NaN is rejected too.
+  const auto is_out_of_order = [](float a, float b) { return !(a < b); };
+  return labels.size() >= 2 && std::ranges::adjacent_find(labels, is_out_of_order) == labels.end() &&
+         std::isfinite(labels.front()) && std::isfinite(labels.back());
+}
+
+bool is_valid(const RunConstants& constants) {
+  const auto is_factor = [](float factor) { return std::isnormal(factor) && factor > 0; };
+  const auto is_finite = [](float mean) { return std::isfinite(mean); };
+  const auto is_valid_entry = [](float preconditioner) { return preconditioner > 0 && std::isfinite(preconditioner); };
+  return constants.rows > 0 && constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
+         are_valid_labels(constants.labels.labels) && !constants.preconditioner.empty() &&
+         std::ranges::all_of(constants.preconditioner, is_valid_entry) && are_valid_feature_ids(constants.feature_ids) &&
+         std::ranges::all_of(constants.positives, [&](auto n) { return n <= constants.rows; }) &&
+         std::ranges::all_of(constants.feature_scale, is_factor) &&
+         std::ranges::all_of(constants.feature_mean, is_finite) &&
+         count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
+}
+
+/// Returns true if `commit` has the form of a run's first commit: round 0, with only the creator on
+/// the roster and no deltas.
+bool is_initial_commit(const RoundCommit& commit) {
+  return commit.round == 0 && !commit.has_started && commit.roster.size() == 1 &&
+         commit.roster[0].last_seq == 0;
+}
+
+}  // namespace
+
+bool is_valid_duration(double seconds) { return seconds >= 0 && seconds < kMaxRunSeconds; }
+
+std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
+  if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.text_id != 0) {
+    return std::unexpected("--split does not fit the data of the run");
+  }
+  if (spec.settings.is_split && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
+    return std::unexpected("--split: " + std::to_string(spec.constants.rows) + " rows; expected 17 billion at most");
+  }
+  const LabelEncoding& labels = spec.constants.labels;
+  const auto valid = validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
+  if (!valid) return valid;
+  return validate_class_weights(spec.settings.class_weight, labels, parse_class_names(spec.recipe));
+}
+
+bool is_consistent(const RunSpec& spec) {
+  return spec.id != 0 && spec.settings.recipe == hash_text(spec.recipe) &&
+         spec.constants.labels.is_regression() == is_regression(spec.settings.loss) &&
+         validate_run_spec(spec).has_value();
+}
+
+void code(Codec& codec, TargetStats& range) {
+  codec.fixed(range.mean, range.stddev, range.median, range.median_abs_deviation);
+  codec.bounded(range.huber_halvings, kMaxHuberHalvings);
+  codec.check([&] {
+    constexpr double kMaxMagnitude = 2.0 * std::numeric_limits<float>::max();
+    return std::abs(range.mean) <= kMaxMagnitude && std::abs(range.median) <= kMaxMagnitude &&
+           range.stddev >= 0 && range.stddev <= kMaxMagnitude && range.median_abs_deviation >= 0 &&
+           range.median_abs_deviation <= kMaxMagnitude;
+  });
+}
+
+void code(Codec& codec, SegmentSummary& segment) {
+  codec.bounded(segment.rows, kMaxRunRows);
+  codec.counter(segment.nonzeros);
+  codec.fixed(segment.fingerprint, segment.label_sum, segment.label_squares);
+}
+
+static void code(Codec& codec, RunConstants& constants) {
+  codec.bounded(constants.rows, kMaxRunRows);
+  codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
+  codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
+  codec.flags(constants.labels.is_multilabel);
+  codec.array(constants.labels.labels, kMaxOutputs);
+  codec.raw(constants.positives, constants.labels.output_count());
+  code(codec, constants.target_stats);
+  codec.fixed(constants.mean_weight);
+  codec.array(constants.preconditioner, DeclaredSchema::kMaxFeatures);
+  const std::size_t features = constants.preconditioner.size();
+  codec.raw(constants.feature_ids, features);
+  bool is_standardized = constants.is_standardized();
+  codec.flags(is_standardized);
+  codec.raw(constants.feature_scale, is_standardized ? features : 0);
+  codec.raw(constants.feature_mean, is_standardized ? features : 0);
+  codec.counter(constants.text_id);
+  codec.list(constants.segments, kMaxTextSegments);
+  codec.check([&] { return is_valid(constants); });
+}
+
+void code(Codec& codec, RunSpec& spec) {
+  codec.fixed(spec.id);
+  code(codec, spec.settings);
+  code(codec, spec.constants);
+  codec.array(spec.initial_members, kMaxInitialMembers);
+  codec.array(spec.recipe, kMaxRecipeBytes);
+  codec.array(spec.feature_names, kMaxFeatureNamesBytes);
+  codec.array(spec.prior_preconditioner, DeclaredSchema::kMaxFeatures);
+  codec.check([&] {
+    const auto is_valid_entry = [](float preconditioner) { return preconditioner >= 0 && std::isfinite(preconditioner); };
+    return spec.prior_preconditioner.empty() || (spec.prior_preconditioner.size() == spec.constants.preconditioner.size() &&
+                                       std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
+  });
+  codec.check([&] { return is_consistent(spec); });
+}
+
+void code(Codec& codec, BootstrapMessage& message) {
+  RunSpec& spec = message.spec;
+  codec.tag(MessageType::kBootstrap);
+  codec.fixed(message.constants_hash, message.elapsed_s, spec.id);
+  code(codec, spec.settings);
+  codec.fixed(spec.constants.test_fingerprint);
+  codec.array(spec.initial_members, kMaxInitialMembers);
+  if (codec.is_reading() && spec.settings.is_sync()) message.commit.emplace();
+  if (message.commit) code(codec, *message.commit);
+  codec.check([&] {
+    return spec.id != 0 && is_valid_duration(message.elapsed_s) &&
+           std::ranges::is_sorted(spec.initial_members) &&
+           (!message.commit || is_initial_commit(*message.commit));
+  });
+}
+
+std::uint64_t hash_constants(RunConstants constants) {
+  constants.test_fingerprint = 0;
+  const Bytes bytes = encode(constants);
+  std::uint64_t hash = bytes.size();
+  for (std::size_t i = 0; i < bytes.size(); i += sizeof(std::uint64_t)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, bytes.data() + i, std::min(sizeof word, bytes.size() - i));
+    hash = mix64(hash ^ word);
+  }
+  return hash;
+}
+
+}  // namespace hogwild::sgd

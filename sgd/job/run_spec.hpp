@@ -1,0 +1,215 @@
+#pragma once
+
+// sgd/job/ defines what a training run is. `hogwild train` and the nodes of a cluster share it, and
+// it knows nothing about the network.
+//
+//   RunSettings   the options that the user chose: loss, penalties, stopping limits, mode
+//   RunConstants  the values derived from the training data: row count, labels, feature order and
+//                 scaling, preconditioner
+//   RunSpec       both of these, plus the run's id and initial members; fixed at creation
+//   DataSummary   the statistics of one member's part of the data, if no member reads all of it
+//
+// The creator of a run computes the constants from its rows, or with merge_summaries() from the
+// summaries of all members. It then fills in default settings, and sends the RunSpec to every
+// member that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so
+// equal gradient sums give equal weights everywhere. At the end, to_linear_model()
+// (export_model.hpp) converts the weights back to the feature ids and units of the input data.
+//
+// A feature id is a feature's 0-based number in the input data. A feature index is its position in
+// the run's own order, in which frequent features come first.
+
+#include <cmath>
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/base/ids.hpp"
+#include "sgd/run/messages/round_messages.hpp"
+#include "sgd/job/settings.hpp"
+#include "sgd/replica/wire.hpp"
+
+namespace hogwild::sgd {
+
+/// The statistics of one segment (a byte range of a file) of svmlight text that is read with
+/// --split. They are collected in a pass before the run starts.
+struct SegmentSummary {
+  std::uint64_t rows = 0;
+  std::uint64_t nonzeros = 0;
+  std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
+  /// The sum of the labels. With label_squares, it shows whether the text is sorted by label.
+  double label_sum = 0;
+  double label_squares = 0;  ///< the sum of the squared labels
+
+  friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
+};
+
+/// The properties of a run that are derived from its training data: size, labels, and the order and
+/// scaling of the features. They are fixed when the run is created, and equal on all members.
+struct RunConstants {
+  std::uint64_t rows = 0;  ///< training rows, including calibration rows
+  std::int32_t scale_exponent = 0;  ///< all values are multiplied by 2 to this power
+  std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
+  std::uint64_t test_fingerprint = 0;  ///< a hash of the test data, or 0 if there are none
+  LabelEncoding labels{};  ///< maps labels to the outputs of the model
+  std::vector<std::uint64_t> positives;  ///< the number of positive rows for each output
+  TargetStats target_stats{};  ///< location and spread of regression targets
+  double mean_weight = 1.0;  ///< the mean sample weight of the rows
+  /// The root mean square of each feature's scaled values, by feature index. A feature's step size
+  /// shrinks as this value grows. It is called sv in docs/algorithm.md.
+  std::vector<float> preconditioner;
+  /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
+  std::vector<std::uint32_t> feature_ids;
+  /// The power of two by which standardization multiplies each feature, in addition to
+  /// 2^scale_exponent, by feature index. Empty if the data are not standardized.
+  std::vector<float> feature_scale{};
+  /// The value subtracted from each feature before scaling, in the units of the input data, by
+  /// feature index. Empty if the data are not standardized.
+  std::vector<float> feature_mean{};
+  /// Identifies the text files that are read with --split, by a hash of their segment sizes. It is
+  /// 0 for other data.
+  std::uint64_t text_id = 0;
+  std::vector<SegmentSummary> segments{};  ///< one per segment of the text; empty if text_id is 0
+
+  /// Returns true if the run centres or scales individual features before training on them.
+  [[nodiscard]] bool is_standardized() const { return !feature_scale.empty(); }
+  /// Returns the factor by which the input values of feature `index` are multiplied for training.
+  /// Multiplying a trained weight by this factor gives the weight for the unscaled input.
+  [[nodiscard]] double total_scale(std::size_t index) const {
+    const double scale = std::ldexp(1.0, scale_exponent);
+    return is_standardized() ? scale * static_cast<double>(feature_scale[index]) : scale;
+  }
+  /// Returns the value that is subtracted from feature `index` before scaling, or 0 if the feature
+  /// is not centred.
+  [[nodiscard]] double subtracted_mean(std::size_t index) const {
+    return is_standardized() ? static_cast<double>(feature_mean[index]) : 0.0;
+  }
+  friend bool operator==(const RunConstants&, const RunConstants&) = default;
+};
+
+/// The maximum magnitude of RunConstants::scale_exponent.
+inline constexpr std::int32_t kMaxScaleExponent = 300;
+/// The maximum number of training rows in a run, and therefore in one shard.
+inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
+
+/// The maximum number of segments of text with --split. Each segment that a member has read takes
+/// one memory mapping, and Linux allows a process about 65,000 by default.
+inline constexpr std::size_t kMaxTextSegments = 60'000;
+
+/// The immutable description of a training run: its id, the user's settings, and the constants
+/// derived from the data. Every member has an identical copy, and computes the update rule from it.
+struct RunSpec {
+  RunId id = 0;
+  RunSettings settings;
+  RunConstants constants;
+  std::vector<PeerId> initial_members;  ///< the members that divide up the first epoch
+  std::string recipe{};
+  /// The names of the features, in the format of TrainingSet::names, or empty. They are used in
+  /// reports, and never stored in a model.
+  std::string feature_names{};
+  /// The preconditioner of the rows that the --init model was trained on, by feature index. Empty
+  /// unless that model was saved with --keep-state.
+  std::vector<float> prior_preconditioner{};
+
+  /// Returns the number of rows in one epoch: the training rows minus those reserved for
+  /// calibrating probabilities.
+  [[nodiscard]] std::uint64_t trained_rows() const {
+    const bool reserves_calibration_rows = settings.probabilities && !is_built_from_summaries();
+    return constants.rows - calibration_row_count(settings.loss, reserves_calibration_rows, constants.rows);
+  }
+  /// Converts a number of updates (trained rows) to a fractional number of epochs.
+  [[nodiscard]] double to_epochs(std::uint64_t updates) const {
+    return static_cast<double>(updates) / static_cast<double>(trained_rows());
+  }
+  /// Returns true if no member has read all rows, so that the constants were merged from
+  /// DataSummary objects. This is the case with --shard, and with --split on text. Each member then
+  /// renumbers its features after it joins.
+  [[nodiscard]] bool is_built_from_summaries() const { return settings.is_sharded || constants.text_id != 0; }
+  /// Returns the row count of each segment that --split assigns to a member.
+  [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
+  /// Returns the number of blocks per epoch that BlockCounts tracks, or 0 with --shard.
+  [[nodiscard]] std::uint64_t block_count() const;
+  /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
+  /// set.
+  [[nodiscard]] double max_updates() const;
+  /// Returns how many members may train at the same time, or 10⁹ if there is no limit. The other
+  /// members stand by. Only short regression runs have a limit, because they would end before the
+  /// errors of their first parallel steps have faded (docs/algorithm.md).
+  [[nodiscard]] std::size_t max_trainers() const;
+  /// Returns the row count to store in the trained model: the total sample weight of this run's
+  /// rows, plus the row count of the --init model.
+  [[nodiscard]] std::uint64_t rows_learned() const;
+  [[nodiscard]] SumsLayout layout() const {
+    return {static_cast<std::uint32_t>(constants.preconditioner.size()), constants.labels.output_count()};
+  }
+  /// Returns the weights of the positive and negative rows of each output. An empty result means
+  /// that all weights are 1.
+  [[nodiscard]] std::vector<ClassWeight> class_weights() const;
+  /// Returns the factor by which the objective is divided for training, so that objectives that
+  /// differ only by a factor train alike. See Rule::loss_scale.
+  [[nodiscard]] double loss_scale() const;
+  /// Returns the centre and unit with which regression targets are normalized for training.
+  [[nodiscard]] TargetScale target() const;
+  /// Returns the number of rows that the --init model was trained on, divided by this run's mean
+  /// sample weight. Returns 0 if that number is unknown or there is no such model.
+  [[nodiscard]] double prior_rows() const;
+  /// Scales `nonzeros`, the count for this run's rows, up to an estimate that includes the rows of
+  /// the --init model. The default number of epochs is computed from the result.
+  [[nodiscard]] std::uint64_t extrapolate_nonzeros(std::uint64_t nonzeros) const;
+  /// Returns the mean of x² for each feature index, over this run's rows and those of the --init
+  /// model. It is 0 for a feature that occurs in no row.
+  [[nodiscard]] std::vector<double> mean_squares() const;
+  /// Returns how many updates the --init model counts as in the step-size schedule (t₀ in
+  /// docs/algorithm.md), or 0 without --init.
+  [[nodiscard]] double initial_updates() const;
+  /// Returns the hyperparameters of the update rule, converted to the scaled rows and losses that
+  /// workers train on: λ′ = λ·c²/loss_scale() and λ₁′ = λ₁·c/loss_scale(), where c is
+  /// 2^scale_exponent times the unit of the targets. Takes O(features) time.
+  [[nodiscard]] UpdateRule rule() const;
+};
+
+/// Returns true if all feature ids are distinct and within the supported range.
+[[nodiscard]] bool are_valid_feature_ids(std::vector<std::uint32_t> features);
+/// Checks that a run with these settings and constants can be trained. Returns a message for the
+/// user if --split does not match the data, the model is too large, or a class weight does not
+/// match the labels.
+[[nodiscard]] std::expected<void, std::string> validate_run_spec(const RunSpec& spec);
+/// Returns true if a spec received from another member is valid: it has an id, its settings match
+/// its recipe and labels, and it passes validate_run_spec().
+[[nodiscard]] bool is_consistent(const RunSpec& spec);
+/// Returns true if `seconds` is a plausible duration of a run: not negative and below 10⁹.
+[[nodiscard]] bool is_valid_duration(double seconds);
+
+/// Returns the total number of rows in `segments`.
+[[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
+
+/// The datagram with which the creator of a run announces it to the initial members. A member that
+/// has the same data computes the constants itself, so it can start without downloading a snapshot
+/// over TCP.
+struct BootstrapMessage {
+  /// The run. Only its id, settings, initial members and test fingerprint are transmitted.
+  RunSpec spec;
+  std::uint64_t constants_hash = 0;  ///< hash_constants() of the run, to verify the local data
+  double elapsed_s = 0.0;  ///< the age of the run when the message was sent
+  std::optional<RoundCommit> commit{};  ///< the initial commit; present only in sync mode
+};
+
+/// Encodes or decodes `range`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, TargetStats& range);
+/// Encodes or decodes `segment`, depending on the direction of `codec`.
+void code(Codec& codec, SegmentSummary& segment);
+/// Encodes or decodes `spec`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, RunSpec& spec);
+/// Encodes or decodes `message`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, BootstrapMessage& message);
+
+/// Returns a hash of all fields of `constants` except test_fingerprint. Members compare it to check
+/// that they have the same training data.
+[[nodiscard]] std::uint64_t hash_constants(RunConstants constants);
+
+}  // namespace hogwild::sgd

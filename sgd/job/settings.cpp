@@ -1,0 +1,193 @@
+#include "sgd/job/settings.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstring>
+#include <ranges>
+
+#include "sgd/base/mix64.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using Items = std::vector<std::pair<std::string, std::string>>;
+
+constexpr std::size_t kMaxSettingBytes = 4096;
+constexpr std::size_t kMaxSettingCount = 64;
+constexpr Interval kDefaultRoundLength{false, 20};  // for sync mode
+constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
+
+template <typename Number>
+std::string format_setting(Number value) {
+  char buffer[32];
+  const auto end = std::to_chars(buffer, buffer + sizeof buffer, value).ptr;
+  return {buffer, end};
+}
+
+template <typename Number>
+bool parse_setting(std::string_view text, Number& value) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+bool parse_setting(std::string_view text, double& value) {
+  return parse_setting<double>(text, value) && std::isfinite(value) && value >= 0;
+}
+
+std::string format_setting(const std::string& text) { return text; }
+std::string format_setting(bool flag) { return flag ? "true" : "false"; }
+std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
+std::string format_setting(const Interval& interval) { return interval.text(); }
+std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
+std::string format_setting(const DeclaredSchema& shape) { return shape.format_labels(); }
+
+bool assign_if_parsed(auto parsed, auto& value) {
+  if (parsed) value = std::move(*parsed);
+  return parsed.has_value();
+}
+
+bool parse_setting(std::string_view text, std::string& value) { return (value = text).size() <= kMaxSettingBytes; }
+bool parse_setting(std::string_view text, bool& flag) { return (flag = text == "true") || text == "false"; }
+bool parse_setting(std::string_view text, Loss& loss) { return assign_if_parsed(parse_loss(text), loss); }
+bool parse_setting(std::string_view text, Interval& value) { return assign_if_parsed(Interval::parse(text), value); }
+bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
+  return assign_if_parsed(ClassWeightSetting::parse(text), weights);
+}
+bool parse_setting(std::string_view text, DeclaredSchema& shape) {
+  return assign_if_parsed(DeclaredSchema::parse_labels(text), shape.labels);
+}
+
+/// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
+/// format_setting() and parse_setting().
+void for_each_setting(auto& settings, const auto& visit) {
+  visit("mode", settings.mode);
+  visit("loss", settings.loss);
+  visit("lambda", settings.lambda);
+  visit("l1", settings.l1);
+  visit("class-weight", settings.class_weight);
+  visit("features", settings.shape.features);
+  visit("labels", settings.shape);
+  visit("init", settings.init);
+  visit("bias", settings.bias);
+  visit("keep-state", settings.keeps_state);
+  visit("probabilities", settings.probabilities);
+  visit("epochs", settings.epochs);
+  visit("max-time", settings.max_time_s);
+  visit("updates", settings.updates);
+  visit("min-loss", settings.min_loss);
+  visit("early-stopping", settings.early_stopping);
+  visit("loss-interval", settings.loss_interval);
+  visit("broadcast-interval", settings.broadcast_interval);
+  visit("expect", settings.expect);
+  visit("seed", settings.seed);
+  visit("shard", settings.is_sharded);
+  visit("split", settings.is_split);
+  visit("recipe", settings.recipe);
+  visit("train", settings.train_source);
+  visit("test", settings.test_source);
+}
+
+}  // namespace
+
+std::string Interval::text() const { return format_setting(amount) + (in_updates ? "i" : "ms"); }
+
+std::optional<Interval> Interval::parse(std::string_view text) {
+  Interval interval;
+  if (text.ends_with("ms")) {
+    text.remove_suffix(2);
+  } else if (text.ends_with("i")) {
+    interval.in_updates = true;
+    text.remove_suffix(1);
+  } else {
+    return std::nullopt;
+  }
+  constexpr std::uint64_t kMaxIntervalMs = 1'000'000'000'000;  // 31 years
+  if (!parse_setting(text, interval.amount) || interval.amount == 0) return std::nullopt;
+  if (!interval.in_updates && interval.amount > kMaxIntervalMs) return std::nullopt;
+  return interval;
+}
+
+Items RunSettings::items() const {
+  Items items;
+  for_each_setting(
+      *this, [&](const char* name, const auto& value) { items.emplace_back(name, format_setting(value)); });
+  return items;
+}
+
+std::optional<RunSettings> RunSettings::from_items(const Items& items) {
+  const RunSettings defaults;
+  if (!std::ranges::equal(std::views::keys(items), std::views::keys(defaults.items()))) return {};
+  return defaults.with_overrides({items.begin(), items.end()});
+}
+
+std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& values) const {
+  RunSettings changed = *this;
+  bool is_valid = true;
+  for_each_setting(changed, [&](const char* name, auto& value) {
+    if (const auto at = values.find(name); at != values.end()) is_valid &= parse_setting(at->second, value);
+  });
+  is_valid &= (changed.mode == "async" || changed.mode == "sync") && changed.recipe.size() <= 16;
+  return is_valid ? std::optional(std::move(changed)) : std::nullopt;
+}
+
+std::string_view RunSettings::option_requiring_all_rows() const {
+  if (!init.empty()) return "--init";
+  if (class_weight.to_string() == "balanced") return "--class-weight balanced";
+  return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
+}
+
+void RunSettings::apply_defaults(const SettingValues& given, std::uint64_t nonzeros,
+                                 std::uint32_t outputs) {
+  if (is_sync() && !given.contains("broadcast-interval")) broadcast_interval = kDefaultRoundLength;
+  const bool is_unlimited = !has_limit() && nonzeros > 0;
+  if (is_unlimited) epochs = default_epochs(nonzeros, outputs);
+  if (const auto prior_rows = static_cast<double>(init_rows().value_or(0));
+      is_unlimited && prior_rows > 0) {
+    // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
+    epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
+  }
+  if (given.contains("early-stopping")) return;
+  // One short epoch shows little, so the patience scales with the run, like 3 epochs out of 5.
+  early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
+  if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
+}
+
+double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
+  constexpr double kWorkBudget = 5e7;  // multiplications
+  const double work_per_epoch = std::max(static_cast<double>(nonzeros) * outputs, 1.0);
+  return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
+}
+
+std::string hash_text(std::string_view text) {
+  if (text.empty()) return {};
+  std::uint64_t hash = mix64(text.size());
+  for (std::size_t at = 0; at < text.size(); at += sizeof hash) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, text.data() + at, std::min(sizeof word, text.size() - at));
+    hash = mix64(hash + word);
+  }
+  char digits[17] = {};
+  char* const end = std::to_chars(digits, digits + sizeof digits, hash, 16).ptr;
+  return {digits, end};
+}
+
+std::optional<std::uint64_t> RunSettings::init_rows() const {
+  const std::size_t colon = init.find(':');
+  std::uint64_t rows = 0;
+  if (colon == std::string::npos || !parse_setting(std::string_view(init).substr(colon + 1), rows))
+    return {};
+  return rows;
+}
+
+void code(Codec& codec, RunSettings& settings) {
+  Items items = codec.is_reading() ? Items() : settings.items();
+  codec.string_pairs(items, kMaxSettingCount, kMaxSettingBytes);
+  codec.check([&] {
+    const auto read = RunSettings::from_items(items);
+    if (read) settings = *read;
+    return read && std::max(read->lambda, read->l1) <= kMaxPenalty;
+  });
+}
+
+}  // namespace hogwild::sgd

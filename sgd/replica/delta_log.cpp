@@ -1,0 +1,63 @@
+#include "sgd/replica/delta_log.hpp"
+
+#include <algorithm>
+
+namespace hogwild::sgd {
+namespace {
+
+/// by_age_ is compacted when its size exceeds twice the number of datagrams by this many keys.
+constexpr std::size_t kMaxStaleKeys = 1024;
+/// Pinned datagrams may grow the log to this multiple of its limit.
+constexpr std::size_t kMaxPinnedFactor = 4;
+
+}  // namespace
+
+void DeltaLog::insert(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram) {
+  if (datagram.size() + kOverheadBytes > max_bytes_) return;
+  const auto [at, is_new] = datagrams_.try_emplace({origin, seq}, datagram.begin(), datagram.end());
+  if (!is_new) return;
+  bytes_ += datagram.size() + kOverheadBytes;
+  by_age_.push_back(at->first);
+  if (bytes_ > std::max(max_bytes_, next_eviction_bytes_)) evict();
+}
+
+// If pinned datagrams keep the log over its limit, the next scan waits until the log has grown by a
+// sixteenth of the limit. Otherwise every insert() would scan all of them.
+void DeltaLog::evict() {
+  for (std::size_t remaining = by_age_.size(); remaining > 0 && bytes_ > max_bytes_; --remaining) {
+    const Key key = by_age_.front();
+    by_age_.pop_front();
+    const auto oldest = datagrams_.find(key);
+    if (oldest == datagrams_.end()) continue;
+    if (is_pinned_ && bytes_ <= kMaxPinnedFactor * max_bytes_ && is_pinned_(key.first, key.second)) {
+      by_age_.push_back(key);
+      continue;
+    }
+    erase(oldest);
+  }
+  next_eviction_bytes_ =
+      bytes_ > max_bytes_ ? std::min(bytes_ + max_bytes_ / 16, kMaxPinnedFactor * max_bytes_) : 0;
+}
+
+std::span<const std::byte> DeltaLog::find(OriginId origin, std::uint64_t seq) const {
+  const auto at = datagrams_.find({origin, seq});
+  if (at == datagrams_.end()) return {};
+  return at->second;
+}
+
+DeltaLog::DatagramMap::iterator DeltaLog::erase(DatagramMap::iterator at) {
+  bytes_ -= at->second.size() + kOverheadBytes;
+  return datagrams_.erase(at);
+}
+
+void DeltaLog::discard_through(OriginId origin, std::uint64_t seq) {
+  auto at = datagrams_.lower_bound({origin, 0});
+  while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
+    at = erase(at);
+  // Drop stale keys. evict() removes them only from the front, and only if the log is full.
+  if (by_age_.size() > 2 * datagrams_.size() + kMaxStaleKeys) {
+    std::erase_if(by_age_, [this](const Key& key) { return !datagrams_.contains(key); });
+  }
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/replica/seq_window.hpp"
+
+namespace hogwild::sgd {
+
+/// The maximum number of missing ranges in one NACK (retransmission request).
+inline constexpr std::size_t kMaxNackRanges = 64;
+
+/// The measured network delays from which NackTimer computes its timeouts.
+struct RepairDelays {
+  /// The smoothed time from a NACK to the arrival of the missing delta, or 0 if unknown.
+  std::chrono::nanoseconds repair{};
+  std::chrono::nanoseconds round_trip{};  ///< see Timeouts::round_trip()
+  std::chrono::nanoseconds queueing{};    ///< see Timeouts::queueing_delay()
+};
+
+/// Decides when to send NACKs (retransmission requests) for the missing deltas of one origin.
+///
+/// A gap is first requested once it is too old to be explained by reordering. If the deltas do not
+/// arrive, the request is repeated after the typical repair time, and later with exponential
+/// backoff. Each NACK has its own timer, so new gaps do not wait for old ones.
+///
+/// The class does no I/O and reads no clock. Not thread-safe.
+class NackTimer {
+ public:
+  /// A NACK that should be sent now.
+  struct DueNack {
+    std::uint32_t retries = 0;  ///< the number of failed requests since the gap last shrank
+    std::vector<SeqRange> missing;
+  };
+
+  /// Starts the timer for new gaps, or stops all timers if nothing is missing. Call it whenever
+  /// `window` or `highest_known`, the origin's highest known sequence number, changes.
+  void update(const SeqWindow& window, std::uint64_t highest_known, const RepairDelays& delays,
+              Instant now);
+  /// Returns the NACKs that are due at `now`, and schedules their retries.
+  [[nodiscard]] std::vector<DueNack> take_due(const SeqWindow& window, const RepairDelays& delays,
+                                     Instant now);
+  /// Returns when take_due() should next be called, or Instant::max() if nothing is missing.
+  [[nodiscard]] Instant next_deadline() const { return next_deadline_; }
+  /// Returns the number of failed requests for the oldest gap.
+  [[nodiscard]] std::uint32_t retries() const { return pending_.empty() ? 0 : pending_.front().retries; }
+  /// Cancels all pending NACKs and timers.
+  void stop();
+
+ private:
+  /// An unanswered NACK. It covers the gaps after the previous NACK's `through`, up to its own.
+  struct PendingNack {
+    std::uint64_t through = 0;
+    std::uint64_t resume_after = 0;  ///< the next retry starts after this number
+    std::uint64_t missing_count = 0;  ///< how many deltas were last requested
+    std::uint32_t retries = 0;
+    std::chrono::nanoseconds interval{};
+    Instant retry_at{};
+  };
+
+  /// Creates the first NACK for the gaps whose reorder timer has expired.
+  [[nodiscard]] DueNack request_new_gaps(const SeqWindow& window, const RepairDelays& delays, Instant now);
+  void start_reorder_timer(const RepairDelays& delays, Instant now);
+  void update_next_deadline();
+
+  std::vector<PendingNack> pending_;  ///< sorted by `through`
+  /// Identifies the most recent NACK whose gap shrank, and when it did.
+  struct LastProgress {
+    std::uint64_t through = 0;
+    Instant at{};
+  };
+  LastProgress last_progress_;
+  std::uint64_t highest_known_ = 0;
+  std::uint64_t requested_through_ = 0;  ///< gaps up to this number have been requested
+  std::uint64_t reorder_through_ = 0;  ///< gaps up to this number are due at reorder_deadline_
+  Instant reorder_deadline_ = Instant::max();
+  Instant next_deadline_ = Instant::max();
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,164 @@
+#pragma once
+
+// sgd/run/messages/ defines the messages that the members of a run exchange, and the output of one
+// step of the protocol. It holds only values and their wire encoding, and no protocol logic.
+//
+// * heartbeat.hpp: Heartbeat, the UDP message in which a member repeats its whole protocol state.
+//   Ack and Nack acknowledge deltas and request their retransmission.
+// * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
+// * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
+//   checkpoints. FinalRecord names the result of a run, and RunReport carries it.
+// * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
+//
+// Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
+//
+// Each message has one code() function that both encodes and decodes it (sgd/base/codec.hpp).
+// Decoding checks sizes and ranges, because any field may come from a faulty member.
+// docs/protocol.md describes when each message is sent.
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/base/ids.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/replica/replica.hpp"
+#include "sgd/job/run_spec.hpp"
+
+namespace hogwild::sgd {
+
+/// The stage that a member has reached in its run. The phase only advances, except that kConfirmed
+/// returns to kStopped if another final record supersedes the confirmed record.
+enum class Phase : std::uint8_t {
+  kNoRun = 0,  ///< Waits for members, for data, or for a member that has a run.
+  kJoining = 1,  ///< Waits for a snapshot. Other members keep the later deltas for it.
+  kTraining = 2,  ///< Holds the state. Trains, or only applies deltas if it has no data.
+  kStopped = 3,  ///< Has published its last delta.
+  kConfirmed = 4,  ///< Holds exactly the state that the final record names.
+  kDone = 5,  ///< Knows that all live members have confirmed, or has stopped waiting for them.
+};
+
+/// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. When two runs or states
+/// compete, the margin prevents slightly outdated counts from deciding which one wins.
+[[nodiscard]] inline bool is_clearly_ahead(std::uint64_t updates, std::uint64_t other_updates) {
+  return static_cast<double>(updates) > 1.25 * static_cast<double>(other_updates) + 1000;
+}
+
+/// An instruction to all members to stop training, which spreads through heartbeats. If several
+/// members issue an order, all members adopt the order with the smallest (updates, peer).
+struct StopOrder {
+  std::uint64_t updates = 0;  ///< The run's update count when the order was issued.
+  PeerId peer = 0;  ///< The member that issued the order.
+  std::string reason;  ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
+
+  static constexpr std::size_t kMaxReasonBytes = 40;
+  /// Returns true if this order takes precedence over `other`.
+  [[nodiscard]] bool is_before(const StopOrder& other) const {
+    return std::pair(updates, peer) < std::pair(other.updates, other.peer);
+  }
+  friend bool operator==(const StopOrder&, const StopOrder&) = default;
+};
+
+/// The UDP message in which a member periodically sends its protocol state to every other member.
+/// It carries state and no events, so the next heartbeat makes up for a lost heartbeat.
+/// Timeouts::heartbeat_interval() gives the period.
+struct Heartbeat {
+  RunId run = 0;  ///< The run that the sender is in or is joining; 0 if there is none.
+  OriginId origin = 0;  ///< The id under which the sender publishes deltas; 0 before kTraining.
+  /// Increases with each heartbeat. Fragments of one heartbeat share it.
+  std::uint64_t number = 0;
+  std::uint64_t sent_us = 0;  ///< The sender's clock, as returned by to_timestamp().
+  /// The latest `sent_us` from the receiver, plus the time since the sender received it. The
+  /// receiver subtracts this value from its clock to get the round-trip time. 0 if the sender has
+  /// had no heartbeat from the receiver.
+  std::uint64_t echo_us = 0;
+  Phase phase = Phase::kNoRun;
+  bool has_train = false;  ///< True if the sender has training rows and is willing to train.
+  bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
+  /// True if the sender has a private shard (--shard) that it can train on.
+  bool has_shard = false;
+  bool is_loaded = false;  ///< True if the sender has loaded its data, or has no data to load.
+  /// True if the sender has no run yet, but has a checkpoint to resume.
+  bool has_checkpoint = false;
+  bool has_links = false;  ///< True if the sender knows the URLs of the uploaded result files.
+  /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
+  /// In kDone, true if all members have confirmed the final state. Receivers trust this flag, so a
+  /// broken link between two members does not delay the end of the run.
+  bool is_barrier_complete = false;
+  /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
+  /// the finishing. Members behind it in the ranking then do not take over
+  /// (sgd/run/state/leader.hpp).
+  bool has_leader_task = false;
+  std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
+  std::uint64_t updates = 0;  ///< The updates of all members in the sender's replica.
+  std::uint64_t last_seq = 0;  ///< The sequence number of the last delta that the sender published.
+  std::uint64_t rate = 0;  ///< The sender's updates per second over the last second; 0 if unknown.
+  /// The first epoch in which the sender owns a partition of the rows.
+  std::uint64_t first_epoch = 0;
+  /// The index in the history of the best model that the sender stores.
+  std::optional<std::uint64_t> best_row;
+  /// The number of rows in the private shard that the sender trains on.
+  std::uint64_t shard_rows = 0;
+  /// Identifies the sender's text input with --split; see RunConstants::text_id.
+  std::uint64_t text_id = 0;
+  /// Before a run, the share of the text that the sender has computed statistics for.
+  StatsAssignment summarized_share;
+  /// The settings that the sender's user gave; see to_heartbeat_settings(). Empty if the sender and
+  /// the receiver are in the same run.
+  SettingValues explicit_settings;
+  /// A hash of the set of applied deltas; see Replica::applied_hash().
+  std::uint64_t applied_hash = 0;
+  std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().
+  /// FinalRecord::id() of the sender's final record; 0 if it has none.
+  std::uint64_t final_record_id = 0;
+  std::uint64_t history_size = 0;  ///< The number of rows in the sender's evaluation history.
+  std::uint64_t first_recent_row = 0;  ///< The index in the history of recent_rows[0].
+  std::vector<HistoryPoint> recent_rows;  ///< The last few rows of the evaluation history.
+  /// The deltas that the sender has received, for a subset of the origins; see
+  /// Run::send_heartbeat_to().
+  std::vector<VersionVectorEntry> version_vector;
+
+  /// Returns true if the sender holds the state that the final record `record_id` names.
+  [[nodiscard]] bool has_confirmed(std::uint64_t record_id) const {
+    return phase >= Phase::kConfirmed && final_record_id == record_id;
+  }
+};
+
+/// Returns `time` in microseconds, modulo the range of Heartbeat::sent_us.
+[[nodiscard]] inline std::uint64_t to_timestamp(Instant time) {
+  const auto count = std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch()).count();
+  return static_cast<std::uint64_t>(count) % ByteReader::kMaxCounter;
+}
+
+/// Encodes `heartbeat` as datagrams of at most kLargestPayload bytes. A long version vector is
+/// split over several datagrams, each of which decodes as a complete Heartbeat.
+[[nodiscard]] std::vector<Bytes> encode_heartbeat(const Heartbeat& heartbeat);
+
+/// A negative acknowledgement, which asks the receiver to retransmit deltas of one origin.
+struct Nack {
+  RunId run = 0;
+  OriginId origin = 0;
+  std::vector<SeqRange> missing;  ///< The sequence numbers to retransmit, in ascending order.
+};
+
+/// A cumulative acknowledgement that the sender has all deltas of `origin` up to `seq`, or a
+/// request for such an acknowledgement. SendWindow uses it for flow control.
+struct Ack {
+  RunId run = 0;
+  OriginId origin = 0;
+  std::uint64_t seq = 0;
+  bool is_request = false;  ///< True if the receiver should acknowledge as soon as it has `seq`.
+};
+
+/// Encodes or decodes a message, depending on the direction of `codec`.
+void code(Codec& codec, Heartbeat& heartbeat);
+void code(Codec& codec, Ack& ack);
+void code(Codec& codec, Nack& nack);
+void code(Codec& codec, VersionVectorEntry& entry, std::size_t max_ranges);
+void code(Codec& codec, StopOrder& stop);
+
+}  // namespace hogwild::sgd

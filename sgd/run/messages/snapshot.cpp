@@ -1,0 +1,145 @@
+#include "sgd/run/messages/snapshot.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxUploadLinks = 32;
+constexpr std::size_t kMaxUploadLinkBytes = 2048;
+
+/// Returns true if the per-label arrays of `measures` have the sizes that the run's labels imply.
+bool matches_labels(const Metrics& measures, const RunSpec& spec) {
+  if (spec.constants.labels.is_regression()) {
+    return measures.labels.empty() && measures.unseen.empty() && measures.confusion.empty();
+  }
+  const std::uint32_t columns = spec.constants.labels.output_count();
+  const std::size_t labels = (columns == 1 ? 2 : columns) + measures.unseen.size();
+  return measures.labels.size() == labels &&
+         (measures.confusion.empty() || measures.confusion.size() == labels * labels) &&
+         std::ranges::all_of(measures.unseen, [](float label) { return std::isfinite(label); });
+}
+
+}  // namespace
+
+std::uint64_t FinalRecord::id() const {
+  const std::uint64_t hash = mix64(
+      run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest ^ mix64(best_digest)))));
+  return hash == 0 ? 1 : hash;
+}
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code(Codec& codec, LabelCounts& counts) {
+  codec.counter(counts.actual, counts.predicted, counts.true_positives);
+}
+
+static void code(Codec& codec, Sigmoid& sigmoid) {
+  codec.fixed(sigmoid.slope, sigmoid.offset);
+  codec.check([&] { return std::isfinite(sigmoid.slope) && std::isfinite(sigmoid.offset); });
+}
+
+static void code(Codec& codec, Metrics& measures, const RunSpec& spec) {
+  codec.counter(measures.rows);
+  if (measures.rows == 0) return;
+  codec.flags(measures.is_multilabel);
+  codec.list(measures.labels, kMaxOutputs);
+  codec.array(measures.unseen, kMaxOutputs);
+  codec.list(measures.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
+  codec.fixed(measures.roc_auc, measures.log_loss, measures.regression.rmse,
+              measures.regression.mae, measures.regression.r2, measures.regression.mean_rmse);
+  codec.check([&] { return matches_labels(measures, spec); });
+}
+
+static void code(Codec& codec, RunResult& result, const RunSpec& spec) {
+  codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
+              result.macro_f1, result.elapsed_s);
+  codec.flags(result.has_diverged);
+  code(codec, result.measures, spec);
+  codec.list(result.sigmoids, kMaxOutputs);
+  codec.check([&] {
+    return result.sigmoids.empty() ||
+           result.sigmoids.size() == spec.constants.labels.output_count();
+  });
+}
+
+static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
+  codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
+  codec.counter(record.updates);
+  code(codec, record.stop);
+  code(codec, record.result, spec);
+  codec.list(record.history, kMaxHistoryPoints);
+  codec.flags(record.best_row);
+  if (record.best_row) codec.counter(*record.best_row);
+  codec.fixed(record.best_digest);
+  codec.counter(record.closed_epochs, record.rows_missing);
+  codec.check(
+      [&] { return record.run == spec.id && record.best_row.value_or(0) < record.history.size(); });
+}
+
+static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec) {
+  codec.raw(sums.scalars, spec.layout().scalar_count());
+  codec.raw(sums.sums, spec.layout().sum_count());
+}
+
+void code(Codec& codec, BestModel& best_model, const RunSpec& spec) {
+  codec.counter(best_model.row);
+  code(codec, best_model.sums, spec);
+}
+
+static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
+  code(codec, replica.sums, spec);
+  codec.fixed(replica.digest, replica.applied_hash);
+  codec.list(replica.version_vector, Replica::kMaxOrigins, SeqWindow::kSize);
+  code(codec, replica.block_counts);
+  codec.check([&] {
+    const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();
+    return compute_digest(replica.sums) == replica.digest &&
+           replica.sums.updates() <= ByteReader::kMaxCounter &&
+           (blocks == 0 || blocks == spec.block_count());
+  });
+}
+
+static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
+  codec.fixed(state.elapsed_s);
+  code(codec, state.replica, spec);
+  codec.list(state.history, kMaxHistoryPoints);
+  bool has_lost = !state.lost.empty();
+  codec.flags(state.best_model, state.stop, state.final_record, state.commit, has_lost);
+  if (has_lost) codec.array(state.lost, Replica::kMaxOrigins);
+  if (state.best_model) code(codec, *state.best_model, spec);
+  if (state.stop) code(codec, *state.stop);
+  if (state.final_record) code(codec, *state.final_record, spec);
+  if (state.commit) code(codec, *state.commit);
+  codec.check([&] {
+    return is_valid_duration(state.elapsed_s) && (state.commit || !spec.settings.is_sync());
+  });
+}
+
+void code(Codec& codec, RunReport& report, const RunSpec& spec) {
+  codec.list(report.history, kMaxHistoryPoints);
+  codec.flags(report.final_record, report.best_model, report.links);
+  if (report.final_record) code(codec, *report.final_record, spec);
+  if (report.best_model) code(codec, *report.best_model, spec);
+  if (report.links) codec.string_pairs(*report.links, kMaxUploadLinks, kMaxUploadLinkBytes);
+}
+
+void code(Codec& codec, Snapshot& snapshot) {
+  code(codec, snapshot.spec);
+  if (codec.ok()) code(codec, snapshot.state, snapshot.spec);
+}
+
+Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state) {
+  Bytes bytes;
+  bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * state.replica.sums.sums.size());
+  encode_into(bytes, spec);
+  encode_into(bytes, state, spec);
+  return bytes;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,97 @@
+#include "sgd/run/state/evaluator.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <utility>
+
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+
+Evaluator::Evaluator(const RunSpec& spec, Instant now)
+    : spec_(spec), loss_scale_(spec.loss_scale()), scalars_(spec.layout().scalar_count(), 0) {
+  schedule_after(0, now);
+}
+
+bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
+  if (is_busy() || !can_add_history_point(history_, updates)) return false;
+  if (spec_.to_epochs(updates) >= next_mark_) return true;
+  if (spec_.settings.loss_interval.in_updates) return updates >= next_updates_;
+  // A reproducible run must not depend on the clock.
+  return !spec_.settings.is_reproducible() && now >= next_at_;
+}
+
+void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
+  const Interval& interval = spec_.settings.loss_interval;
+  next_mark_ = next_milestone_epoch(spec_.to_epochs(updates));
+  next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
+  next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
+}
+
+EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsSnapshot sums, double at_s) {
+  assert(!pending_);
+  pending_ = {++last_number_, kind, at_s, sums, history_.size()};
+  return {last_number_, kind != EvaluationKind::kPeriodic, std::move(sums)};
+}
+
+std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
+  if (!pending_ || report.number != pending_->number) return std::nullopt;
+  PendingEvaluation done = std::move(*pending_);
+  pending_.reset();
+  const std::vector<std::int64_t>& scalars = done.sums.scalars;
+  const auto increase = [&](std::uint32_t cell) {
+    return static_cast<double>(scalars[cell] - scalars_[cell]);
+  };
+  HistoryPoint point{.t_seconds = done.at_s,
+                     .updates = done.sums.updates(),
+                     .test_loss = report.test_loss,
+                     .test_accuracy = report.test_accuracy,
+                     .test_rmse = report.test_rmse,
+                     .test_r2 = report.test_r2};
+  if (const double updates = increase(SumsLayout::kUpdatesCell); updates > 0) {
+    const std::uint32_t width = spec_.constants.labels.output_count();
+    double loss = 0.0;
+    double errors = 0.0;
+    for (std::uint32_t c = 0; c < width; ++c) {
+      loss += increase(SumsLayout::loss_cell(c)) * kLossUnit;
+      errors += increase(SumsLayout::errors_cell(c));
+    }
+    point.train_loss = loss_scale_ * loss / updates;
+    if (!spec_.constants.labels.is_regression())
+      point.train_accuracy = 1.0 - errors / (updates * width);
+  } else if (!history_.empty()) {
+    point.train_loss = history_.back().train_loss;
+    point.train_accuracy = history_.back().train_accuracy;
+  }
+  return Outcome{done.kind, point, std::move(done.sums), history_.size() != done.rows};
+}
+
+bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {
+  if (history_.size() >= kMaxHistoryPoints) return false;
+  // Members that resumed from checkpoints disagree on when the run began.
+  if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
+  history_.push_back(point);
+  scalars_ = std::move(scalars);
+  out.events.push_back({RunEventType::kHistoryChanged});
+  return true;
+}
+
+void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                            Instant now) {
+  history_ = std::move(history);
+  scalars_ = std::move(scalars);
+  schedule_after(history_.empty() ? 0 : history_.back().updates, now);
+}
+
+void Evaluator::offer_best_model(BestModel best_model) {
+  // After a partition, the history has rows from both sides, and each side has its own best model.
+  const auto loss = [this](const BestModel& state) { return history_[state.row].test_loss; };
+  if (matches_history(best_model) && !(best_model_ && matches_history(*best_model_) && loss(*best_model_) < loss(best_model))) {
+    set_best_model(std::move(best_model));
+  } else if (best_model.row < history_.size()) {
+    rejected_rows_ = best_model.row + 1;
+  }
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,118 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/run/messages/outbox.hpp"
+
+namespace hogwild::sgd {
+
+/// A saved copy of the model state that had the lowest test loss so far. It becomes the result of
+/// the run if the final state is worse.
+struct BestModel {
+  std::uint64_t row = 0;  ///< The index of the model's evaluation in the history.
+  SumsSnapshot sums;
+};
+
+/// The purpose of an evaluation, which also determines the state that is evaluated.
+enum class EvaluationKind : std::uint8_t {
+  kPeriodic,  ///< The current state during training, for a new history row.
+  kFinal,  ///< The final state, on the training set too.
+  kBestModel,  ///< The best model, on the training set too, because it beat the final state.
+};
+
+/// Holds a run's evaluation history and its best model, and schedules the next evaluation. It only
+/// creates requests and processes reports; the caller of Run computes the metrics.
+///
+/// Every member keeps a copy of the history, so that any member can take over from the leader. At
+/// most one evaluation is in progress at a time.
+///
+/// Thread safety: network thread only.
+class Evaluator {
+ public:
+  /// `spec` must outlive this object.
+  Evaluator(const RunSpec& spec, Instant now);
+
+  /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
+  /// after each --loss-interval and at the epochs of next_mark(). Returns false while an evaluation
+  /// is in progress, or if the history has no capacity for the row.
+  [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
+  /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
+  /// evaluations that were due earlier are skipped.
+  void schedule_after(std::uint64_t updates, Instant now);
+
+  /// Returns true if an evaluation is in progress.
+  [[nodiscard]] bool is_busy() const { return pending_.has_value(); }
+  /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
+  /// the time since the start of the run, for the history row.
+  /// REQUIRES: !is_busy().
+  [[nodiscard]] EvaluationRequest begin(EvaluationKind kind, SumsSnapshot sums, double at_s);
+
+  /// The result of a completed evaluation.
+  struct Outcome {
+    EvaluationKind kind;
+    HistoryPoint point;  ///< The history row, which complete() has not appended.
+    SumsSnapshot sums;  ///< The state that was evaluated.
+    bool is_superseded;  ///< True if the history changed during the evaluation.
+  };
+  /// Completes the evaluation in progress, and combines `report` with the training loss since the
+  /// last history row. Returns nothing if `report` belongs to a different request.
+  [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
+
+  [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
+  /// Appends `point` to the history and emits kHistoryChanged. `scalars` are the state's counters
+  /// at that point, from which the next row's training loss is measured. Returns false if the
+  /// history is full.
+  bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
+  /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
+  /// at the last row.
+  void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                   Instant now);
+
+  [[nodiscard]] const std::optional<BestModel>& best_model() const { return best_model_; }
+  void set_best_model(BestModel state) { best_model_ = std::move(state); }
+  /// Returns true if `best_model` has the update count of its row in the local history. They differ
+  /// if another leader has written different rows, for example during a partition.
+  [[nodiscard]] bool matches_history(const BestModel& best_model) const {
+    return best_model.row < history_.size() && history_[best_model.row].updates == best_model.sums.updates();
+  }
+  /// Adopts a best model from another member or a checkpoint, if it matches the local history and
+  /// its test loss is no worse than that of the stored model.
+  void offer_best_model(BestModel best_model);
+  /// Returns the number of leading history rows whose models are not worth fetching, because the
+  /// model of this or a later row was already stored or rejected.
+  [[nodiscard]] std::uint64_t rows_considered() const {
+    return std::max(best_model_ ? best_model_->row + 1 : 0, rejected_rows_);
+  }
+
+ private:
+  struct PendingEvaluation {
+    std::uint64_t number;
+    EvaluationKind kind;
+    double at_s;
+    SumsSnapshot sums;
+    std::size_t rows;  ///< The size of the history when the evaluation began.
+  };
+
+  const RunSpec& spec_;
+  double loss_scale_;
+  double next_mark_ = 0;
+  Instant next_at_{};
+  std::uint64_t next_updates_ = 0;
+  /// Starts at the run id, so that a late report from another run matches no request.
+  std::uint64_t last_number_ = spec_.id.bits;
+  std::optional<PendingEvaluation> pending_;
+  std::vector<HistoryPoint> history_;
+  std::vector<std::int64_t> scalars_;  ///< The state's counters at the last history row.
+  std::optional<BestModel> best_model_;
+  /// One more than the row of the last model that offer_best_model() rejected.
+  std::uint64_t rejected_rows_ = 0;
+};
+
+}  // namespace hogwild::sgd

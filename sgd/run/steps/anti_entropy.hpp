@@ -1,0 +1,72 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/run/state/run_context.hpp"
+
+namespace hogwild::sgd {
+
+/// Repairs the local replica after lost deltas, and helps other members repair theirs. It sends and
+/// serves Nacks and Acks, and trims the delta log. If retransmission fails, or the local state
+/// differs from the final state, it falls back to another member's snapshot.
+///
+/// Thread safety: network thread only.
+class AntiEntropy {
+ public:
+  /// `run` must outlive this object.
+  explicit AntiEntropy(RunContext& run) : run_(run) {}
+
+  // ── Deltas ──
+  /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Emits
+  /// kDigestMismatch once if the sender has the same deltas but different sums.
+  void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  /// Retransmits the requested deltas that are still in the log, within the rate limit for `from`.
+  void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
+  /// Records an acknowledgement of this member's deltas, or handles a request for an
+  /// acknowledgement.
+  void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
+  /// Sends the Ack that the owner of `origin` has requested, if all requested deltas have arrived.
+  void send_requested_ack(OriginId origin, RunOutbox& out);
+  /// Requests the missing deltas whose timers have expired. Falls back to a snapshot if 25 requests
+  /// for the same deltas have failed.
+  void send_nacks(Instant now, RunOutbox& out);
+  /// Drops the logged deltas that all members have, and forgets origins that exist only in old
+  /// heartbeats. Pass `should_keep_deltas` while another member is downloading a snapshot.
+  void collect_garbage(bool should_keep_deltas, Instant now);
+
+  // ── Snapshots ──
+  /// Sets whether this member must fetch a snapshot. If there is a final record, the snapshot must
+  /// be of the final state.
+  void set_needs_snapshot(bool is_needed) { needs_snapshot_ = is_needed; }
+  /// Gives up on retransmission, so that a snapshot is fetched, and emits kFellBehind. `source` is
+  /// the member that was asked for the missing deltas.
+  void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
+  /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed.
+  [[nodiscard]] std::vector<PeerId> donors() const;
+  /// Installs the snapshot `state` from `donor`, and reapplies the logged deltas that it is
+  /// missing. Returns false if the snapshot is invalid, has no new deltas, or would lose local
+  /// deltas. After 4 seconds without a lossless snapshot, the member with fewer updates accepts the
+  /// loss.
+  [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
+
+ private:
+  [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);
+  void trim_delta_log(Instant now);
+
+  RunContext& run_;
+  bool has_mismatch_ = false;  ///< True once kDigestMismatch has been emitted.
+  /// The index of the origin at which trim_delta_log() continues.
+  std::size_t next_trim_index_ = 0;
+  bool needs_snapshot_ = false;
+  /// The time at which retransmission was given up. Absent once the replica has caught up.
+  std::optional<Instant> behind_since_;
+  OriginId stalled_origin_ = 0;  ///< The origin whose deltas could not be retransmitted.
+  std::uint64_t stalled_ack_ = 0;  ///< The cumulative ack of stalled_origin_ at that time.
+  std::chrono::nanoseconds snapshot_backoff_{};
+  Instant next_snapshot_at_{};
+};
+
+}  // namespace hogwild::sgd

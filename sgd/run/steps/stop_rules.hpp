@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "sgd/run/state/run_context.hpp"
+
+namespace hogwild::sgd {
+
+/// Triggers the periodic evaluations of a run, and stops the run when a limit, --min-loss or early
+/// stopping requires it.
+///
+/// The leader evaluates (sgd/run/state/leader.hpp), and the other members copy its history rows.
+/// Any member that sees a limit reached orders the stop, which is safe because all members adopt
+/// the earliest order.
+///
+/// Thread safety: network thread only.
+class StopRules {
+ public:
+  /// `run` must outlive this object.
+  explicit StopRules(RunContext& run) : run_(run) {}
+
+  /// Orders the stop if a limit is reached. Otherwise starts an evaluation, if one is due and this
+  /// member leads or takes over.
+  void on_tick(Instant now, RunOutbox& out);
+  /// Appends the result of this member's periodic evaluation to the history, and updates the best
+  /// model. Orders the stop if --min-loss or --early-stopping is met.
+  void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
+  /// Copies new history rows from a heartbeat. Returns false if earlier rows are missing, in which
+  /// case the caller must fetch a RunReport.
+  /// REQUIRES: `from` is a live member.
+  [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  /// Appends the entries of another member's `rows` that the local history does not have yet.
+  /// `first` is the index of rows[0] in the history.
+  /// REQUIRES: the local history has at least `first` rows.
+  void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
+                 RunOutbox& out);
+  /// Returns a member from which to fetch a newer best model, or 0 if no fetch is needed. Only the
+  /// leader and the next two members in the ranking keep the best model.
+  [[nodiscard]] PeerId best_model_source() const;
+
+ private:
+  RunContext& run_;
+};
+
+}  // namespace hogwild::sgd

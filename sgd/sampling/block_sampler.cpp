@@ -1,0 +1,198 @@
+#include "sgd/sampling/block_sampler.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <numeric>
+#include <utility>
+
+#include "sgd/base/mix64.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The number of epochs that one call of next() searches for a block before it gives up.
+constexpr int kMaxEpochsAhead = 4;
+/// Data sets of this size may be read from disk, where sequential reads are twice as fast. The rows
+/// are already shuffled, so only the starting block varies from epoch to epoch.
+constexpr std::uint64_t kMinRowsForSequentialOrder = 250'000;
+
+}  // namespace
+
+std::uint32_t BlockSampler::rows_per_block(std::uint64_t rows) {
+  return static_cast<std::uint32_t>(
+      std::clamp<std::uint64_t>(std::bit_floor(std::max<std::uint64_t>(rows / 512, 1)), 64, 256));
+}
+
+std::uint64_t BlockSampler::count_blocks(std::uint64_t rows) {
+  return (rows + rows_per_block(rows) - 1) / rows_per_block(rows);
+}
+
+BlockSampler::BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self)
+    : rows_(rows), seed_(seed), self_key_(self), block_count_(count_blocks(rows)) {
+  assert(rows > 0);
+}
+
+void BlockSampler::start(std::uint64_t epoch, Participants participants) {
+  first_epoch_ = epoch;
+  set_participants(std::move(participants));
+  leftover_epoch_ = epoch;
+  queued_.clear();
+  taken_.clear();
+  begin_epoch(epoch);
+}
+
+void BlockSampler::set_participants(Participants participants) {
+  participants_ = std::move(participants);
+  participants_[self_key_] = {first_epoch_, 0};
+}
+
+void BlockSampler::begin_epoch(std::uint64_t epoch) {
+  epoch_ = epoch;
+  std::uint64_t rank = 0;
+  std::uint64_t members = 0;
+  for (const auto& [member, participant] : participants_) {
+    if (participant.first_epoch > epoch) continue;
+    if (member == self_key_) rank = members;
+    ++members;
+  }
+  // Partitions rotate among the members. A late member may miss many short epochs, and these should
+  // not all miss the same rows.
+  const std::uint64_t slot = (rank + epoch) % members;
+  partition_ = {block_count_ * slot / members, block_count_ * (slot + 1) / members};
+  partition_position_ = 0;
+  order_key_ = members == 1 ? 1 : self_key_;
+}
+
+// While members disagree about the participants, two partitions may overlap. Each member visits its
+// blocks in a different order, so two members rarely train on the same block. With a single member,
+// the order depends only on the seed and the epoch.
+std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
+                                     std::uint64_t size) const {
+  const std::uint64_t key = mix64(order_key_ ^ mix64(seed_ ^ mix64(epoch)));
+  std::uint64_t stride = rows_ >= kMinRowsForSequentialOrder ? 1 : 1 + key % size;
+  while (std::gcd(stride, size) != 1) ++stride;
+  return (mix64(key) % size + i * stride) % size;
+}
+
+RowRange BlockSampler::take(const Block& block) {
+  taken_.push_back(block);
+  const std::uint64_t first = block.index * rows_per_block(rows_);
+  return {first,
+          static_cast<std::uint32_t>(std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
+}
+
+std::optional<BlockSampler::Block> BlockSampler::find_block_to_steal(const BlockCounts& counts) {
+  if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder) return std::nullopt;
+  const auto end = static_cast<std::uint64_t>(steal_after_epochs_);
+  const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
+  while (steal_position_ < epochs * block_count_) {
+    const std::uint64_t epoch = end - epochs + steal_position_ / block_count_;
+    const std::uint64_t index = permute_index(epoch, steal_position_++ % block_count_, block_count_);
+    const auto is_same_block = [&](const Block& taken) { return taken.epoch == epoch && taken.index == index; };
+    if (!counts.is_trained(epoch, index) && std::ranges::none_of(taken_, is_same_block)) {
+      return Block{epoch, index, true};
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
+  assert(has_started());
+  while (!queued_.empty()) {
+    const Block block = queued_.front();
+    queued_.pop_front();
+    if (!counts.is_trained(block.epoch, block.index)) return take(block);
+  }
+  for (int ahead = 0; ahead < kMaxEpochsAhead;) {
+    if (const auto block = find_block_to_steal(counts)) return take(*block);
+    const std::uint64_t size = partition_.end - partition_.begin;
+    if (partition_position_ == size) {
+      begin_epoch(epoch_ + 1);
+      ++ahead;
+      continue;
+    }
+    const Block block{epoch_, partition_.begin + permute_index(epoch_, partition_position_++, size)};
+    if (!counts.is_trained(block.epoch, block.index)) return take(block);
+  }
+  return std::nullopt;
+}
+
+void BlockSampler::requeue(std::span<const RowRange> rows) {
+  // `rows` may not be consecutive in taken_, because workers may have taken blocks in between.
+  for (auto block = taken_.end(); !rows.empty();) {
+    assert(block != taken_.begin());
+    if ((--block)->index * rows_per_block(rows_) != rows.back().first) continue;
+    queued_.push_front(*block);
+    block = taken_.erase(block);
+    rows = rows.first(rows.size() - 1);
+  }
+}
+
+void BlockSampler::skip_to(std::uint64_t epoch) {
+  assert(epoch > epoch_);
+  std::erase_if(queued_, [](const Block& block) { return !block.is_leftover; });
+  begin_epoch(epoch);
+}
+
+void BlockSampler::claim_leftovers(const BlockCounts& counts,
+                               const std::function<WorkShare(std::uint64_t)>& compute_share,
+                               std::optional<std::uint64_t> first_uncounted_epoch) {
+  std::uint64_t end_epoch = first_uncounted_epoch.value_or(epoch());
+  for (const auto& [member, participant] : participants_) {
+    if (member != self_key_) end_epoch = std::min(end_epoch, participant.epoch);
+  }
+  for (; leftover_epoch_ < end_epoch; ++leftover_epoch_) {
+    if (counts.has_epoch(leftover_epoch_)) claim_leftovers(leftover_epoch_, counts, compute_share(leftover_epoch_));
+  }
+}
+
+void BlockSampler::claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share) {
+  if (share.count == 0) return;
+  std::vector<std::uint64_t> leftover;
+  for (std::uint64_t index = 0; index < block_count_; ++index) {
+    if (counts.is_leftover(epoch, index)) leftover.push_back(index);
+  }
+  if (leftover.empty()) return;
+  const std::uint64_t first = leftover.size() * share.first / share.total;
+  const std::uint64_t count = leftover.size() * (share.first + share.count) / share.total - first;
+  for (std::uint64_t i = 0; i < count; ++i) {
+    queued_.push_back({epoch, leftover[first + permute_index(epoch, i, count)], true});
+  }
+}
+
+std::vector<BlockSampler::FinishedBlock> BlockSampler::take_finished(std::uint64_t unfinished) {
+  std::vector<FinishedBlock> finished;
+  for (; taken_.size() > unfinished; taken_.pop_front()) {
+    const Block& block = taken_.front();
+    finished.push_back({BlockCounts::block_index(block.epoch, block.index, block_count_),
+                        block.is_leftover ? BlockCounts::kLeftover : BlockCounts::kAssigned});
+  }
+  std::ranges::sort(finished, {}, &FinishedBlock::index);
+  return finished;
+}
+
+std::optional<std::uint64_t> BlockSampler::epoch_to_skip_to(double max_lag_blocks) const {
+  std::uint64_t newest = 0;
+  for (const auto& [member, participant] : participants_) {
+    if (participant.first_epoch <= epoch_) newest = std::max(newest, participant.epoch);
+  }
+  if (newest <= epoch_) return std::nullopt;
+  const auto requeued = std::ranges::count(queued_, false, &Block::is_leftover);
+  const std::uint64_t size = partition_.end - partition_.begin;
+  const std::uint64_t lag =
+      size - partition_position_ + static_cast<std::uint64_t>(requeued) + (newest - epoch_ - 1) * size;
+  return 8 * lag > size && static_cast<double>(lag) > max_lag_blocks ? std::optional(newest) : std::nullopt;
+}
+
+std::uint64_t BlockSampler::epoch() const {
+  std::uint64_t first = partition_position_ == partition_.end - partition_.begin ? epoch_ + 1 : epoch_;
+  for (const auto* blocks : {&queued_, &taken_}) {
+    for (const Block& block : *blocks) {
+      if (!block.is_leftover) first = std::min(first, block.epoch);
+    }
+  }
+  return first;
+}
+
+}  // namespace hogwild::sgd

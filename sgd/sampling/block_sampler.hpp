@@ -1,0 +1,160 @@
+#pragma once
+
+// sgd/sampling/ decides which node trains on which rows, without any messages of its own.
+//
+// The goal is sampling without replacement across the cluster: in each epoch, every row is trained
+// on exactly once, although members differ in speed, join and fail. The unit of work is a block of
+// 64 to 256 consecutive rows of the shuffled training set.
+//
+//   BlockSampler    the default, where every member has all rows; fast members cover for slow ones
+//   SegmentSampler  for --split, where each member reads only the segments of the data that it owns
+//   BlockCounts     how often the cluster has trained on each block in recent epochs
+//
+// The caller (RowFeeder on a node) takes row ranges from a sampler's next() and queues them for the
+// workers. It adds the blocks from take_finished() to the node's next delta. Every replica applies
+// that delta to its BlockCounts, so the counts converge on all members just as the model does. The
+// samplers read the counts to skip trained blocks and to find blocks that no member trained on.
+//
+// See docs/protocol.md, "Who trains on what".
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/sampling/block_counts.hpp"
+
+namespace hogwild::sgd {
+
+/// Chooses the rows that this member trains on, so that the cluster samples without replacement.
+///
+/// The shuffled rows are cut into blocks, and the blocks into one partition per member. A member
+/// visits its partition in a new order in each epoch. There is no barrier between epochs: when the
+/// fastest member finishes its partition, slow members skip the rest of theirs. Once all members
+/// have passed an epoch, they divide up its leftover blocks, which no member trained on.
+/// BlockCounts is replicated, so this needs no messages.
+///
+/// Not thread-safe.
+class BlockSampler {
+ public:
+  /// The progress of one of the members that divide the blocks among them, as last seen here.
+  struct Participant {
+    std::uint64_t first_epoch = 0;  ///< the first epoch in which the member has a partition
+    std::uint64_t epoch = 0;  ///< the member's current epoch; see BlockSampler::epoch()
+  };
+  /// Maps member keys to their progress. A key is any number that is unique to a member and that
+  /// all members agree on; the order of keys determines the order of partitions.
+  using Participants = std::map<std::uint64_t, Participant>;
+
+  /// Creates a sampler over `rows` training rows for the member with the key `self`. All members
+  /// must use the same `rows` and `seed`.
+  /// REQUIRES: rows > 0.
+  BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self);
+
+  /// Starts sampling at `epoch`, dividing the blocks with `participants`. This member is added to
+  /// them automatically.
+  void start(std::uint64_t epoch, Participants participants);
+  [[nodiscard]] bool has_started() const { return !participants_.empty(); }
+  /// Updates the participants and their progress. Partitions change from the next epoch on.
+  void set_participants(Participants participants);
+  /// Enables work stealing once this member has finished `epochs` epochs, the length of the run. It
+  /// then takes blocks of the last two epochs that slower members have not trained on yet, so that
+  /// all rows get equal weight. Two members may steal the same block. Has no effect with 250,000
+  /// rows or more.
+  void steal_work_after(double epochs) { steal_after_epochs_ = epochs; }
+
+  /// Returns the rows of this member's next block, skipping blocks that `counts` shows as trained.
+  /// Returns nullopt if the member has no block in the next few epochs.
+  /// REQUIRES: has_started().
+  [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts = BlockCounts());
+  /// Gives back blocks that were not trained on, so that next() returns them again first.
+  /// REQUIRES: `rows` are unreported results of next(), in their original order.
+  void requeue(std::span<const RowRange> rows);
+  /// Returns the epoch of the fastest member if this member lags behind the start of that epoch by
+  /// more than `max_lag_blocks` and by more than an eighth of a partition. Otherwise returns
+  /// nullopt.
+  [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to(double max_lag_blocks) const;
+  /// Jumps ahead to `epoch`, abandoning the rest of this member's partitions in earlier epochs.
+  /// REQUIRES: `epoch` is later than the epoch that is being sampled.
+  void skip_to(std::uint64_t epoch);
+  /// One member's proportional share of some work: the interval [first, first + count) out of
+  /// `total` units. The intervals of all members are disjoint.
+  struct WorkShare {
+    std::uint64_t first = 0;
+    std::uint64_t count = 0;
+    std::uint64_t total = 0;
+  };
+  /// Queues this member's share of the leftover blocks of each epoch that all members have passed.
+  /// `compute_share(epoch)` returns this member's share of the blocks trained in that epoch, and
+  /// the leftovers are divided in the same proportion.
+  /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
+  /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
+  void claim_leftovers(const BlockCounts& counts,
+                      const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
+                      std::optional<std::uint64_t> first_uncounted_epoch = {});
+  /// A trained block, in the form in which a delta reports it to BlockCounts::add().
+  struct FinishedBlock {
+    std::uint64_t index = 0;  ///< see BlockCounts::block_index()
+    std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
+  };
+  /// Returns the blocks that were trained since the previous call, sorted by index. All results of
+  /// next() count as trained, except for the most recent `unfinished` ones.
+  [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t unfinished);
+
+  /// Returns the earliest epoch in which this member still has assigned blocks to train on or to
+  /// report through take_finished().
+  [[nodiscard]] std::uint64_t epoch() const;
+  /// Returns the epoch that was passed to start().
+  [[nodiscard]] std::uint64_t first_epoch() const { return first_epoch_; }
+
+  /// Returns the number of blocks per epoch.
+  [[nodiscard]] std::uint64_t block_count() const { return block_count_; }
+  /// Returns the block size for a data set of `rows` rows: 64, 128 or 256. It is the largest size
+  /// that gives at least 512 blocks, if there is one.
+  [[nodiscard]] static std::uint32_t rows_per_block(std::uint64_t rows);
+  /// Returns the number of blocks in a data set of `rows` rows. The last block may be partial.
+  [[nodiscard]] static std::uint64_t count_blocks(std::uint64_t rows);
+
+ private:
+  struct Block {
+    std::uint64_t epoch = 0;
+    std::uint64_t index = 0;
+    bool is_leftover = false;
+  };
+  struct Partition {
+    std::uint64_t begin = 0;
+    std::uint64_t end = 0;
+  };
+
+  void begin_epoch(std::uint64_t epoch);
+  /// Returns element `i` of a permutation of [0, size) that depends on the epoch and the member.
+  [[nodiscard]] std::uint64_t permute_index(std::uint64_t epoch, std::uint64_t i,
+                                          std::uint64_t size) const;
+  void claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share);
+  [[nodiscard]] std::optional<Block> find_block_to_steal(const BlockCounts& counts);
+  [[nodiscard]] RowRange take(const Block& block);
+
+  // Fixed after construction.
+  std::uint64_t rows_;
+  std::uint64_t seed_;
+  std::uint64_t self_key_;
+  std::uint64_t block_count_;
+  // Sampling state.
+  Participants participants_;
+  std::uint64_t first_epoch_ = 0;
+  std::uint64_t epoch_ = 0;
+  Partition partition_;  ///< this member's blocks in epoch_
+  std::uint64_t partition_position_ = 0;  ///< the number of blocks visited in partition_
+  std::uint64_t order_key_ = 0;  ///< seeds permute_index() in epoch_
+  std::uint64_t leftover_epoch_ = 0;  ///< the first epoch with unclaimed leftovers
+  double steal_after_epochs_ = 0;  ///< see steal_work_after(); 0 disables it
+  std::uint64_t steal_position_ = 0;  ///< a cursor over the last two epochs' blocks
+  std::deque<Block> queued_;  ///< requeued and leftover blocks; served first
+  std::deque<Block> taken_;  ///< returned by next(), but not yet reported
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,99 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/sampling/block_counts.hpp"
+#include "sgd/base/ids.hpp"
+
+namespace hogwild::sgd {
+
+/// Chooses the rows that this member trains on with `--split`, where it replaces BlockSampler.
+///
+/// Reading another member's rows is expensive in this mode, so fast members do not cover for slow
+/// ones. The rows are divided into segments. Each segment has one owner, which is computed from the
+/// set of members alone. A member trains on the blocks of its segments that BlockCounts does not
+/// show as trained, and the next epoch begins when all blocks are trained. A failure or a join
+/// therefore needs no messages.
+///
+/// Not thread-safe.
+class SegmentSampler {
+ public:
+  /// If the cluster finishes no block for this long, idle members train on all missing blocks. This
+  /// keeps the run going when a worker hangs, or when members have different member lists.
+  static constexpr std::chrono::seconds kStallTimeout{30};
+  /// The time added to kStallTimeout per row of the largest segment, if the data are text. A worker
+  /// may read 32 segments, at about 200,000 rows per second, before it reports any work.
+  static constexpr std::chrono::microseconds kReadTimePerRow{160};
+
+  /// Creates a sampler for the member with the key `self`. `segment_rows` has the row count of each
+  /// segment. `is_shuffled` is true if each segment is a random sample of the rows.
+  /// REQUIRES: at least one segment has rows.
+  SegmentSampler(std::span<const std::uint64_t> segment_rows, bool is_shuffled, std::uint64_t seed,
+            std::uint64_t self);
+
+  /// Returns the key of the owner of each segment. All members get about the same number of rows,
+  /// and most segments keep their owner when a member joins or leaves.
+  /// Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads (Mirrokni, Thorup
+  /// and Zadimoghaddam, 2018).
+  /// REQUIRES: `members` is not empty.
+  [[nodiscard]] std::vector<std::uint64_t> assign_owners(const std::set<std::uint64_t>& members) const;
+
+  /// Reassigns the segments if the members changed, a new epoch began or training has stalled.
+  /// `others` are the keys of the other members that have the data. Returns true after a
+  /// reassignment; the caller should then requeue() the rows that still wait for a worker.
+  bool update(std::set<std::uint64_t> others, const BlockCounts& counts, Instant now);
+  /// Returns the rows of this member's next block, or nullopt if it has no more in this epoch.
+  [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
+  /// Gives back blocks that were not trained on, so that next() can return them again.
+  /// REQUIRES: `rows` are unfinished results of next(), in their original order.
+  void requeue(std::span<const RowRange> rows);
+  /// Records that `rows` more rows were trained on. Returns the blocks that are now complete,
+  /// sorted by index.
+  [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(std::uint64_t rows);
+
+  /// Returns the number of blocks per epoch. Blocks never span two segments.
+  [[nodiscard]] std::uint64_t block_count() const { return segments_.back().end_block; }
+
+ private:
+  struct Segment {
+    std::uint64_t first_row = 0;
+    std::uint64_t rows = 0;
+    std::uint64_t first_block = 0;
+    std::uint64_t end_block = 0;
+    bool is_owned = false;
+  };
+  struct TakenBlock {
+    std::uint64_t epoch = 0;
+    std::uint64_t block = 0;
+    RowRange rows;
+  };
+
+  /// Assigns the segments to `members`, and fills queued_ with this member's blocks.
+  void schedule_blocks(const std::set<std::uint64_t>& members);
+
+  // Fixed after construction.
+  std::uint64_t rows_;
+  bool is_shuffled_;
+  std::uint64_t seed_;
+  std::uint64_t self_key_;
+  std::chrono::microseconds stall_timeout_ = kStallTimeout;
+
+  std::vector<Segment> segments_;
+  std::set<std::uint64_t> members_;
+  std::optional<BlockCounts::Progress> progress_;
+  Instant progress_at_{};
+  std::vector<std::uint64_t> queued_;  ///< candidate blocks; next() pops from the back
+  std::vector<bool> is_taken_;  ///< per block: next() returned it in this epoch
+  std::deque<TakenBlock> taken_;  ///< returned by next(), but not yet finished
+  std::uint64_t trained_rows_ = 0;  ///< trained rows that do not yet complete a block
+};
+
+}  // namespace hogwild::sgd

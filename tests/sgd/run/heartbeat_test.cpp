@@ -1,0 +1,112 @@
+#include "sgd/run/messages/heartbeat.hpp"
+
+#include <boost/test/unit_test.hpp>
+
+#include "tests/sgd/replica/decoding.hpp"
+#include "tests/support/print_ids.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(heartbeat)
+
+namespace {
+
+Heartbeat full_heartbeat() {
+  Heartbeat heartbeat;
+  heartbeat.run = 1;
+  heartbeat.origin = 2;
+  heartbeat.number = 3;
+  heartbeat.phase = Phase::kStopped;
+  heartbeat.has_train = true;
+  heartbeat.is_loaded = true;
+  heartbeat.stop = StopOrder{1'000, 77, "epochs"};
+  heartbeat.updates = 5;
+  heartbeat.last_seq = 6;
+  heartbeat.rate = 7;
+  heartbeat.first_epoch = 3;
+  heartbeat.applied_hash = 10;
+  heartbeat.digest = 11;
+  heartbeat.final_record_id = 12;
+  heartbeat.history_size = 3;
+  heartbeat.first_recent_row = 2;
+  heartbeat.recent_rows = {{1.5, 100, 0.3, 0.9, 0.25, 0.94}};
+  heartbeat.version_vector = {{21, 100, {{102, 110}, {120, 120}}}, {22, 0, {}}};
+  return heartbeat;
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(a_heartbeat_round_trips) {
+  const Heartbeat sent = full_heartbeat();
+  const auto fragments = encode_heartbeat(sent);
+  BOOST_TEST_REQUIRE(fragments.size() == 1U);
+  const auto got = checked_decode<Heartbeat>(fragments[0]);
+  BOOST_TEST(got.run == sent.run);
+  BOOST_CHECK(got.phase == sent.phase);
+  BOOST_TEST(got.has_train);
+  BOOST_TEST(!got.has_test);
+  BOOST_CHECK(got.stop == sent.stop);
+  BOOST_TEST(got.digest == sent.digest);
+  BOOST_TEST(got.final_record_id == sent.final_record_id);
+  BOOST_TEST_REQUIRE(got.recent_rows.size() == 1U);
+  BOOST_TEST(got.recent_rows[0].test_accuracy == 0.94);
+  BOOST_CHECK(got.version_vector == sent.version_vector);
+  BOOST_TEST(got.first_epoch == sent.first_epoch);
+  BOOST_TEST(checked_decode<Nack>(encode(Nack{1, 2, {{3, 4}, {9, 9}}})).origin == 2);
+}
+
+BOOST_AUTO_TEST_CASE(a_long_version_vector_is_split_into_self_contained_fragments) {
+  Heartbeat sent = full_heartbeat();
+  sent.version_vector.clear();
+  for (std::uint64_t origin = 1; origin <= 500; ++origin) {
+    sent.version_vector.push_back(
+        {OriginId(origin << 32U), origin * 1'000, {{origin * 1'000 + 2, origin * 1'000 + 3}}});
+  }
+  std::vector<VersionVectorEntry> got;
+  const auto fragments = encode_heartbeat(sent);
+  BOOST_TEST(fragments.size() > 1U);
+  for (const Bytes& fragment : fragments) {
+    BOOST_TEST(fragment.size() <= kMaxPayloadBytes);
+    const auto heartbeat = decode<Heartbeat>(fragment);
+    BOOST_TEST_REQUIRE(heartbeat.has_value());
+    BOOST_TEST(heartbeat->number == sent.number);
+    got.insert(got.end(), heartbeat->version_vector.begin(), heartbeat->version_vector.end());
+  }
+  BOOST_CHECK(got == sent.version_vector);
+}
+
+BOOST_AUTO_TEST_CASE(counts_that_could_overflow_are_rejected) {
+  using Change = void (*)(Heartbeat&);
+  for (const Change change : std::initializer_list<Change>{
+           [](Heartbeat& s) { s.number = ~0ULL; }, [](Heartbeat& s) { s.last_seq = 1ULL << 49U; },
+           [](Heartbeat& s) { s.updates = ~0ULL; }, [](Heartbeat& s) { s.first_epoch = ~0ULL; },
+           [](Heartbeat& s) { s.stop->updates = ~0ULL; },
+           [](Heartbeat& s) { s.version_vector[1].cumulative_ack = ~0ULL; }}) {
+    Heartbeat heartbeat = full_heartbeat();
+    change(heartbeat);
+    BOOST_TEST(!decode<Heartbeat>(encode_heartbeat(heartbeat)[0]).has_value());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_member_of_a_run_must_name_its_origin) {
+  Heartbeat heartbeat = full_heartbeat();
+  heartbeat.origin = 0;
+  BOOST_TEST(!decode<Heartbeat>(encode_heartbeat(heartbeat)[0]));
+  heartbeat.phase = Phase::kJoining;
+  BOOST_TEST(decode<Heartbeat>(encode_heartbeat(heartbeat)[0]).has_value());
+  heartbeat.phase = Phase::kNoRun;
+  BOOST_TEST(!decode<Heartbeat>(encode_heartbeat(heartbeat)[0]));
+}
+
+BOOST_AUTO_TEST_CASE(stop_orders_are_ordered_by_updates_and_then_by_member) {
+  const StopOrder early{100, 9, "epochs"};
+  const StopOrder late{200, 1, "user"};
+  const StopOrder other{100, 3, "user"};
+  BOOST_TEST(early.is_before(late));
+  BOOST_TEST(!late.is_before(early));
+  BOOST_TEST(other.is_before(early));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

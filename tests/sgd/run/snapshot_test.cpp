@@ -1,0 +1,278 @@
+#include "sgd/run/messages/snapshot.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <limits>
+#include <numeric>
+#include <vector>
+
+#include "tests/sgd/replica/decoding.hpp"
+#include "tests/support/print_ids.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(snapshots)
+
+namespace {
+
+Snapshot full_snapshot() {
+  Snapshot snapshot;
+  snapshot.spec.id = 5;
+  snapshot.spec.settings.lambda = 1e-5;
+  snapshot.spec.settings.bias = true;
+  snapshot.spec.settings.probabilities = true;
+  snapshot.spec.recipe = "hogwild recipe 1\ntexts 3\n";
+  snapshot.spec.settings.recipe = hash_text(snapshot.spec.recipe);
+  snapshot.spec.feature_names = std::string("age\0town=Ulm\0", 13);
+  snapshot.spec.settings.train_source = "synth:rcv1";
+  snapshot.spec.constants.rows = 100;
+  snapshot.spec.constants.scale_exponent = -3;
+  snapshot.spec.constants.preconditioner = {0.5F, 0.25F, 2.0F};
+  snapshot.spec.constants.feature_ids = {2, 0, 7};
+  snapshot.spec.constants.feature_scale = {1.0F, 0.125F, 4.0F};
+  snapshot.spec.constants.feature_mean = {0.0F, -293.0F, 0.5F};
+  snapshot.spec.constants.labels = {{3.0F, 4.0F, 17.0F}, /*is_multilabel=*/true};
+  snapshot.spec.constants.positives = {10, 0, 100};
+  snapshot.spec.settings.class_weight.by_label = {{"4", 2.5F}};
+  snapshot.spec.settings.l1 = 1e-6;
+  snapshot.spec.settings.init = "0123456789abcdef";
+  snapshot.spec.initial_members = {11, 12};
+  snapshot.state.elapsed_s = 1.5;
+  SharedSums sums(snapshot.spec.layout());
+  sums.add({0, 64});
+  sums.add({6, -3});
+  snapshot.state.replica = {sums.snapshot(), sums.digest(), 99, {{21, 4, {{6, 7}}}}};
+  snapshot.state.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9, 2.5, 0.25}};
+  snapshot.state.stop = StopOrder{64, 11, "epochs"};
+  FinalRecord record;
+  record.run = 5;
+  record.leader = 11;
+  record.stop = *snapshot.state.stop;
+  record.result.objective = 0.25;
+  record.result.has_diverged = true;
+  record.result.micro_f1 = 0.75;
+  record.result.macro_f1 = 0.5;
+  record.result.measures = {.rows = 9,
+                            .is_multilabel = false,
+                            .labels = {{5, 4, 3}, {1, 3, 1}, {2, 2, 0}, {1, 0, 0}},
+                            .unseen = {9.5F},
+                            .confusion = {3, 1, 1, 0, 0, 1, 0, 0, 1, 1, 0, 0, 0, 0, 1, 0},
+                            .roc_auc = 0.75,
+                            .log_loss = 0.5,
+                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
+  record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
+  record.history = snapshot.state.history;
+  record.best_row = 0;
+  record.best_digest = compute_digest(snapshot.state.replica.sums);
+  snapshot.state.final_record = record;
+  snapshot.state.best_model = BestModel{0, snapshot.state.replica.sums};
+  return snapshot;
+}
+
+Bytes encoded(const Snapshot& snapshot) { return encode_snapshot(snapshot.spec, snapshot.state); }
+
+bool is_refused(auto&& change) {
+  Snapshot snapshot = full_snapshot();
+  change(snapshot);
+  return !decode<Snapshot>(encoded(snapshot)).has_value();
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(a_bootstrap_message_round_trips) {
+  RunSpec spec = full_snapshot().spec;
+  spec.settings.mode = "async";
+  const BootstrapMessage bootstrap_message{
+      .spec = spec, .constants_hash = hash_constants(spec.constants), .elapsed_s = 0.25};
+  const auto got = checked_decode<BootstrapMessage>(encode(bootstrap_message));
+  BOOST_TEST(got.spec.id == spec.id);
+  BOOST_CHECK(got.spec.settings == spec.settings);
+  BOOST_TEST(got.spec.initial_members == spec.initial_members);
+  BOOST_TEST(got.elapsed_s == 0.25);
+  BOOST_TEST(got.constants_hash == hash_constants(spec.constants));
+}
+
+BOOST_AUTO_TEST_CASE(a_synchronous_bootstrap_message_must_carry_the_first_commit) {
+  BootstrapMessage bootstrap_message{.spec = full_snapshot().spec, .constants_hash = 5};
+  bootstrap_message.spec.settings.mode = "sync";
+  bootstrap_message.commit = RoundCommit{.number = 1, .term = 1, .roster = {{70, 7, true, 0}}};
+  const auto got = checked_decode<BootstrapMessage>(encode(bootstrap_message));
+  BOOST_CHECK((got.commit == bootstrap_message.commit));
+  const RoundCommit first = *bootstrap_message.commit;
+  const auto refuses = [&](auto&& change) {
+    RoundCommit commit = first;
+    change(commit);
+    bootstrap_message.commit = commit;
+    return !decode<BootstrapMessage>(encode(bootstrap_message)).has_value();
+  };
+  BOOST_TEST(!refuses([](RoundCommit&) {}));
+  BOOST_TEST(refuses([](RoundCommit& commit) { commit.round = 1; }));
+  BOOST_TEST(refuses([](RoundCommit& commit) { commit.roster[0].last_seq = 1; }));
+  BOOST_TEST(refuses([](RoundCommit& commit) { commit.roster.clear(); }));
+  bootstrap_message.commit.reset();
+  BOOST_TEST(!decode<BootstrapMessage>(encode(bootstrap_message)).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(any_change_of_the_constants_changes_their_hash) {
+  const auto changes_hash = [](auto&& change) {
+    RunConstants constants = full_snapshot().spec.constants;
+    const std::uint64_t before = hash_constants(constants);
+    change(constants);
+    return hash_constants(constants) != before;
+  };
+  BOOST_TEST(!changes_hash([](auto& c) { c.test_fingerprint ^= 1U; }));  // not needed to train
+  BOOST_TEST(changes_hash([](auto& c) { c.feature_ids.back() += 1; }));
+  BOOST_TEST(changes_hash([](auto& c) { c.preconditioner.front() *= 2.0F; }));
+  BOOST_TEST(changes_hash([](auto& c) { c.feature_mean.front() += 1.0F; }));
+  BOOST_TEST(changes_hash([](auto& c) { c.labels.is_multilabel = false; }));
+  BOOST_TEST(changes_hash([](auto& c) { c.rows += 1; }));
+}
+
+BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
+  const Snapshot sent = full_snapshot();
+  const auto got = checked_decode<Snapshot>(encoded(sent));
+  BOOST_CHECK(got.spec.settings == sent.spec.settings);
+  BOOST_CHECK(got.spec.constants == sent.spec.constants);
+  BOOST_TEST(got.spec.initial_members == sent.spec.initial_members);
+  BOOST_TEST(got.spec.recipe == sent.spec.recipe);
+  BOOST_TEST(got.spec.feature_names == sent.spec.feature_names);
+  BOOST_TEST(got.state.elapsed_s == 1.5);
+  BOOST_TEST((got.state.stop == sent.state.stop));
+  BOOST_TEST(got.state.replica.sums.sums == sent.state.replica.sums.sums);
+  BOOST_TEST(got.state.replica.digest == sent.state.replica.digest);
+  BOOST_CHECK(got.state.replica.version_vector == sent.state.replica.version_vector);
+  BOOST_TEST(got.state.final_record->id() == sent.state.final_record->id());
+  BOOST_TEST(got.state.final_record->result.objective == 0.25);
+  BOOST_TEST(got.state.final_record->result.has_diverged);
+  BOOST_TEST(got.state.final_record->result.micro_f1 == 0.75);
+  BOOST_TEST(got.state.final_record->result.macro_f1 == 0.5);
+  BOOST_CHECK(got.state.final_record->result.measures == sent.state.final_record->result.measures);
+  BOOST_CHECK(got.state.final_record->result.sigmoids == sent.state.final_record->result.sigmoids);
+  BOOST_TEST(got.state.final_record->best_row.value() == 0U);
+  BOOST_TEST(compute_digest(got.state.best_model->sums) == sent.state.final_record->best_digest);
+  BOOST_TEST(got.spec.layout().outputs() == 3U);
+}
+
+BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
+  RunReport sent;
+  sent.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9}};
+  sent.links = UploadLinks{{"report.json", "http://host/report.json"}};
+  const RunSpec spec = full_snapshot().spec;
+  const auto got = checked_decode<RunReport>(encode(sent, spec), spec);
+  BOOST_TEST((got.links == sent.links));
+  BOOST_TEST(!got.final_record);
+  BOOST_TEST(!decode<BestModel>({}, spec));
+}
+
+BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
+  BOOST_TEST(!is_refused([](Snapshot&) {}));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.digest += 1; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = ~0ULL; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = 1ULL << 49U; }));
+  // The run's 100 rows make two blocks.
+  BOOST_TEST(
+      !is_refused([](Snapshot& s) { s.state.replica.block_counts = BlockCounts(2, 0); }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.block_counts = BlockCounts(3, 0); }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.rows = 1ULL << 41U; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_ids[0] = 0xffff'ffffU; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_ids[0] = 7; }));  // twice
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.lambda = 1e308; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.scale_exponent = INT32_MIN; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.l1 = -1; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.loss_interval.amount = 1ULL << 50U; }));
+  // a synchronous run needs a commit
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "sync"; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.elapsed_s = 1e300; }));
+  BOOST_TEST(is_refused([](Snapshot& s) {
+    s.state.best_model.reset();
+    s.state.final_record->best_row.reset();
+    s.state.final_record->best_digest = 0;
+    s.state.final_record->history.clear();
+  }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->run = 6; }));
+}
+
+BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.preconditioner[1] = 0.0F; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "chaos"; }));
+  BOOST_TEST(is_refused([](Snapshot& s) {
+    s.spec.settings.class_weight.by_label = {{"5", 2.5F}};
+  }));  // a label that the run does not have
+  // More positive rows than the run's 100 rows.
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.positives[1] = 101; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_scale[1] = 0.0F; }));
+  BOOST_TEST(is_refused([](Snapshot& s) {
+    s.spec.constants.feature_mean[1] = std::numeric_limits<float>::infinity();
+  }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.rows = 0; }));
+  constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
+  constexpr float kInfinity = std::numeric_limits<float>::infinity();
+  for (const std::vector<float>& labels : {std::vector<float>{},
+                                           {3},
+                                           {3, 17, 4},
+                                           {3, 3, 4},
+                                           {3, kNan, 4},
+                                           {kNan, 3, 4},
+                                           {3, 4, kInfinity},
+                                           {-kInfinity, 3, 4},
+                                           std::vector<float>(65'537)}) {
+    Snapshot snapshot = full_snapshot();
+    snapshot.spec.constants.labels.labels = labels;
+    if (labels.size() > 4) {  // all different, and too many
+      std::iota(snapshot.spec.constants.labels.labels.begin(),
+                snapshot.spec.constants.labels.labels.end(), 0.0F);
+    }
+    snapshot.spec.constants.positives.resize(labels.size());
+    snapshot.spec.settings.class_weight = {};
+    snapshot.state.replica.sums.sums.resize(3 * labels.size());
+    snapshot.state.replica.sums.scalars.resize(1 + 4 * labels.size());
+    BOOST_TEST(!decode<Snapshot>(encoded(snapshot)), labels.size());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_update_rule_accounts_for_row_scaling) {
+  RunSpec spec = full_snapshot().spec;
+  const UpdateRule rule = spec.rule();
+  BOOST_TEST(rule.loss_scale == 2.5);
+  BOOST_TEST(rule.lambda == 1e-5 / 64 / 2.5);
+  BOOST_TEST(rule.l1 == 1e-6 / 8 / 2.5);
+  BOOST_TEST(rule.initial_updates == 200.0);
+  BOOST_CHECK((rule.class_weight == std::vector<ClassWeight>{{}, {2.5F, 1.0F}, {}}));
+  spec.settings.loss = Loss::kSquaredHinge;
+  BOOST_TEST(spec.rule().loss_scale == 5.0);
+  spec.settings.class_weight = {};
+  BOOST_TEST(spec.rule().loss_scale == 2.0);
+  spec.settings.epochs = 3;
+  spec.settings.updates = 0;
+  spec.settings.init = "0123456789abcdef:50000";
+  BOOST_TEST(spec.rule().initial_updates == 150'000.0);  // as often as new rows are passed over
+  BOOST_TEST(spec.rule().initial_gradient_count == 1500.0 * 1500.0);
+  BOOST_TEST(spec.extrapolate_nonzeros(spec.constants.rows) == 50'000 + spec.constants.rows);
+  BOOST_TEST(spec.rule().total_updates == 0.0);
+  BOOST_TEST(spec.rows_learned() == 50'000 + spec.trained_rows());
+  spec.settings.init.clear();
+  BOOST_TEST(spec.rule().initial_updates == 0.0);
+}
+
+BOOST_AUTO_TEST_CASE(settings_round_trip_as_text) {
+  RunSettings settings;
+  settings.loss = Loss::kLogistic;
+  settings.lambda = 3e-7;
+  settings.l1 = 2e-7;
+  settings.class_weight.is_balanced = true;
+  settings.init = "0123456789abcdef";
+  settings.max_time_s = 1.25;
+  settings.loss_interval = {true, 5'000};
+  const auto back = RunSettings::from_items(settings.items());
+  BOOST_TEST_REQUIRE(back.has_value());
+  BOOST_CHECK(*back == settings);
+  auto items = settings.items();
+  items.pop_back();
+  BOOST_TEST(!RunSettings::from_items(items));
+  items = settings.items();
+  items[2].second = "nan";
+  BOOST_TEST(!RunSettings::from_items(items));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,106 @@
+#include "sgd/sampling/block_counts.hpp"
+
+#include <boost/test/unit_test.hpp>
+
+#include "tests/sgd/replica/decoding.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(block_counts)
+
+namespace {
+
+constexpr std::uint64_t kBlocks = 10;
+
+void add_epoch(BlockCounts& counts, std::uint64_t epoch, std::uint64_t without = kBlocks) {
+  for (std::uint64_t i = 0; i < kBlocks; ++i) {
+    if (i != without) counts.add(epoch * kBlocks + i, 1);
+  }
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(only_closed_epochs_count_as_missed_or_repeated) {
+  BlockCounts counts(kBlocks);
+  add_epoch(counts, 0, 3);
+  counts.add(0 * kBlocks + 7, 1);
+  counts.add(1 * kBlocks + 7, 2);
+  BOOST_TEST(counts.missed_blocks() == 0U);
+  BOOST_TEST(counts.repeated_blocks() == 0U);
+  counts.close_before(1);
+  BOOST_TEST(counts.closed_epochs() == 1U);
+  BOOST_TEST(counts.missed_blocks() == 1U);
+  BOOST_TEST(counts.repeated_blocks() == 1U);
+  counts.close_before(2);
+  BOOST_TEST(counts.missed_blocks() == 1U + 9U);
+  BOOST_TEST(counts.repeated_blocks() == 2U);
+  // If no block of an epoch was trained on, all of them count as missed.
+  counts.close_before(3);
+  BOOST_TEST(counts.missed_blocks() == 1U + 9U + 10U);
+}
+
+BOOST_AUTO_TEST_CASE(a_late_entry_corrects_a_closed_epoch) {
+  BlockCounts counts(kBlocks);
+  add_epoch(counts, 0, 3);
+  counts.close_before(1);
+  BOOST_TEST(counts.missed_blocks() == 1U);
+  counts.add(3, 1);
+  BOOST_TEST(counts.missed_blocks() == 0U);
+  counts.add(3, 1);
+  BOOST_TEST(counts.repeated_blocks() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(evicted_epochs_stay_in_the_totals) {
+  BlockCounts counts(kBlocks);
+  for (std::uint64_t epoch = 0; epoch < 1'000; ++epoch) {
+    add_epoch(counts, epoch, epoch % 100 == 0 ? 5 : kBlocks);
+    counts.close_before(epoch + 1);
+  }
+  BOOST_TEST(counts.closed_epochs() == 1'000U);
+  BOOST_TEST(counts.missed_blocks() == 10U);
+  // A member that is far ahead forces old epochs to close.
+  add_epoch(counts, 2'500);
+  BOOST_TEST(counts.closed_epochs() > 1'000U);
+}
+
+BOOST_AUTO_TEST_CASE(epochs_before_the_first_epoch_are_ignored) {
+  BlockCounts counts(kBlocks, 7);
+  add_epoch(counts, 6, 1);
+  add_epoch(counts, 7);
+  counts.close_before(8);
+  BOOST_TEST(counts.closed_epochs() == 1U);
+  BOOST_TEST(counts.missed_blocks() == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(unreachable_block_indices_are_ignored) {
+  BlockCounts counts(kBlocks);
+  counts.add(~std::uint64_t{0}, 1);
+  counts.add(kBlocks * 1'000'000, 1);
+  add_epoch(counts, 0);
+  counts.close_before(1);
+  BOOST_TEST(counts.closed_epochs() == 1U);
+  BOOST_TEST(counts.missed_blocks() == 0U);
+  BlockCounts none;
+  none.add(5, 1);
+  none.close_before(3);
+  BOOST_TEST(none.closed_epochs() == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(block_counts_round_trip_and_malformed_input_is_rejected) {
+  BlockCounts counts(kBlocks, 2);
+  for (std::uint64_t epoch = 2; epoch < 30; ++epoch) {
+    add_epoch(counts, epoch, epoch);
+    counts.close_before(epoch);
+  }
+  counts.add(29 * kBlocks, 3);
+  auto copy = checked_decode<BlockCounts>(encode(counts));
+  for (BlockCounts* each : {&counts, &copy}) each->close_before(30);
+  BOOST_TEST(copy.closed_epochs() == 28U);
+  BOOST_TEST(copy.missed_blocks() == counts.missed_blocks());
+  BOOST_TEST(copy.repeated_blocks() == counts.repeated_blocks());
+  BOOST_TEST(copy.repeated_blocks() == 1U);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
