@@ -10,7 +10,7 @@
 #include <system_error>
 #include <utility>
 
-#include "http/lookup.hpp"
+#include "http/resolver.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -35,7 +35,7 @@
 #include <string_view>
 
 #include "http/body.hpp"
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::http {
 

@@ -10,8 +10,8 @@
 #include <charconv>
 #include <initializer_list>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 namespace {

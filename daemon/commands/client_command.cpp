@@ -14,9 +14,9 @@
 #include "daemon/host/http_token.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/options/option_table.hpp"
-#include "http/client.hpp"
-#include "http/json.hpp"
-#include "http/status_text.hpp"
+#include "http/client/client.hpp"
+#include "http/util/json.hpp"
+#include "http/api/text_views.hpp"
 
 namespace hogwild::daemon {
 namespace {

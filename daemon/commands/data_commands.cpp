@@ -14,7 +14,7 @@
 #include "daemon/host/memory_allowance.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"

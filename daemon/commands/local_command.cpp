@@ -26,7 +26,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/initial_model.hpp"
 #include "daemon/training/training_data.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/svmlight.hpp"

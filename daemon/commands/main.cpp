@@ -23,7 +23,7 @@
 #include "daemon/options/option_table.hpp"
 #include "daemon/options/options.hpp"
 #include "http/connection.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

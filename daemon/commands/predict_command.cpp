@@ -17,7 +17,7 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/host/version.hpp"
 #include "daemon/report/measures_report.hpp"
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/load.hpp"

@@ -14,9 +14,9 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
-#include "http/json.hpp"
-#include "http/status_text.hpp"
-#include "http/uploader.hpp"
+#include "http/util/json.hpp"
+#include "http/api/text_views.hpp"
+#include "http/client/uploader.hpp"
 
 namespace hogwild::daemon {
 namespace {

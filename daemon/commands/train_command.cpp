@@ -26,7 +26,7 @@
 #include "sgd/job/export_model.hpp"
 #include "daemon/training/search.hpp"
 #include "daemon/training/worker_pool.hpp"
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
 #include "sgd/learn/metrics/history.hpp"

@@ -10,7 +10,7 @@
 #include "daemon/host/version.hpp"
 #include "daemon/report/measures_report.hpp"
 #include "daemon/training/worker_pool.hpp"
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -18,10 +18,10 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/report/measures_report.hpp"
-#include "http/client.hpp"
-#include "http/events.hpp"
-#include "http/json.hpp"
-#include "http/status_text.hpp"
+#include "http/client/client.hpp"
+#include "http/api/sse.hpp"
+#include "http/util/json.hpp"
+#include "http/api/text_views.hpp"
 #include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {

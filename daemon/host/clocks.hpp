@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::daemon {
 

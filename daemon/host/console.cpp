@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "daemon/host/messages.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

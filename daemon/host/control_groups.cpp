@@ -3,7 +3,7 @@
 #include <fstream>
 #include <string>
 
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 

@@ -12,7 +12,7 @@
 #include <fstream>
 #include <stdexcept>
 
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <variant>
 
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::daemon {
 

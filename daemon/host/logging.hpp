@@ -28,7 +28,7 @@
 #include <vector>
 
 #include "daemon/host/log_line.hpp"
-#include "http/status.hpp"
+#include "http/api/types.hpp"
 
 namespace spdlog {
 class async_logger;

@@ -20,7 +20,7 @@
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {

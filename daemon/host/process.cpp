@@ -12,8 +12,8 @@
 
 #include "daemon/host/exit_code.hpp"
 #include "daemon/host/messages.hpp"
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 

@@ -11,7 +11,7 @@
 #include <memory>
 #include <stdexcept>
 
-#include "http/lookup.hpp"
+#include "http/resolver.hpp"
 
 namespace hogwild::daemon {
 

@@ -16,7 +16,7 @@
 #include <stdexcept>
 
 #include "daemon/host/output_file.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -15,7 +15,7 @@
 #include <list>
 
 #include "daemon/net/addresses.hpp"
-#include "http/lookup.hpp"
+#include "http/resolver.hpp"
 
 namespace hogwild::daemon {
 namespace {

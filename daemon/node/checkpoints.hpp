@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "daemon/node/node_base.hpp"
-#include "http/status.hpp"
+#include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 

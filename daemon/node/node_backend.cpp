@@ -15,7 +15,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "sgd/job/export_model.hpp"
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "http/backend.hpp"
+#include "http/api/backend.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"

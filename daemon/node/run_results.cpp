@@ -18,7 +18,7 @@
 #include "daemon/report/measures_report.hpp"
 #include "sgd/job/export_model.hpp"
 #include "daemon/training/training_data.hpp"
-#include "http/status_text.hpp"
+#include "http/api/text_views.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -14,7 +14,7 @@
 #include "daemon/node/node_base.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
-#include "http/uploader.hpp"
+#include "http/client/uploader.hpp"
 #include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {

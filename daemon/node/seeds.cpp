@@ -9,7 +9,7 @@
 #include "daemon/host/output_file.hpp"
 #include "daemon/host/process.hpp"
 #include "daemon/net/addresses.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

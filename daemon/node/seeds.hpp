@@ -6,7 +6,7 @@
 
 #include "daemon/node/node_base.hpp"
 #include "daemon/node/node_ports.hpp"
-#include "http/lookup.hpp"
+#include "http/resolver.hpp"
 
 namespace hogwild::daemon {
 

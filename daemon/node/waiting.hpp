@@ -6,7 +6,7 @@
 #include "daemon/node/node_base.hpp"
 #include "daemon/node/run_data.hpp"
 #include "daemon/node/seeds.hpp"
-#include "http/status.hpp"
+#include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 

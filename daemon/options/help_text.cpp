@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "daemon/options/option_table.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "daemon/options/option_table.hpp"
-#include "http/json.hpp"
-#include "http/status.hpp"
+#include "http/util/json.hpp"
+#include "http/api/types.hpp"
 #include "http/url.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 

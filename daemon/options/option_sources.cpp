@@ -10,7 +10,7 @@
 #include <optional>
 #include <set>
 
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::daemon {

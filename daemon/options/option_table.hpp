@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "daemon/options/options.hpp"
-#include "http/status.hpp"
+#include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 

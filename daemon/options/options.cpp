@@ -12,7 +12,7 @@
 #include "daemon/host/version.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/load.hpp"

@@ -30,7 +30,7 @@
 
 #include "daemon/host/cpu_allowance.hpp"
 #include "daemon/host/log_line.hpp"
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 #include "http/url.hpp"
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/data/dataset/labels.hpp"

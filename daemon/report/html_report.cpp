@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "daemon/report/svg_chart.hpp"
-#include "http/json.hpp"
-#include "http/status_text.hpp"
+#include "http/util/json.hpp"
+#include "http/api/text_views.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::daemon {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "http/json.hpp"
-#include "http/status.hpp"
+#include "http/util/json.hpp"
+#include "http/api/types.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::daemon {

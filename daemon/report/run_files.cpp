@@ -11,7 +11,7 @@
 
 #include "daemon/host/messages.hpp"
 #include "daemon/host/output_file.hpp"
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {

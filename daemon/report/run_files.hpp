@@ -10,8 +10,8 @@
 
 #include "daemon/host/output_file.hpp"
 #include "daemon/options/options.hpp"
-#include "http/status.hpp"
-#include "http/uploader.hpp"
+#include "http/api/types.hpp"
+#include "http/client/uploader.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/learn/metrics/history.hpp"

@@ -9,8 +9,8 @@
 #include <limits>
 #include <string_view>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

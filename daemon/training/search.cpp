@@ -11,8 +11,8 @@
 #include <limits>
 #include <utility>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"

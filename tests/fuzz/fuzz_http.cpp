@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "http/server.hpp"
+#include "http/server/server.hpp"
 #include "tests/fuzz/input.hpp"
 #include "tests/http/fake_backend.hpp"
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "http/backend.hpp"
+#include "http/api/backend.hpp"
 
 namespace hogwild::http {
 

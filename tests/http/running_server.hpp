@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "http/server.hpp"
+#include "http/server/server.hpp"
 #include "tests/http/fake_backend.hpp"
 #include "tests/http/raw_sockets.hpp"
 

@@ -1,12 +1,12 @@
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 #include <boost/json.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 
-#include "http/json.hpp"
-#include "http/numbers.hpp"
+#include "http/util/json.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,6 +1,6 @@
 """The static program resolves host names on a system with another glibc and with name service modules.
 
-Static glibc crashes if it loads such a module; see use_builtin_resolver() in http/lookup.cpp.
+Static glibc crashes if it loads such a module; see use_builtin_resolver() in http/resolver.cpp.
 """
 
 import re

@@ -1,4 +1,4 @@
-#include "http/metrics.hpp"
+#include "http/api/prometheus.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>

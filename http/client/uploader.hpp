@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "http/body.hpp"
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 #include "http/url.hpp"
 
 namespace boost::asio {

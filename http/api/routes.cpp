@@ -1,4 +1,4 @@
-#include "http/router.hpp"
+#include "http/api/routes.hpp"
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
@@ -9,8 +9,8 @@
 #include <optional>
 #include <utility>
 
-#include "http/json.hpp"
-#include "http/status_text.hpp"
+#include "http/util/json.hpp"
+#include "http/api/text_views.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::http {

@@ -1,4 +1,4 @@
-#include "http/message.hpp"
+#include "http/api/message.hpp"
 
 #include <fmt/format.h>
 
@@ -7,8 +7,8 @@
 #include <boost/beast/http/error.hpp>
 #include <boost/json.hpp>
 
-#include "http/json.hpp"
-#include "http/numbers.hpp"
+#include "http/util/json.hpp"
+#include "http/util/format.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::http {

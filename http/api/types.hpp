@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 // The response types of the HTTP API: plain values that the daemon fills in from its state.
 //

@@ -1,4 +1,4 @@
-#include "http/server.hpp"
+#include "http/server/server.hpp"
 
 #include <fmt/format.h>
 
@@ -12,11 +12,11 @@
 #include <utility>
 
 #include "http/connection.hpp"
-#include "http/events.hpp"
-#include "http/json.hpp"
-#include "http/lookup.hpp"
-#include "http/router.hpp"
-#include "http/seats.hpp"
+#include "http/api/sse.hpp"
+#include "http/util/json.hpp"
+#include "http/resolver.hpp"
+#include "http/api/routes.hpp"
+#include "http/server/connection_limiter.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,4 +1,4 @@
-#include "http/events.hpp"
+#include "http/api/sse.hpp"
 
 #include <boost/test/unit_test.hpp>
 

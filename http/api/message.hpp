@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "http/body.hpp"
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::http {
 

@@ -1,4 +1,4 @@
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 

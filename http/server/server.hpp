@@ -25,7 +25,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "http/backend.hpp"
+#include "http/api/backend.hpp"
 
 namespace boost::asio {
 class io_context;

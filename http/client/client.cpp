@@ -1,4 +1,4 @@
-#include "http/client.hpp"
+#include "http/client/client.hpp"
 
 #include <fmt/format.h>
 
@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "http/connection.hpp"
-#include "http/json.hpp"
-#include "http/lookup.hpp"
+#include "http/util/json.hpp"
+#include "http/resolver.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,11 +1,11 @@
-#include "http/events.hpp"
+#include "http/api/sse.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "http/json.hpp"
-#include "http/router.hpp"
-#include "http/status_text.hpp"
+#include "http/util/json.hpp"
+#include "http/api/routes.hpp"
+#include "http/api/text_views.hpp"
 #include "tests/http/fake_backend.hpp"
 
 namespace hogwild::http {
@@ -16,7 +16,7 @@ BOOST_AUTO_TEST_SUITE(responses)
 
 /// The exact responses of nodes in three fixed states. Users' scripts depend on these formats.
 constexpr std::string_view kGoldenResponses =
-#include "tests/http/answers.inc"
+#include "tests/http/responses.inc"
     ;
 
 /// Fills `node` with the state of a finished synchronous run in which every value is known.
@@ -129,7 +129,7 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
   return text;
 }
 
-// To update the golden file, run this test with HOGWILD_ANSWERS=tests/http/answers.inc.
+// To update the golden file, run this test with HOGWILD_ANSWERS=tests/http/responses.inc.
 BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   FakeBackend fresh;
   FakeBackend sync;

@@ -1,4 +1,4 @@
-#include "http/status_text.hpp"
+#include "http/api/text_views.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "http/json.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,4 +1,4 @@
-#include "http/metrics.hpp"
+#include "http/api/prometheus.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -10,8 +10,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 

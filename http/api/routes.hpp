@@ -24,8 +24,8 @@
 #include <string_view>
 #include <variant>
 
-#include "http/backend.hpp"
-#include "http/message.hpp"
+#include "http/api/backend.hpp"
+#include "http/api/message.hpp"
 
 namespace hogwild::http {
 

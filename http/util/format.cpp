@@ -1,4 +1,4 @@
-#include "http/numbers.hpp"
+#include "http/util/format.hpp"
 
 #include <fmt/format.h>
 

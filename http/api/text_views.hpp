@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "http/status.hpp"
+#include "http/api/types.hpp"
 
 // Human-readable views of the API's response types. Unknown values are shown as "-". Control
 // characters are shown as "?", so that a name from the network cannot inject terminal commands.

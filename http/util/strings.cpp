@@ -1,4 +1,4 @@
-#include "http/text.hpp"
+#include "http/util/strings.hpp"
 
 #include <boost/locale/utf.hpp>
 #include <utility>

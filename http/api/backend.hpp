@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "http/body.hpp"
-#include "http/metrics.hpp"
-#include "http/status.hpp"
+#include "http/api/prometheus.hpp"
+#include "http/api/types.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::http {

@@ -1,4 +1,4 @@
-#include "http/lookup.hpp"
+#include "http/resolver.hpp"
 
 #include <netdb.h>
 #include <nss.h>

@@ -1,4 +1,4 @@
-#include "http/uploader.hpp"
+#include "http/client/uploader.hpp"
 
 #include <fmt/format.h>
 
@@ -13,8 +13,8 @@
 #include <random>
 
 #include "http/connection.hpp"
-#include "http/lookup.hpp"
-#include "http/text.hpp"
+#include "http/resolver.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,4 +1,4 @@
-#include "http/router.hpp"
+#include "http/api/routes.hpp"
 
 #include <zlib.h>
 

@@ -1,4 +1,4 @@
-#include "http/seats.hpp"
+#include "http/server/connection_limiter.hpp"
 
 #include <utility>
 

@@ -16,8 +16,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "http/numbers.hpp"
-#include "http/text.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 
 // Converts structs to and from JSON, using the member lists given by BOOST_DESCRIBE_STRUCT.
 namespace hogwild::http {

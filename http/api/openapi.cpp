@@ -4,8 +4,8 @@
 #include <boost/json.hpp>
 #include <utility>
 
-#include "http/json.hpp"
-#include "http/router.hpp"
+#include "http/util/json.hpp"
+#include "http/api/routes.hpp"
 
 namespace hogwild::http {
 namespace {
