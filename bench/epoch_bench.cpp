@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "daemon/training/local_trainer.hpp"
-#include "daemon/training/training_data.hpp"
+#include "daemon/load/training_data.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -9,10 +9,10 @@
 #include <string>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/console.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/http_token.hpp"
-#include "daemon/host/messages.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/http_token.hpp"
+#include "daemon/os/messages.hpp"
 #include "daemon/options/option_table.hpp"
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"

@@ -9,11 +9,11 @@
 #include <memory>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/load_display.hpp"
-#include "daemon/host/memory_allowance.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/host/output_file.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/log/load_display.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
 #include "http/util/json.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/dataset/labels.hpp"

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/net/cluster_key.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/core/cluster_key.hpp"
 
 namespace hogwild::daemon {
 namespace {

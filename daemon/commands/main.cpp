@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/cpu_allowance.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/http_token.hpp"
-#include "daemon/host/memory_allowance.hpp"
-#include "daemon/host/messages.hpp"
+#include "daemon/os/cpu_limits.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/http_token.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "daemon/os/messages.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/options/options.hpp"
 #include "http/connection.hpp"

@@ -15,16 +15,16 @@
 #include <thread>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/console.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/memory_allowance.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/host/output_file.hpp"
-#include "daemon/host/process.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/os/process.hpp"
 #include "daemon/node/node.hpp"
-#include "daemon/training/checkpoint_file.hpp"
-#include "daemon/training/initial_model.hpp"
-#include "daemon/training/training_data.hpp"
+#include "daemon/node/services/checkpoint_file.hpp"
+#include "daemon/load/warm_start.hpp"
+#include "daemon/load/training_data.hpp"
 
 namespace hogwild::daemon {
 namespace {

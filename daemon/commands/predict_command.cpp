@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/memory_allowance.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/host/output_file.hpp"
-#include "daemon/host/version.hpp"
-#include "daemon/report/measures_report.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/os/version.hpp"
+#include "daemon/report/metrics_report.hpp"
 #include "http/util/json.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/features/recipe.hpp"

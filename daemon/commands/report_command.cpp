@@ -8,10 +8,10 @@
 #include <random>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/clocks.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/host/output_file.hpp"
+#include "daemon/os/clocks.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/json.hpp"

@@ -5,10 +5,10 @@
 #include <memory>
 #include <optional>
 
-#include "daemon/host/output_file.hpp"
-#include "daemon/training/initial_model.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/load/warm_start.hpp"
 #include "daemon/training/local_trainer.hpp"
-#include "daemon/training/training_data.hpp"
+#include "daemon/load/training_data.hpp"
 #include "sgd/model/feature_importance.hpp"
 
 /// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output

@@ -5,10 +5,10 @@
 #include <cstdio>
 
 #include "daemon/commands/train_job.hpp"
-#include "daemon/host/console.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/host/version.hpp"
-#include "daemon/report/measures_report.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/version.hpp"
+#include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
 

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/host/clocks.hpp"
-#include "daemon/host/console.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/messages.hpp"
-#include "daemon/report/measures_report.hpp"
+#include "daemon/os/clocks.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/report/metrics_report.hpp"
 #include "http/client/client.hpp"
 #include "http/api/sse.hpp"
 #include "http/util/json.hpp"

@@ -10,12 +10,12 @@
 #include <cstdio>
 #include <random>
 
-#include "daemon/host/clocks.hpp"
-#include "daemon/host/exit_code.hpp"
-#include "daemon/host/process.hpp"
-#include "daemon/host/version.hpp"
-#include "daemon/node/node_backend.hpp"
-#include "daemon/node/run_options.hpp"
+#include "daemon/os/clocks.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/process.hpp"
+#include "daemon/os/version.hpp"
+#include "daemon/node/api/backend.hpp"
+#include "daemon/node/context/run_options.hpp"
 
 namespace hogwild::daemon {
 namespace {

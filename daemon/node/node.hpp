@@ -28,14 +28,14 @@
 #include <optional>
 #include <string>
 
-#include "daemon/node/checkpoints.hpp"
-#include "daemon/node/node_base.hpp"
-#include "daemon/node/node_ports.hpp"
-#include "daemon/node/node_training.hpp"
-#include "daemon/node/run_data.hpp"
-#include "daemon/node/run_results.hpp"
-#include "daemon/node/seeds.hpp"
-#include "daemon/node/waiting.hpp"
+#include "daemon/node/services/checkpoints.hpp"
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/transport.hpp"
+#include "daemon/node/services/trainer.hpp"
+#include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/results.hpp"
+#include "daemon/node/context/seeds.hpp"
+#include "daemon/node/services/wait_monitor.hpp"
 
 namespace hogwild::daemon {
 

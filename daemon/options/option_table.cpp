@@ -7,7 +7,7 @@
 #include <cctype>
 #include <string>
 
-#include "daemon/options/option_readers.hpp"
+#include "daemon/options/option_parsers.hpp"
 
 namespace hogwild::daemon {
 namespace {

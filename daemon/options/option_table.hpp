@@ -46,7 +46,7 @@ using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std
                                                           Options&);
 
 /// Binds an option to its member of Options: how to parse and store a value, and how to report it.
-/// The helpers in daemon/options/option_readers.hpp create targets.
+/// The helpers in daemon/options/option_parsers.hpp create targets.
 struct OptionTarget {
   OptionSetter set = nullptr;  ///< Never null in the option table.
   std::span<const std::string_view> choices = {};  ///< The valid values of an enum option.

@@ -8,8 +8,8 @@
 #include <algorithm>
 #include <array>
 
-#include "daemon/host/output_file.hpp"
-#include "daemon/host/version.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/os/version.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
 #include "http/util/strings.hpp"

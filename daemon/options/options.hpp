@@ -28,8 +28,8 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/host/cpu_allowance.hpp"
-#include "daemon/host/log_line.hpp"
+#include "daemon/os/cpu_limits.hpp"
+#include "daemon/log/log_line.hpp"
 #include "http/util/format.hpp"
 #include "http/url.hpp"
 #include "sgd/data/training/declared_schema.hpp"

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/host/version.hpp"
+#include "daemon/os/version.hpp"
 #include "daemon/options/option_table.hpp"
 
 namespace hogwild::daemon {

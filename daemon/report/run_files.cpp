@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <cmath>
 
-#include "daemon/host/messages.hpp"
-#include "daemon/host/output_file.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
 #include "http/util/format.hpp"
 #include "sgd/model/binary_model.hpp"
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/host/output_file.hpp"
+#include "daemon/os/output_file.hpp"
 #include "daemon/options/options.hpp"
 #include "http/api/types.hpp"
 #include "http/client/uploader.hpp"

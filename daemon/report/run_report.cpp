@@ -7,7 +7,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "daemon/host/version.hpp"
+#include "daemon/os/version.hpp"
 #include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::daemon {

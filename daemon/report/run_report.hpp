@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/report/measures_report.hpp"
+#include "daemon/report/metrics_report.hpp"
 #include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/run.hpp"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "daemon/training/split_text.hpp"
+#include "daemon/load/split_text.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::daemon {

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "daemon/training/training_data.hpp"
+#include "daemon/load/training_data.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/job/run_spec.hpp"

@@ -19,8 +19,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "daemon/host/cpu_allowance.hpp"
-#include "daemon/training/training_data.hpp"
+#include "daemon/os/cpu_limits.hpp"
+#include "daemon/load/training_data.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "daemon/training/training_data.hpp"
+#include "daemon/load/training_data.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/run/messages/outbox.hpp"
 

@@ -3,7 +3,7 @@
 #include <functional>
 #include <memory>
 
-#include "daemon/host/cpu_allowance.hpp"
+#include "daemon/os/cpu_limits.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "sgd/data/training/training_rows.hpp"
 

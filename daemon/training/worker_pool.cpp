@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
-#include "daemon/host/cpu_allowance.hpp"
+#include "daemon/os/cpu_limits.hpp"
 
 namespace hogwild::daemon {
 

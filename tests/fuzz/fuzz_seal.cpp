@@ -2,8 +2,8 @@
 // fuzzes the payload decoders, which such bytes reach if the cluster has no key.
 #include <cstdlib>
 
-#include "daemon/net/member_meta.hpp"
-#include "daemon/net/secure_channel.hpp"
+#include "daemon/core/member_meta.hpp"
+#include "daemon/core/secure_channel.hpp"
 #include "membership/types/wire.hpp"
 
 namespace hogwild {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/node/node_core.hpp"
+#include "daemon/core/node_core.hpp"
 #include "tests/sim/sim_data.hpp"
 #include "tests/sim/sim_resources.hpp"
 #include "tests/sim/sim_session.hpp"

@@ -1,4 +1,4 @@
-"""A diverged model is written and reported, and the exit code is 1. tests/daemon/divergence_test.cpp tests the limits."""
+"""A diverged model is written and reported, and the exit code is 1. tests/daemon/training/divergence_test.cpp tests the limits."""
 
 import json
 import random

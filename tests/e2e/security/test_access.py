@@ -47,7 +47,7 @@ def root_of(key):
 
 
 def sealing_keys(key, members):
-    """Those of the first messages of these processes, for each socket (daemon/net/secure_channel.hpp)."""
+    """Those of the first messages of these processes, for each socket (daemon/core/secure_channel.hpp)."""
     cluster = clean_environment()["HOGWILD_CLUSTER"].encode()
     return [
         hmac.digest(root_of(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256")

@@ -1,8 +1,8 @@
 // A program of another version, for tests of upgrades: linked in the place of
-// daemon/host/version.cpp.in and daemon/host/protocol_version.cpp.
+// daemon/os/version.cpp.in and daemon/os/protocol_version.cpp.
 #include <cstdlib>
 
-#include "daemon/host/version.hpp"
+#include "daemon/os/version.hpp"
 
 namespace hogwild::daemon {
 

@@ -1,0 +1,205 @@
+#include "daemon/core/cluster_key.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cstring>
+#include <fstream>
+#include <optional>
+#include <stdexcept>
+
+#include "daemon/os/output_file.hpp"
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+constexpr std::size_t kEncodedKeyBytes = 44;  // 32 bytes as base64
+constexpr std::size_t kMaxKeyFileBytes = 64U << 10U;
+
+using Secret = std::array<std::byte, ClusterKey::kBytes>;
+
+/// Decodes a base64 key. Returns nullopt unless `text` encodes exactly 32 bytes.
+std::optional<Secret> decode_key(std::string_view text) {
+  if (text.size() != kEncodedKeyBytes || text.back() != '=' || text[kEncodedKeyBytes - 2] == '=') {
+    return std::nullopt;
+  }
+  std::array<unsigned char, 33> decoded;  // OpenSSL decodes the padding as an extra byte.
+  const int length =
+      ::EVP_DecodeBlock(decoded.data(), reinterpret_cast<const unsigned char*>(text.data()),
+                        static_cast<int>(text.size()));
+  if (length != static_cast<int>(decoded.size())) return std::nullopt;
+  Secret secret;
+  std::memcpy(secret.data(), decoded.data(), secret.size());
+  wipe(std::as_writable_bytes(std::span(decoded)));
+  return secret;
+}
+
+ClusterKey derive_cluster_key(const Secret& secret) {
+  constexpr std::string_view kSalt = "hogwild cluster key";
+  constexpr std::string_view kIdLabel = "hogwild key id";
+  ClusterKey key;
+  key.root = hmac_sha256(std::as_bytes(std::span(kSalt)), secret);
+  const auto id = hmac_sha256(key.root, std::as_bytes(std::span(kIdLabel)));
+  std::memcpy(&key.id, id.data(), sizeof key.id);
+  return key;
+}
+
+bool is_key_line(std::string_view line) {
+  return !http::trim_ascii(line).empty() && !http::trim_ascii(line).starts_with('#');
+}
+
+/// Splits a key file into entries that each hold one key and the comments before it. The last entry
+/// holds only the trailing comments, and may be empty.
+std::vector<KeyText> split_key_entries(std::string_view text) {
+  std::vector<KeyText> entries(1);
+  while (!text.empty()) {
+    const std::string_view line = http::take_until(text, '\n');
+    entries.back().append(line) += '\n';
+    if (is_key_line(line)) entries.emplace_back();
+  }
+  return entries;
+}
+
+/// Reads a file. Fails if other users can read or write it, or if its group can write it.
+std::expected<KeyText, std::string> read_private_file(const std::filesystem::path& path) {
+  const auto unreadable = [] {
+    return std::unexpected(fmt::format("cannot be read: {}", std::strerror(errno)));
+  };
+  std::ifstream in;
+  in.rdbuf()->pubsetbuf(nullptr, 0);  // A stream buffer would keep a copy of the keys.
+  in.open(path, std::ios::binary);
+  struct stat status {};
+  if (!in || ::stat(path.c_str(), &status) != 0) return unreadable();
+  // This is like ssh's check of private keys, but allows group reads for mounted secrets.
+  if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
+    return std::unexpected(
+        fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "
+                    "0640): chmod 600 {}",
+                    static_cast<unsigned>(status.st_mode & 07777U), path.string()));
+  }
+  KeyText text(kMaxKeyFileBytes + 1, '\0');
+  if (in.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) return unreadable();
+  text.resize(static_cast<std::size_t>(in.gcount()));
+  if (text.size() <= kMaxKeyFileBytes) return text;
+  return std::unexpected("longer than 64 KiB, expected a few keys");
+}
+
+}  // namespace
+
+std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
+                                      std::span<const std::byte> message) {
+  std::array<std::byte, 32> code;
+  [[maybe_unused]] const auto* const done =
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()),
+             reinterpret_cast<const unsigned char*>(message.data()), message.size(),
+             reinterpret_cast<unsigned char*>(code.data()), nullptr);
+  assert(done != nullptr);
+  return code;
+}
+
+void wipe(std::span<std::byte> bytes) { ::OPENSSL_cleanse(bytes.data(), bytes.size()); }
+
+std::string format_key_id(std::uint16_t id) { return fmt::format("{:04x}", id); }
+
+std::string format_key_ids(const KeyRing& keys, std::string_view separator) {
+  std::vector<std::string> ids;
+  for (const ClusterKey& key : keys) ids.push_back(format_key_id(key.id));
+  return fmt::to_string(fmt::join(ids, separator));
+}
+
+std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
+  KeyRing ring;
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    const std::string_view line = http::trim_ascii(http::take_until(text, '\n'));
+    if (!is_key_line(line)) continue;
+    auto secret = decode_key(line);
+    if (!secret) {
+      return std::unexpected(
+          fmt::format("line {}: expected a key as `hogwild keygen` prints it: 44 letters of "
+                      "base64, got {}",
+                      number, line.size()));
+    }
+    const ClusterKey key = derive_cluster_key(*secret);
+    wipe(*secret);
+    if (std::ranges::find(ring, key.id, &ClusterKey::id) != ring.end()) {
+      return std::unexpected(
+          fmt::format("line {}: the key with the id {} appears twice; expected different keys",
+                      number, format_key_id(key.id)));
+    }
+    if (ring.size() == kMaxKeys) {
+      return std::unexpected(
+          fmt::format("line {}: expected at most {} keys: retire old ones", number, kMaxKeys));
+    }
+    ring.push_back(key);
+  }
+  if (ring.empty())
+    return std::unexpected("no key found; expected one as `hogwild keygen` prints it");
+  return ring;
+}
+
+std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& path) {
+  const auto text = read_private_file(path);
+  auto keys = text ? parse_keys(*text) : std::unexpected(text.error());
+  if (keys) return keys;
+  return std::unexpected(fmt::format("--key-file {}: {}", path.string(), keys.error()));
+}
+
+KeyText generate_key_file() {
+  std::array<unsigned char, ClusterKey::kBytes> secret;
+  if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
+    throw std::runtime_error("cannot get random bytes for a key");
+  }
+  KeyText text(kEncodedKeyBytes, '\0');
+  ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), secret.data(),
+                    static_cast<int>(secret.size()));
+  wipe(std::as_writable_bytes(std::span(secret)));
+  const std::string comment = fmt::format(
+      "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n",
+      format_key_id(parse_keys(text).value().front().id));
+  return text.insert(0, comment) += '\n';
+}
+
+std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
+                                                        RotationStep step) {
+  const auto fail = [&](std::string_view reason) {
+    return std::unexpected(fmt::format("{}: {}", path.string(), reason));
+  };
+  std::vector<KeyText> entries(1);
+  if (step != RotationStep::kAdd || std::filesystem::exists(path)) {
+    const auto old = read_private_file(path);
+    if (!old) return fail(old.error());
+    if (const auto keys = parse_keys(*old); !keys) return fail(keys.error());
+    entries = split_key_entries(*old);
+  }
+  const auto keys_end = entries.end() - 1;
+  if (step == RotationStep::kAdd) {
+    entries.push_back(generate_key_file());
+  } else if (keys_end - entries.begin() < 2) {
+    return fail(step == RotationStep::kPromote
+                        ? "it has only one key, which encrypts already; add one first"
+                        : "it has only one key; without it, nothing would be encrypted");
+  } else if (step == RotationStep::kPromote) {
+    std::rotate(entries.begin(), keys_end - 1, keys_end);
+  } else {
+    entries.erase(entries.begin() + 1, keys_end);
+  }
+  KeyText text;
+  for (const KeyText& entry : entries) text += entry;
+  const auto keys = parse_keys(text);
+  if (!keys) return fail(keys.error());
+  if (const auto written = write_file(path, text, 0600); !written) {
+    return std::unexpected(written.error());
+  }
+  return fmt::format("{} encrypts with {} and decrypts with {}", path.string(),
+                     format_key_id(keys->front().id), format_key_ids(*keys, ", "));
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "daemon/core/cluster_key.hpp"
+#include "sgd/base/codec.hpp"
+
+namespace hogwild::daemon {
+
+/// The metadata that a node gossips in its membership profile. The membership protocol treats the
+/// encoded form as opaque bytes.
+struct MemberMeta {
+  static constexpr std::size_t kMaxHttpBytes = 72;
+  static constexpr std::size_t kMaxVersionBytes = 32;
+
+  /// UDP port for the messages of the training run, at the same IP address as the gossip port.
+  std::uint16_t data_port = 0;
+  std::string http;  ///< HOST:PORT of the node's HTTP API.
+  std::string version;  ///< Version of the program.
+  std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
+
+  friend bool operator==(const MemberMeta&, const MemberMeta&) = default;
+  /// Encodes or decodes the fields. The key ids have no count, so decoding needs the total `size`
+  /// of the encoded metadata in bytes.
+  friend void code(sgd::Codec& codec, MemberMeta& meta, std::size_t size) {
+    codec.fixed(meta.data_port);
+    codec.array(meta.http, kMaxHttpBytes);
+    codec.array(meta.version, kMaxVersionBytes);
+    codec.raw(meta.keys,
+              std::min(kMaxKeys, (size - 4 - meta.http.size() - meta.version.size()) / 2));
+  }
+};
+
+/// Encodes a node's metadata for its membership profile. Truncates strings that are too long.
+/// REQUIRES: meta.keys.size() <= kMaxKeys.
+[[nodiscard]] inline std::vector<std::byte> encode_meta(MemberMeta meta) {
+  meta.http = meta.http.substr(0, MemberMeta::kMaxHttpBytes);
+  meta.version = meta.version.substr(0, MemberMeta::kMaxVersionBytes);
+  return sgd::encode(meta, std::size_t{0});
+}
+
+/// Decodes the metadata in a member's profile. Returns nullopt if the bytes are malformed.
+[[nodiscard]] inline std::optional<MemberMeta> decode_meta(std::span<const std::byte> bytes) {
+  return sgd::decode<MemberMeta>(bytes, bytes.size());
+}
+
+/// Returns the data port from encoded MemberMeta bytes, or 0 if they are too short. Does not
+/// allocate, because it runs for each datagram that is sent.
+[[nodiscard]] inline std::uint16_t decode_data_port(std::span<const std::byte> bytes) {
+  std::uint16_t port = 0;
+  if (bytes.size() >= sizeof port) std::memcpy(&port, bytes.data(), sizeof port);
+  return port;
+}
+
+}  // namespace hogwild::daemon

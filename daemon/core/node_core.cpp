@@ -1,0 +1,448 @@
+#include "daemon/core/node_core.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+#include <string_view>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/learn/workers/worker_control.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using membership::Swim;
+
+/// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.
+std::uint64_t hash_member_name(std::string_view name) {
+  std::uint64_t hash = 0xcbf29ce484222325U;
+  for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
+  return sgd::mix64(hash) | 1U;
+}
+
+sgd::RunOptions with_name_key(sgd::RunOptions run, std::string_view name) {
+  run.name_key = hash_member_name(name);
+  return run;
+}
+
+/// Timeout for one chunk of a transfer. After this time, another donor may be faster.
+constexpr std::chrono::seconds kChunkTimeout{10};
+/// The largest responses hold one chunk of a transfer, or the updates about all members.
+constexpr std::uint32_t kMaxTcpResponseBytes = 2U << 20U;
+/// At this number of peers, the traffic statistics of peers that are no longer live are evicted.
+constexpr std::size_t kMaxTrackedPeers = 2048;
+constexpr double kMaxHintsPerSecond = 20;
+constexpr std::size_t kMaxRefusedByEntries = 16;
+constexpr std::chrono::minutes kRefusalReportInterval{1};
+constexpr std::chrono::minutes kRefusedByLifetime{1};  // Counted from the last hint.
+
+/// Delivery counters for congestion control. They follow the payload of each replication datagram
+/// that is addressed to a single peer.
+struct UnicastTrailer {
+  std::uint32_t sent = 0;  ///< Datagrams sent to the recipient, including this datagram.
+  DeliveryReceipt receipt;  ///< The receipt for the recipient's datagrams.
+};
+static_assert(sizeof(UnicastTrailer) == 12);
+
+Endpoint data_endpoint(const membership::Member& member) {
+  return {member.profile.gossip.address, decode_data_port(member.profile.meta)};
+}
+
+/// Returns true for a nack or a retransmitted delta. Both may be dropped, because nacks repeat.
+bool is_repair(const sgd::PeerDatagram& datagram) {
+  const auto type = static_cast<sgd::MessageType>(datagram.bytes.front());
+  return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
+}
+
+}  // namespace
+
+NodeCore::NodeCore(NodeCoreOptions options, Instant now)
+    : self_(options.self.id.short_id()),
+      channel_(options.cluster, self_, options.keys),
+      swim_(options.swim, options.self, options.random_seed, now),
+      run_(with_name_key(options.run, options.self.name), sgd::PeerId(self_),
+           options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
+      congestion_(options.max_bytes_per_second, now),
+      hint_limiter_(kMaxHintsPerSecond, kMaxHintsPerSecond) {}
+
+void NodeCore::call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments) {
+  membership::Outbox actions;
+  (swim_.*step)(std::forward<decltype(arguments)>(arguments)..., now, actions);
+  route(actions, now, out);
+}
+
+// ── Input ──
+
+void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now,
+                           NodeOutbox& out) {
+  const auto decrypted = channel_.decrypt_datagram(datagram);
+  if (!decrypted) return record_refusal(decrypted.error(), from, now, out);
+  const std::uint64_t sender = decrypted->envelope.sender;
+  traffic_.received_bytes_total += datagram.size();
+  if (sender == self_) return;
+  if (decrypted->envelope.channel == Channel::kMembership) {
+    return call_swim(now, out, &Swim::on_packet, from, sender, decrypted->payload);
+  }
+  const membership::Member* member = swim_.members().find(sender);
+  if (member == nullptr || !member->is_live()) return;
+  swim_.record_contact(sender, now);
+  PeerTraffic& peer = peers_[sender];
+  ++peer.datagrams_received_total;
+  peer.bytes_received_total += datagram.size();
+  peer.last_received = now;
+  ++traffic_.delta_datagrams_received_total;
+  traffic_.delta_bytes_received_total += datagram.size();
+  auto payload = decrypted->payload;
+  if (decrypted->envelope.recipient != 0) {
+    UnicastTrailer trailer;
+    if (payload.size() < sizeof trailer) return record_refusal(RefusalReason::kTruncated, from, now, out);
+    std::memcpy(&trailer, payload.last(sizeof trailer).data(), sizeof trailer);
+    payload = payload.first(payload.size() - sizeof trailer);
+    peer.receipt = {trailer.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
+    peer.delivery.on_receipt(trailer.receipt);
+  }
+  call_run(now, out, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
+}
+
+Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
+                                  NodeOutbox& out) {
+  const auto decrypted = channel_.decrypt_request(request);
+  if (!decrypted) {
+    record_refusal(decrypted.error(), from, now, out);
+    return encode_hint(request, decrypted.error(), now);
+  }
+  const Channel channel = decrypted->envelope.channel;
+  Bytes response;
+  if (channel == Channel::kReplication) {
+    response = run_.on_request(sgd::PeerId(decrypted->envelope.sender), decrypted->payload, now);
+  } else {
+    membership::Outbox actions;
+    response = swim_.on_tcp_request(from, decrypted->envelope.sender, decrypted->payload, now, actions);
+    route(actions, now, out);
+    if (response.empty()) return {};
+  }
+  Bytes encrypted;
+  if (!channel_.encrypt_response(SecureChannel::request_header(request), channel, decrypted->envelope.sender, response,
+                           encrypted)) {
+    ++traffic_.encrypt_failures_total;
+  }
+  return encrypted;
+}
+
+void NodeCore::on_tcp_response(
+    std::uint64_t token, std::expected<std::span<const std::byte>, membership::TcpFailure> response,
+    Instant now, NodeOutbox& out) {
+  const auto entry = pending_tcp_.extract(token);
+  if (entry.empty()) return;
+  const InFlightRequest& request = entry.mapped();
+  if (response) {
+    const auto hint = decode_hint(*response);
+    const auto decrypted = channel_.decrypt_response(request.header, *response);
+    if (decrypted && decrypted->envelope.channel == request.channel) {
+      response = decrypted->payload;
+      forget_refusal(request.to);
+    } else {
+      if (hint && hint->requester == self_) {
+        on_hint(*hint, request.to, now, out);
+      } else if (!decrypted) {
+        record_refusal(decrypted.error(), request.to, now, out);
+      }
+      response = std::unexpected(membership::TcpFailure::kClosed);
+    }
+  }
+  if (request.channel == Channel::kMembership) {
+    return call_swim(now, out, &Swim::on_tcp_response, request.token, response);
+  }
+  call_run(now, out, &sgd::Run::on_response, request.token,
+           response ? std::optional(*response) : std::nullopt);
+}
+
+void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out) {
+  ++traffic_.refused_total[static_cast<std::size_t>(reason)];
+  // Normal after a restart at the same address.
+  if (reason == RefusalReason::kOtherProcess) return;
+  report_refusal({.reason = reason, .from = from}, now, out);
+}
+
+void NodeCore::report_refusal(const RefusalEvent& event, Instant now, NodeOutbox& out) {
+  auto& last_reported = last_reported_[event.is_remote ? 1 : 0][static_cast<std::size_t>(event.reason)];
+  if (last_reported && now - *last_reported < kRefusalReportInterval) return;
+  last_reported = now;
+  out.refusals.push_back(event);
+}
+
+// Hints cannot amplify an attack: TCP verifies the requester's address, and a hint is never longer
+// than the request.
+Bytes NodeCore::encode_hint(std::span<const std::byte> request, RefusalReason reason, Instant now) {
+  const auto hint = make_hint(request, reason);
+  if (!hint || !hint_limiter_.try_spend_one(now)) return {};
+  const HintBytes bytes = encode(*hint);
+  return {bytes.begin(), bytes.end()};
+}
+
+// Hints can be forged, so they are only counted and reported.
+void NodeCore::on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out) {
+  ++traffic_.hints_total[static_cast<std::size_t>(hint.reason)];
+  forget_refusal(from);
+  if (refused_by_.size() == kMaxRefusedByEntries) refused_by_.erase(refused_by_.begin());
+  refused_by_.push_back({from, hint.reason, hint.version, now});
+  report_refusal({.reason = hint.reason, .from = from, .is_remote = true, .version = hint.version}, now,
+         out);
+}
+
+void NodeCore::forget_refusal(Endpoint at) {
+  std::erase_if(refused_by_, [&](const RefusedBy& entry) { return entry.at == at; });
+}
+
+void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out) {
+  // Deltas are sent continuously, so the data port usually causes the first ICMP error.
+  for (const membership::Member& member : swim_.members().all()) {
+    if (member.is_self || !member.is_live()) continue;
+    if (endpoint != member.profile.gossip && endpoint != data_endpoint(member)) continue;
+    return call_swim(now, out, &Swim::on_port_unreachable, member.profile.gossip);
+  }
+}
+
+void NodeCore::on_host_resumed(Instant now, NodeOutbox& out) { call_swim(now, out, &Swim::on_host_resumed); }
+
+void NodeCore::on_tick(Instant now, NodeOutbox& out) {
+  std::erase_if(refused_by_, [&](const RefusedBy& entry) { return now - entry.last > kRefusedByLifetime; });
+  if (now >= swim_.next_deadline()) {
+    call_swim(now, out, &Swim::on_tick);
+  }
+  if (now >= run_.next_deadline()) {
+    call_run(now, out, &sgd::Run::on_tick);
+    adapt_rate(now);
+    swim_.set_queueing_delay(run_.timeouts().queueing_delay());
+  }
+  // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
+  if (is_leaving_ && run_.has_left(now)) {
+    call_swim(now, out, &Swim::leave);
+  }
+}
+
+Instant NodeCore::next_deadline() const {
+  return std::min(swim_.next_deadline(), run_.next_deadline());
+}
+
+void NodeCore::join(Endpoint seed, Instant now, NodeOutbox& out) {
+  call_swim(now, out, &Swim::join, seed);
+}
+
+bool NodeCore::remove(std::uint64_t short_id, Instant now, NodeOutbox& out) {
+  membership::Outbox actions;
+  const bool is_removed = swim_.remove(short_id, now, actions);
+  route(actions, now, out);
+  return is_removed;
+}
+
+void NodeCore::set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out) {
+  channel_.set_keys(std::move(keys));
+  if (is_leaving_) return;
+  call_swim(now, out, &Swim::set_meta, std::move(meta));
+}
+
+void NodeCore::set_address(Endpoint gossip, Instant now, NodeOutbox& out) {
+  call_swim(now, out, &Swim::set_gossip_address, gossip);
+}
+
+void NodeCore::leave(Instant now, NodeOutbox& out) {
+  if (is_leaving_) return;
+  is_leaving_ = true;
+  call_run(now, out, &sgd::Run::leave);
+}
+
+// ── Output ──
+
+void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) {
+  for (const membership::Datagram& datagram : actions.datagrams) {
+    const EncodedBatch encoded = encode_datagram(Channel::kMembership, datagram.to_id, datagram.bytes, out);
+    send(datagram.to, Channel::kMembership, encoded, out);
+    congestion_.on_control_sent(encoded.size, now);
+  }
+  for (const membership::TcpRequest& request : actions.tcp_requests) {
+    send_tcp_request(request.to, request.to_id, Channel::kMembership, request.token, request.bytes,
+                request.timeout, out);
+  }
+  if (actions.events.empty()) return;
+  for (membership::MemberEvent& event : actions.events) {
+    // A member that is alive again no longer refuses this node's messages.
+    if (event.member.state == membership::MemberState::kAlive) {
+      forget_refusal(event.member.profile.gossip);
+    }
+    out.member_events.push_back(std::move(event));
+  }
+
+  std::vector<sgd::MemberView> members;
+  for (const membership::Member& member : swim_.members().all()) {
+    if (member.is_self || !(member.is_live() || member.is_lost)) continue;
+    members.push_back({sgd::PeerId(member.short_id()), member.profile.start_time_unix_ms,
+                       hash_member_name(member.profile.name), member.is_lost});
+  }
+  call_run(now, out, &sgd::Run::set_members, members);
+}
+
+void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
+  // Send deltas first, because a heartbeat that overtook them would make its receiver request them.
+  // Broadcasts are encrypted once, and all peers get the same bytes.
+  if (!actions.broadcast_to.empty()) {
+    // Start each flush with a different peer, so that a full socket buffer does not always delay
+    // the same peer.
+    std::ranges::rotate(actions.broadcast_to,
+                        actions.broadcast_to.begin() +
+                            static_cast<std::ptrdiff_t>(++flushes_ % actions.broadcast_to.size()));
+    const auto batches = encode_broadcasts(actions.broadcasts, out);
+    for (const sgd::PeerId peer : actions.broadcast_to) {
+      for (const EncodedBatch& batch : batches) {
+        send_to_peer(peer, batch, out);
+        congestion_.on_deltas_sent(batch.size);
+      }
+    }
+  }
+  // Use only half of the budget, because another peer may also request retransmissions.
+  std::size_t repair_budget = congestion_.repair_budget(now) / 2;
+  for (sgd::PeerDatagram& datagram : actions.datagrams) {
+    if (is_repair(datagram)) {
+      if (datagram.bytes.size() > repair_budget) continue;  // The nack will be repeated.
+      repair_budget -= datagram.bytes.size();
+      congestion_.on_repair_sent(datagram.bytes.size());
+    }
+    UnicastTrailer trailer{.sent = 1, .receipt = {}};
+    if (const auto peer = peers_.find(datagram.to.bits); peer != peers_.end()) {
+      trailer.sent += static_cast<std::uint32_t>(peer->second.datagrams_sent_total);
+      trailer.receipt = peer->second.receipt;
+    }
+    const auto bytes = std::as_bytes(std::span(&trailer, 1));
+    datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
+    const EncodedBatch encoded = encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes, out);
+    send_to_peer(datagram.to, encoded, out);
+    is_repair(datagram) ? congestion_.on_deltas_sent(encoded.size) : congestion_.on_control_sent(encoded.size, now);
+  }
+  for (const sgd::PeerRequest& request : actions.requests) {
+    const membership::Member* member = swim_.members().find(request.to.bits);
+    // Without an address, the request fails in the same way as a request without a response.
+    const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
+    send_tcp_request(to, request.to.bits, Channel::kReplication, request.token, request.bytes,
+                kChunkTimeout, out);
+  }
+  for (sgd::FetchResult& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
+  for (sgd::RunEvent& event : actions.events) out.run_events.push_back(std::move(event));
+}
+
+NodeCore::EncodedBatch NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,
+                                 std::span<const std::byte> payload, NodeOutbox& out) {
+  const std::size_t begin = out.bytes.size();
+  if (!channel_.encrypt_datagram(channel, recipient, payload, out.bytes)) ++traffic_.encrypt_failures_total;
+  const std::size_t size = out.bytes.size() - begin;
+  return {begin, size, size};
+}
+
+std::vector<NodeCore::EncodedBatch> NodeCore::encode_broadcasts(const sgd::DatagramBatch& payloads,
+                                                  NodeOutbox& out) {
+  std::vector<EncodedBatch> batches;
+  out.bytes.reserve(out.bytes.size() + payloads.total_bytes() +
+                    payloads.size() * channel_.overhead());
+  for (std::size_t i = 0; i < payloads.size(); ++i) {
+    const EncodedBatch encoded = encode_datagram(Channel::kReplication, 0, payloads[i], out);
+    if (encoded.size == 0) continue;
+    const bool can_append = !batches.empty() && encoded.size <= batches.back().segment_bytes &&
+                      batches.back().size % batches.back().segment_bytes == 0 &&
+                      batches.back().begin + batches.back().size == encoded.begin;
+    if (can_append) {
+      batches.back().size += encoded.size;
+    } else {
+      batches.push_back(encoded);
+    }
+  }
+  return batches;
+}
+
+void NodeCore::send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out) {
+  if (datagrams.size == 0) return;
+  out.datagrams.push_back(
+      {to, channel == Channel::kReplication, datagrams.begin, datagrams.size, datagrams.segment_bytes});
+  traffic_.sent_bytes_total += datagrams.size;
+}
+
+void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out) {
+  const membership::Member* receiver = swim_.members().find(peer.bits);
+  const Endpoint to = receiver == nullptr ? Endpoint{} : data_endpoint(*receiver);
+  if (datagrams.size == 0 || to.port == 0) return;
+  if (peers_.size() >= kMaxTrackedPeers && !peers_.contains(peer.bits)) {
+    std::erase_if(peers_, [&](const auto& entry) {
+      const membership::Member* member = swim_.members().find(entry.first);
+      return member == nullptr || !member->is_live();
+    });
+  }
+  PeerTraffic& traffic = peers_[peer.bits];
+  const std::size_t count = (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
+  traffic.datagrams_sent_total += count;
+  traffic.bytes_sent_total += datagrams.size;
+  traffic_.delta_datagrams_sent_total += count;
+  traffic_.delta_bytes_sent_total += datagrams.size;
+  send(to, Channel::kReplication, datagrams, out);
+}
+
+bool NodeCore::can_send(Instant now) {
+  const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
+  const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->lag();
+  const double unacked_bytes = static_cast<double>(lag * sgd::kMaxPayloadBytes) * others;
+  // Acks travel in heartbeats, so allow for two to three heartbeat intervals.
+  const std::chrono::duration<double> ack_delay =
+      run_.timeouts().leader_heartbeat_interval() * 5 / 2;
+  return congestion_.can_send(now, unacked_bytes, ack_delay.count());
+}
+
+void NodeCore::adapt_rate(Instant now) {
+  DeliveryReceipt all;
+  for (const auto& [id, peer] : peers_) {
+    const DeliveryReceipt sample = peer.delivery.sample();
+    all.sent += sample.sent;
+    all.arrived += sample.arrived;
+  }
+  const CongestionControl::Change change = congestion_.adapt(now, all);
+  if (change == CongestionControl::Change::kNone) return;
+  for (auto& [id, peer] : peers_) {
+    if (change == CongestionControl::Change::kFaster) {
+      peer.delivery.restart();
+    } else {
+      peer.delivery.restart_after(static_cast<std::uint32_t>(peer.datagrams_sent_total));
+    }
+  }
+}
+
+void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel,
+                           std::uint64_t token, std::span<const std::byte> request,
+                           std::chrono::nanoseconds timeout, NodeOutbox& out) {
+  Bytes message;
+  // On failure the message is empty. The receiver closes the connection, and the request fails.
+  if (!channel_.encrypt_request(channel, recipient, request, message)) ++traffic_.encrypt_failures_total;
+  pending_tcp_[++last_token_] = {channel, token, to, SecureChannel::request_header(message)};
+  out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes});
+}
+
+double NodeCore::lookahead(Instant now) const {
+  const double lookahead = run_.lookahead(now);
+  if (run_.spec() == nullptr || run_.rounds() != nullptr || lookahead <= 1) return lookahead;
+  std::vector<double> round_trips;
+  for (const membership::Member& member : swim_.members().all()) {
+    const auto measured = member.rtt.smoothed();
+    if (member.is_self || !member.is_live() || !measured) continue;
+    round_trips.push_back(std::chrono::duration<double>(*measured).count());
+  }
+  if (round_trips.empty()) return lookahead;
+  const auto middle = round_trips.begin() + static_cast<std::ptrdiff_t>(round_trips.size() / 2);
+  std::nth_element(round_trips.begin(), middle, round_trips.end());
+  const sgd::Interval& interval = run_.spec()->settings.broadcast_interval;
+  const double interval_s = interval.in_updates
+                                ? static_cast<double>(interval.amount) / run_.local_rate()
+                                : std::chrono::duration<double>(run_.broadcast_interval()).count();
+  return sgd::lookahead_with_latency(lookahead, *middle / 2, interval_s);
+}
+
+std::string NodeCore::member_name(sgd::PeerId peer) const {
+  const membership::Member* member = swim_.members().find(peer.bits);
+  return member == nullptr ? membership::short_id_to_string(peer.bits) : member->profile.name;
+}
+
+}  // namespace hogwild::daemon

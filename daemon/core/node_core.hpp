@@ -1,0 +1,299 @@
+#pragma once
+
+// daemon/core/ is a node without sockets, clocks or threads. The daemon (daemon/node/) drives one
+// such node with real I/O, and the simulator (tests/sim/) drives hundreds in a single thread.
+//
+// * NodeCore (this file) owns the two protocols, membership::Swim and sgd::Run. It routes messages
+//   to them, and tells the run which members exist.
+// * Envelope (envelope.hpp) is the header of each message. It names the cluster, the protocol, the
+//   sender and the recipient.
+// * SecureChannel encrypts and authenticates messages with the keys from cluster_key.hpp.
+// * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
+// * MemberMeta is the data port, HTTP address, version and key ids that a node gossips.
+//
+// Each input is a call with the current time. The output accumulates in a NodeOutbox:
+//
+//     received bytes -> SecureChannel (check, decrypt) -> Swim or Run, by the envelope's channel
+//     their outboxes -> SecureChannel (encrypt) -> NodeOutbox (datagrams, TCP requests, events)
+//
+// The caller sends the contents of the NodeOutbox, clears it, and calls on_tick() at
+// next_deadline().
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "daemon/core/member_meta.hpp"
+#include "daemon/core/secure_channel.hpp"
+#include "daemon/core/congestion.hpp"
+#include "membership/swim.hpp"
+#include "sgd/run/run.hpp"
+
+namespace hogwild::daemon {
+
+using membership::Endpoint;
+using Instant = membership::Instant;
+using Bytes = std::vector<std::byte>;
+
+/// The configuration of a NodeCore: the node's identity, its cluster and keys, and the options of
+/// the membership protocol and of the training run.
+struct NodeCoreOptions {
+  membership::SwimConfig swim;
+  membership::Profile self;  ///< Its `meta` must be the result of encode_meta().
+  std::string cluster = "hogwild";  ///< The cluster name. Other clusters' messages are refused.
+  KeyRing keys;  ///< If empty, messages are not encrypted.
+  sgd::RunOptions run;
+  double max_bytes_per_second = 125e6;  ///< Upper bound of the UDP send rate.
+  std::uint64_t random_seed = 0;  ///< Seeds protocol jitter and ids, but not the training.
+};
+
+/// A batch of encoded UDP datagrams for one destination, as a range of NodeOutbox::bytes. Several
+/// batches may share a range. All datagrams but the last have exactly `segment_bytes` bytes, so
+/// that the kernel can send them in one system call.
+struct OutgoingDatagrams {
+  Endpoint to;
+  bool is_data = false;  ///< True to send from the data socket, false for the gossip socket.
+  std::size_t begin = 0;  ///< Offset of the first datagram in NodeOutbox::bytes.
+  std::size_t size = 0;  ///< Total bytes of all datagrams in the batch.
+  std::size_t segment_bytes = 0;
+};
+
+/// An encoded request that the caller must send over a new TCP connection. The caller passes the
+/// response, or the failure, to NodeCore::on_tcp_response() with the same token.
+struct OutgoingRequest {
+  std::uint64_t token = 0;
+  Endpoint to;
+  Bytes bytes;
+  std::chrono::nanoseconds timeout{};
+  /// Limits the memory for the response, which an unauthenticated process could send.
+  std::uint32_t max_response_bytes = 0;
+};
+
+/// A notification that this node refused a message, or that another node reports refusing a request
+/// of this node. It is emitted at most once per minute for each reason and direction.
+struct RefusalEvent {
+  RefusalReason reason = RefusalReason::kWrongProtocol;
+  Endpoint from;  ///< Address of the other node.
+  /// True if the other node refused this node's request, according to an unauthenticated hint.
+  bool is_remote = false;
+  std::uint8_t version = 0;  ///< If is_remote, the protocol version of the other node.
+};
+
+/// Collects the output of NodeCore: messages to send, events to handle, and data to store. The
+/// caller processes each list in order, and then calls clear().
+struct NodeOutbox {
+  std::vector<OutgoingDatagrams> datagrams;
+  Bytes bytes;  ///< The buffer that holds the contents of all datagrams.
+  std::vector<OutgoingRequest> tcp_requests;
+  std::vector<membership::MemberEvent> member_events;
+  std::vector<sgd::RunEvent> run_events;
+  std::vector<RefusalEvent> refusals;
+  std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
+
+  /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
+  [[nodiscard]] std::span<const std::byte> datagram_bytes(const OutgoingDatagrams& batch) const {
+    return std::span(bytes).subspan(batch.begin, batch.size);
+  }
+  [[nodiscard]] bool empty() const {
+    return datagrams.empty() && tcp_requests.empty() && member_events.empty() && run_events.empty() &&
+           refusals.empty() && chunks.empty();
+  }
+  /// Empties all lists and keeps their capacity, so that sending does not allocate.
+  void clear() {
+    datagrams.clear();
+    bytes.clear();
+    tcp_requests.clear();
+    member_events.clear();
+    run_events.clear();
+    refusals.clear();
+    chunks.clear();
+  }
+};
+
+/// A record that the node at some address refuses this node's requests, according to an
+/// unauthenticated hint from that node.
+struct RefusedBy {
+  Endpoint at;  ///< Address of the refusing node.
+  RefusalReason reason = RefusalReason::kWrongProtocol;
+  std::uint8_t version = 0;  ///< Protocol version of the refusing node.
+  Instant last{};  ///< Time of the last hint.
+};
+
+/// Statistics of the UDP traffic of the training run between this node and one peer.
+struct PeerTraffic {
+  std::uint64_t datagrams_sent_total = 0;
+  std::uint64_t datagrams_received_total = 0;
+  std::uint64_t bytes_sent_total = 0;
+  std::uint64_t bytes_received_total = 0;
+  Instant last_received{};
+  DeliveryReceipt receipt;  ///< Reports to the peer how many of its datagrams arrived here.
+  DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
+};
+
+/// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the
+/// training run, including heartbeats and nacks.
+struct NodeTraffic {
+  std::uint64_t sent_bytes_total = 0;  ///< Bytes of all UDP datagrams, including envelopes.
+  std::uint64_t received_bytes_total = 0;
+  std::uint64_t delta_datagrams_sent_total = 0;
+  std::uint64_t delta_datagrams_received_total = 0;
+  std::uint64_t delta_bytes_sent_total = 0;
+  std::uint64_t delta_bytes_received_total = 0;
+  /// Messages that this node refused, indexed by RefusalReason.
+  std::array<std::uint64_t, kRefusalReasonCount> refused_total{};
+  /// Requests of this node that other nodes reported refusing, indexed by RefusalReason.
+  std::array<std::uint64_t, kRefusalReasonCount> hints_total{};
+  /// Messages that were not sent because this process has exhausted its message numbers.
+  std::uint64_t encrypt_failures_total = 0;
+};
+
+/// The protocol logic of one node, without sockets or clocks. It decrypts incoming messages and
+/// routes them to the membership protocol or to the training run, which it both owns. It encrypts
+/// and addresses their outgoing messages, and appends them to a NodeOutbox.
+///
+/// Invariant: after each call, the run knows exactly the peers that are live or lost (dead only by
+/// silence) in the member table.
+/// Thread safety: use it only on the network thread.
+class NodeCore {
+ public:
+  NodeCore(NodeCoreOptions options, Instant now);
+
+  /// Handles an untrusted UDP datagram from either socket. Drops and counts a datagram that fails
+  /// authentication. Ignores run messages from senders that are not live members.
+  void on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now,
+                   NodeOutbox& out);
+  /// Handles an untrusted TCP request, and returns the encoded response. For a refused request, the
+  /// response may be a RefusalHint. If it is empty, the caller closes the connection without one.
+  [[nodiscard]] Bytes on_tcp_request(Endpoint from, std::span<const std::byte> request,
+                                        Instant now, NodeOutbox& out);
+  /// Handles the response to, or the failure of, the OutgoingRequest with this token. Call it
+  /// exactly once per request. A response that fails authentication counts as a failure.
+  void on_tcp_response(std::uint64_t token,
+                       std::expected<std::span<const std::byte>, membership::TcpFailure> response,
+                       Instant now, NodeOutbox& out);
+  /// Handles an ICMP "port unreachable" error for a member's gossip or data port. ICMP errors can
+  /// be forged, so this only starts a TCP probe of the member.
+  void on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out);
+  /// Handles the resumption of the host after a suspend, during which the monotonic clock stood
+  /// still. Restarts the membership probes in progress, and postpones all suspicions.
+  void on_host_resumed(Instant now, NodeOutbox& out);
+  /// Runs the timers of the membership protocol and of the run that are due at `now`.
+  void on_tick(Instant now, NodeOutbox& out);
+  /// Returns the time at which the caller must next call on_tick(). Any call may change it.
+  [[nodiscard]] Instant next_deadline() const;
+
+  /// Starts to join the cluster through the node at `seed`. It is safe to call this repeatedly.
+  void join(Endpoint seed, Instant now, NodeOutbox& out);
+  /// Replaces the cluster keys, and gossips `meta`, the encoded MemberMeta with the new key ids.
+  void set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out);
+  /// Changes the gossip address that this node advertises to the other members.
+  void set_address(Endpoint gossip, Instant now, NodeOutbox& out);
+  /// Marks a suspect or dead member as left, which is final. Returns false, and changes nothing,
+  /// for any other member.
+  bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
+  /// Starts a graceful shutdown: leaves the run, and then the cluster. Keep driving the node until
+  /// has_left() returns true.
+  void leave(Instant now, NodeOutbox& out);
+  /// Returns true once the shutdown that leave() started is complete, so that the process may exit.
+  [[nodiscard]] bool has_left(Instant now) const { return swim_.is_leave_complete(now); }
+
+  /// Returns true if congestion control allows this node to broadcast new deltas now.
+  [[nodiscard]] bool can_send(Instant now);
+
+  /// Calls `step(run, run_outbox)`, and moves the messages and events that it produces into `out`.
+  template <typename Step>
+  void with_run(Instant now, NodeOutbox& out, Step step) {
+    sgd::RunOutbox actions;
+    step(run_, actions);
+    route(actions, now, out);
+  }
+  /// Calls the member function `step` of sgd::Run as `run.step(arguments..., now, run_outbox)`, and
+  /// moves the messages and events that it produces into `out`.
+  template <typename... Arguments>
+  void call_run(Instant now, NodeOutbox& out, auto step, Arguments&&... arguments) {
+    sgd::RunOutbox actions;
+    (run_.*step)(std::forward<Arguments>(arguments)..., now, actions);
+    route(actions, now, out);
+  }
+
+  /// Returns the membership protocol, which holds the member table.
+  [[nodiscard]] const membership::Swim& swim() const { return swim_; }
+  /// Returns this node's state of the training run.
+  [[nodiscard]] const sgd::Run& run() const { return run_; }
+  [[nodiscard]] sgd::Run& run() { return run_; }
+  /// Returns the look-ahead factor for the workers: how much the whole cluster learns per unit that
+  /// this node learns. In async mode, it raises Run::lookahead() to account for the deltas in
+  /// flight, based on the median round-trip time. See sgd/learn/workers/worker_control.hpp.
+  [[nodiscard]] double lookahead(Instant now) const;
+  [[nodiscard]] const NodeTraffic& traffic() const { return traffic_; }
+  [[nodiscard]] const CongestionControl& congestion_control() const { return congestion_; }
+  /// Returns the channel that encrypts this node's messages and holds its keys.
+  [[nodiscard]] const SecureChannel& channel() const { return channel_; }
+  /// Returns up to 16 nodes that reported refusing this node in the last minute, oldest first.
+  [[nodiscard]] const std::vector<RefusedBy>& refused_by() const { return refused_by_; }
+  /// Returns the statistics of the run's UDP traffic with each peer, by short id.
+  [[nodiscard]] const std::map<std::uint64_t, PeerTraffic>& peer_traffic() const { return peers_; }
+  /// Returns the name of a member, or its short id in hexadecimal if the member is unknown.
+  [[nodiscard]] std::string member_name(sgd::PeerId peer) const;
+
+ private:
+  /// Calls `swim.step(arguments..., now, outbox)`, and routes the resulting outbox into `out`.
+  void call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments);
+  void route(membership::Outbox& actions, Instant now, NodeOutbox& out);
+  void route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out);
+  /// A range of encoded datagrams in NodeOutbox::bytes. Its size is 0 if encryption failed.
+  struct EncodedBatch {
+    std::size_t begin = 0;
+    std::size_t size = 0;
+    std::size_t segment_bytes = 0;
+  };
+  /// Appends one datagram to `out.bytes`. `recipient` is a short id, or 0 for any process.
+  [[nodiscard]] EncodedBatch encode_datagram(Channel channel, std::uint64_t recipient,
+                             std::span<const std::byte> payload, NodeOutbox& out);
+  /// Appends broadcast datagrams to `out.bytes`, in as few batches as their sizes allow.
+  [[nodiscard]] std::vector<EncodedBatch> encode_broadcasts(const sgd::DatagramBatch& payloads, NodeOutbox& out);
+  void send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out);
+  void send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out);
+  void adapt_rate(Instant now);
+  void send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel, std::uint64_t token,
+                   std::span<const std::byte> request, std::chrono::nanoseconds timeout,
+                   NodeOutbox& out);
+  void record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out);
+  void report_refusal(const RefusalEvent& event, Instant now, NodeOutbox& out);
+  [[nodiscard]] Bytes encode_hint(std::span<const std::byte> request, RefusalReason reason, Instant now);
+  void forget_refusal(Endpoint at);
+  void on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out);
+
+  // Fixed after construction.
+  std::uint64_t self_;
+  // Network thread only.
+  SecureChannel channel_;
+  membership::Swim swim_;
+  sgd::Run run_;
+  /// A TCP request whose response has not arrived yet.
+  struct InFlightRequest {
+    Channel channel;
+    std::uint64_t token;  ///< The token that Swim or Run gave to the request.
+    Endpoint to;
+    SecureChannel::RequestHeader header;
+  };
+  std::unordered_map<std::uint64_t, InFlightRequest> pending_tcp_;
+  std::uint64_t last_token_ = 0;
+  std::map<std::uint64_t, PeerTraffic> peers_;
+  CongestionControl congestion_;
+  std::size_t flushes_ = 0;
+  NodeTraffic traffic_;
+  std::vector<RefusedBy> refused_by_;
+  /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.
+  std::array<std::array<std::optional<Instant>, kRefusalReasonCount>, 2> last_reported_{};
+  /// Limits the rate of hints, so that many misconfigured senders cause little work.
+  sgd::TokenBucket hint_limiter_;
+  bool is_leaving_ = false;
+};
+
+}  // namespace hogwild::daemon

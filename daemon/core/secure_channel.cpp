@@ -1,0 +1,180 @@
+#include "daemon/core/secure_channel.hpp"
+
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cstring>
+#include <new>
+#include <utility>
+
+namespace hogwild::daemon {
+namespace {
+
+/// Maximum number of senders with a replay window. Only authenticated senders get one.
+constexpr std::size_t kMaxSenders = 4096;
+/// A larger plaintext buffer, left by a large TCP message, is freed at the next small message.
+constexpr std::size_t kMaxRetainedBufferBytes = 64U << 10U;
+
+const unsigned char* as_uchars(const std::byte* bytes) {
+  return reinterpret_cast<const unsigned char*>(bytes);
+}
+unsigned char* as_uchars(std::byte* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
+
+/// Encrypts or decrypts `in` into `out`, depending on how `context` was created. `header` and
+/// `request` are the additional authenticated data. If `key` is null, the context keeps its key.
+bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t number,
+                SecureChannel::ByteView header, SecureChannel::ByteView request, SecureChannel::ByteView in,
+                std::byte* out) {
+  std::array<unsigned char, 12> nonce{};
+  std::memcpy(nonce.data() + 4, &number, sizeof number);
+  const auto add = [context](SecureChannel::ByteView bytes, std::byte* to) {
+    int length = 0;
+    return bytes.empty() || ::EVP_CipherUpdate(context, as_uchars(to), &length, as_uchars(bytes.data()),
+                                               static_cast<int>(bytes.size())) == 1;
+  };
+  return ::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(), /*enc=*/-1) == 1 &&
+         add(header, nullptr) && add(request, nullptr) && add(in, out);
+}
+
+std::uint32_t key_generation(std::uint64_t number) {
+  return static_cast<std::uint32_t>(number / SecureChannel::kMessagesPerKey);
+}
+
+}  // namespace
+
+void SecureChannel::ContextDeleter::operator()(evp_cipher_ctx_st* context) const {
+  ::EVP_CIPHER_CTX_free(context);
+}
+
+SecureChannel::CipherContext SecureChannel::new_context(bool encrypts, const DerivedKey* key) {
+  CipherContext context(::EVP_CIPHER_CTX_new());
+  if (!context ||
+      ::EVP_CipherInit_ex(context.get(), ::EVP_aes_256_gcm(), nullptr,
+                          key ? as_uchars(key->bytes.data()) : nullptr, nullptr, encrypts) != 1) {
+    throw std::bad_alloc();
+  }
+  return context;
+}
+
+SecureChannel::SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
+                             std::uint64_t first_number)
+    : cluster_(std::move(cluster)), cluster_hash_(hash_cluster_name(cluster_)), self_(self) {
+  assert(self != 0);
+  for (SendLane& lane : sending_) lane.next_number = first_number;
+  set_keys(std::move(keys));
+}
+
+void SecureChannel::set_keys(KeyRing keys) {
+  keys_ = std::move(keys);
+  // Drop all contexts and derived keys, so that no old key material stays in memory.
+  decrypt_context_ = new_context(/*encrypts=*/false, nullptr);
+  for (SendLane& lane : sending_) lane.context.reset();
+  for (auto& [id, sender] : senders_) {
+    for (ReceiveLane& lane : sender.lanes) lane.key.reset();
+  }
+}
+
+SecureChannel::RequestHeader SecureChannel::request_header(ByteView request) {
+  RequestHeader header{};
+  const bool is_encrypted =
+      request.size() >= header.size() && (request[3] & std::byte{0x80}) != std::byte{0};
+  if (is_encrypted) std::copy_n(request.begin(), header.size(), header.begin());
+  return header;
+}
+
+SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
+                                                Lane lane, std::uint32_t generation) const {
+  // The only variable-length field comes last, so different inputs give different bytes.
+  std::vector<std::byte> info(14 + cluster_.size() + 1);
+  info[0] = std::byte{protocol_version()};
+  info[1] = static_cast<std::byte>(lane);
+  std::memcpy(info.data() + 2, &generation, sizeof generation);
+  std::memcpy(info.data() + 6, &sender, sizeof sender);
+  std::memcpy(info.data() + 14, cluster_.data(), cluster_.size());
+  info.back() = std::byte{1};  // The counter of HKDF-Expand's first and only block.
+  return {key.id, generation, hmac_sha256(key.root, info)};
+}
+
+bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
+                         ByteView request, Bytes& out) {
+  auto& [next_number, context] = sending_[lane];
+  if (is_encrypted() && next_number >= kMaxMessages) return false;
+  out.resize(out.size() + overhead() + payload.size());
+  const auto message = std::span(out).last(overhead() + payload.size());
+  std::ranges::copy(encode(Envelope{channel, is_encrypted(), self_, recipient}, cluster_hash_),
+                    message.begin());
+  if (!is_encrypted()) {
+    std::ranges::copy(payload, message.begin() + Envelope::kBytes);
+    return true;
+  }
+  const std::uint64_t number = next_number++;
+  if (!context || number % kMessagesPerKey == 0) {
+    const DerivedKey key = derive_key(keys_.front(), self_, lane, key_generation(number));
+    context = new_context(/*encrypts=*/true, &key);
+  }
+  const std::uint64_t number_and_key_id = number << 16U | keys_.front().id;
+  std::memcpy(&message[Envelope::kBytes], &number_and_key_id, sizeof number_and_key_id);
+  std::byte* const tag = message.last(kTagBytes).data();
+  int length = 0;
+  const bool is_done =
+      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), request, payload,
+                 &message[kEncryptedHeaderBytes]) &&
+      ::EVP_CipherFinal_ex(context.get(), as_uchars(tag), &length) == 1 &&
+      ::EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
+  assert(is_done);  // Encryption does not depend on input from the network.
+  return true;
+}
+
+std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tcp, ByteView message, ByteView request) {
+  const auto envelope = decode_envelope(message, cluster_hash_, self_);
+  if (!envelope) return std::unexpected(envelope.error());
+  if (envelope->is_encrypted != is_encrypted()) {
+    return std::unexpected(is_encrypted() ? RefusalReason::kNotEncrypted : RefusalReason::kEncrypted);
+  }
+  if (!is_encrypted()) return DecryptedMessage{*envelope, message.subspan(Envelope::kBytes)};
+  if (message.size() < overhead()) return std::unexpected(RefusalReason::kTruncated);
+  std::uint64_t number_and_key_id = 0;
+  std::memcpy(&number_and_key_id, &message[Envelope::kBytes], sizeof number_and_key_id);
+  const std::uint64_t number = number_and_key_id >> 16U;
+  const auto key = std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
+  if (key == keys_.end()) return std::unexpected(RefusalReason::kUnknownKey);
+
+  const Lane lane = is_tcp ? kTcpLane : datagram_lane(envelope->channel);
+  const auto known = senders_.find(envelope->sender);
+  const ReceiveLane* const state = known == senders_.end() ? nullptr : &known->second.lanes[lane];
+  // A response needs no replay check, because it is bound to a request that was sent only once.
+  if (request.empty() && state && !state->window.is_new(number)) {
+    return std::unexpected(RefusalReason::kReplayed);
+  }
+  const bool has_key = state && state->key && state->key->cluster_key_id == key->id &&
+                       state->key->generation == key_generation(number);
+  const DerivedKey derived_key =
+      has_key ? *state->key : derive_key(*key, envelope->sender, lane, key_generation(number));
+
+  const ByteView body = message.subspan(kEncryptedHeaderBytes, message.size() - overhead());
+  if (plaintext_.capacity() > kMaxRetainedBufferBytes && body.size() <= kMaxRetainedBufferBytes) plaintext_ = Bytes();
+  plaintext_.resize(body.size());
+  std::array<std::byte, kTagBytes> tag;
+  std::ranges::copy(message.last(kTagBytes), tag.begin());
+  int length = 0;
+  const bool is_authentic =
+      run_cipher(decrypt_context_.get(), derived_key.bytes.data(), number, message.first(kEncryptedHeaderBytes),
+                 request, body, plaintext_.data()) &&
+      ::EVP_CIPHER_CTX_ctrl(decrypt_context_.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1 &&
+      ::EVP_CipherFinal_ex(decrypt_context_.get(), as_uchars(tag.data()), &length) == 1;
+  if (!is_authentic) return std::unexpected(RefusalReason::kForged);
+
+  // Update the state only after authentication, so that forged messages cannot change it.
+  if (!state && senders_.size() >= kMaxSenders) {
+    senders_.erase(std::ranges::min_element(
+        senders_, {}, [](const auto& entry) { return entry.second.last_used; }));
+  }
+  Sender& sender = state ? known->second : senders_[envelope->sender];
+  sender.last_used = ++decrypted_count_;
+  sender.lanes[lane].key = derived_key;
+  if (request.empty()) sender.lanes[lane].window.mark_seen(number);
+  return DecryptedMessage{*envelope, plaintext_};
+}
+
+}  // namespace hogwild::daemon

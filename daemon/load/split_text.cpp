@@ -1,0 +1,388 @@
+#include "daemon/load/split_text.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <expected>
+#include <filesystem>
+#include <limits>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <system_error>
+#include <utility>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/training/training_rows.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+// ── The statistics pass ──
+
+/// The scaling and centring that is applied to the rows of the text for training.
+struct TextScaling {
+  std::int32_t exponent = 0;  ///< see sgd::RunConstants::scale_exponent
+  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< keyed by feature id
+  bool can_rescale_features = false;
+};
+
+/// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
+sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& segments,
+                                const LearnOptions& learn, SensitiveText& warning) {
+  auto rows = sgd::sample_segments(segments);
+  if (!rows) return std::unexpected(rows.error());
+  rows->name = learn.train;
+  // Ignore the labels here. The statistics pass checks them, and can report line numbers.
+  std::ranges::fill(rows->label, 1.0F);
+  rows->extra_labels.clear();
+  auto set = sgd::prepare_training(*rows, learn.threads);
+  if (!set) return std::unexpected(set.error());
+  TrainingData sample{.train = std::move(*set)};
+  sgd::RunSettings settings;
+  settings.l1 = learn.l1;
+  settings.bias = learn.bias;
+  standardize_in_place(settings, learn.threads, sample);
+  warning = sample.feature_warning;
+  const sgd::RunConstants constants = compute_run_constants(sample);
+  TextScaling scaling{.exponent = constants.scale_exponent, .can_rescale_features = learn.l1 == 0};
+  for (std::size_t index = 0; index < constants.feature_scale.size(); ++index) {
+    const sgd::FeatureScaling entry{constants.feature_ids[index], constants.feature_scale[index],
+                                    constants.feature_mean[index]};
+    if (entry.factor != 1.0F || entry.mean != 0.0F) scaling.scalings[entry.feature] = entry;
+  }
+  return scaling;
+}
+
+/// Accumulates label and feature statistics over segments of text. Each thread needs its own.
+class StatsCollector : public sgd::RowSink {
+ public:
+  explicit StatsCollector(sgd::LabelKind kind) : kind_(kind) {}
+
+  /// Reads `segment`, adds it to the statistics and returns its summary. Fails at the first
+  /// malformed line.
+  sgd::Result<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
+    notes_.emplace();
+    nonzeros_ = 0;
+    if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
+    const sgd::Dataset label_rows = std::move(*notes_).finish(segment.file);
+    if (!label_rows.label.empty()) {
+      if (auto added = add_labels(label_rows, segment); !added) return std::unexpected(added.error());
+    }
+    sgd::SegmentSummary summary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
+    for (const double label : label_rows.label) {
+      if (std::isnan(label)) continue;
+      summary.label_sum += label;
+      summary.label_squares += label * label;
+    }
+    return summary;
+  }
+
+  void take(sgd::Dataset batch, std::uint64_t first_row) override {
+    notes_->add(batch, first_row);
+    nonzeros_ += batch.rows.nonzero_count();
+    for (std::size_t i = 0; i < batch.rows.nonzero_count(); ++i) {
+      const auto value = static_cast<double>(batch.rows.all_values()[i]);
+      features_[batch.rows.all_features()[i]] += {1, value, value * value};
+    }
+  }
+
+  /// Moves the statistics of `other` into this collector.
+  void merge(StatsCollector& other) {
+    for (const auto& [feature, sums] : std::exchange(other.features_, {}))
+      features_[feature] += sums;
+    classes_.merge(other.classes_);
+    numbers_.insert(numbers_.end(), other.numbers_.begin(), other.numbers_.end());
+    is_multilabel_ |= other.is_multilabel_;
+    if (!unlabelled_) unlabelled_ = other.unlabelled_;
+  }
+
+  /// Fills in the label and feature statistics of `summary`. Fails if a row has no label and the
+  /// data are not multilabel.
+  /// REQUIRES: summary.rows is set.
+  sgd::Result<void> summarize(const TextScaling& scaling, sgd::DataSummary& summary) {
+    if (unlabelled_ && !is_multilabel_) {
+      return std::unexpected(sgd::locate_error(unlabelled_->first, unlabelled_->second));
+    }
+    summary.scale_exponent = scaling.exponent;
+    summary.is_multilabel = is_multilabel_;
+    summary.labels.assign(classes_.begin(), classes_.end());
+    summary.target_stats = sgd::compute_target_stats(numbers_);
+    if (summary.rows == 0) return {};
+    for (const auto& [feature, entry] : scaling.scalings) features_.try_emplace(feature);
+    for (const auto& [feature, sums] : features_) summary.features.push_back(feature);
+    std::ranges::sort(summary.features);
+    for (const std::uint32_t feature : summary.features) add_feature(feature, scaling, summary);
+    return {};
+  }
+
+ private:
+  struct Sums {
+    std::uint64_t rows = 0;
+    double values = 0;
+    double squares = 0;
+
+    void operator+=(const Sums& more) {
+      rows += more.rows;
+      values += more.values;
+      squares += more.squares;
+    }
+  };
+
+  sgd::Result<void> add_labels(const sgd::Dataset& label_rows, const sgd::TextSegment& segment) {
+    const auto is_missing = [](float label) { return std::isnan(label); };
+    if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
+      // A row without a label is valid in multilabel data, which another segment may reveal.
+      const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses && label_rows.extra_labels.empty() &&
+                                std::ranges::any_of(label_rows.label, is_missing);
+      if (!may_be_multilabel) return std::unexpected(sgd::locate_error(segment, labels.error()));
+      if (!unlabelled_) unlabelled_.emplace(segment, labels.error());
+    }
+    if (kind_ == sgd::LabelKind::kRegression) {
+      numbers_.insert(numbers_.end(), label_rows.label.begin(), label_rows.label.end());
+      return {};
+    }
+    classes_.merge(sgd::distinct_labels(label_rows));
+    is_multilabel_ |= !label_rows.extra_labels.empty();
+    return {};
+  }
+
+  void add_feature(std::uint32_t feature, const TextScaling& scaling, sgd::DataSummary& summary) const {
+    constexpr double kMaxScaledRms = 8;  // a scaled row has a norm of about 1
+    const Sums& sums = features_.at(feature);
+    const auto known = scaling.scalings.find(feature);
+    sgd::FeatureScaling entry =
+        known == scaling.scalings.end() ? sgd::FeatureScaling{feature} : known->second;
+    const auto rows = static_cast<double>(summary.rows);
+    const auto mean = static_cast<double>(entry.mean);
+    const double squares =
+        std::max(0.0, sums.squares - 2 * mean * sums.values + rows * mean * mean);
+    // A feature may have huge values in rows that were not in the sample.
+    const double entries = mean != 0.0 ? rows : std::max(1.0, static_cast<double>(sums.rows));
+    const double rms = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
+    if (scaling.can_rescale_features && rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
+      entry.factor =
+          std::max(std::ldexp(1.0F, -std::ilogb(rms)), std::numeric_limits<float>::min());
+    }
+    summary.frequency.push_back(static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(sums.rows, std::numeric_limits<std::uint32_t>::max())));
+    summary.mean_square.push_back(squares / rows);
+    if (entry != sgd::FeatureScaling{feature}) summary.scalings.push_back(entry);
+  }
+
+  sgd::LabelKind kind_;
+  // State for the current segment.
+  std::optional<sgd::MetadataCollector> notes_;
+  std::uint64_t nonzeros_ = 0;
+  // Totals over all segments.
+  boost::unordered_flat_map<std::uint32_t, Sums> features_;
+  std::set<float> classes_;
+  std::vector<float> numbers_;
+  bool is_multilabel_ = false;
+  /// The location of the first row without a label, and the error to report for it.
+  std::optional<std::pair<sgd::TextSegment, sgd::DataError>> unlabelled_;
+};
+
+// ── Reading segments on demand ──
+
+DataResult<void> check_disk_space(const LearnOptions& learn, std::uint64_t bytes) {
+  const auto valid = validate_disk_space("this node's share of " + learn.train, bytes);
+  if (valid) return {};
+  return data_failure(kFailed, valid.error());
+}
+
+/// Returns a pseudorandom order for the rows of a segment. It shuffles up to 4,096 runs of
+/// consecutive rows, then the rows within windows of kShuffleWindow. This keeps accesses local,
+/// because the segment may be larger than memory.
+std::vector<std::size_t> shuffled_order(std::size_t rows) {
+  constexpr std::size_t kShuffleWindow = std::size_t{1} << 18U;
+  const std::size_t runs = std::min<std::size_t>(rows, 4096);
+  std::vector<std::size_t> order;
+  for (const std::size_t run : sgd::training_order(runs)) {
+    for (std::size_t row = rows * run / runs; row < rows * (run + 1) / runs; ++row)
+      order.push_back(row);
+  }
+  for (std::size_t i = 0; i < rows; ++i) {
+    std::swap(order[i], order[i - sgd::row_key(i) % (i % kShuffleWindow + 1)]);
+  }
+  return order;
+}
+
+/// Reads one segment, verifies it against its summary, and converts it to the run's feature order
+/// and scale. Thread-safe.
+struct SegmentReader {
+  std::vector<sgd::TextSegment> segments;
+  std::vector<sgd::SegmentSummary> summaries;
+  sgd::TrainingSet layout;  ///< has no rows; defines feature order, labels and scale
+  sgd::Standardization standardization;
+  sgd::SpillPolicy spill;  ///< the memory limit for one thread
+
+  sgd::Result<sgd::TrainingRows> operator()(std::size_t index,
+                                            const sgd::CancelCheck& is_cancelled) const {
+    const sgd::TextSegment& segment = segments[index];
+    const auto mismatch = sgd::file_error(
+        segment.file, fmt::format("the rows from byte {} on are not those of the run; expected the "
+                                  "same, unchanged files on all nodes",
+                                  segment.first));
+    sgd::DatasetBuilder builder(spill);
+    if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
+      return std::unexpected(fed.error());
+    sgd::Dataset rows = std::move(builder).finish(segment.file, 1);
+    if (rows.fingerprint != summaries[index].fingerprint ||
+        rows.row_count() != summaries[index].rows) {
+      return mismatch;
+    }
+    const auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
+    if (!remapped || !remapped->labels().unseen().empty()) return mismatch;
+    return sgd::copy_standardized(*remapped, shuffled_order(remapped->row_count()), standardization, 1,
+                             spill.create_file);
+  }
+};
+
+}  // namespace
+
+std::expected<void, std::string> validate_split(const LearnOptions& learn, const sgd::RunSettings& settings) {
+  const auto source = sgd::parse_data_source(learn.train, learn.from);
+  if (!source || source->kind != sgd::DataSource::Kind::kSvmlight)
+    return std::unexpected("the data are not svmlight text");
+  const std::vector<std::string> files = sgd::list_files(source->path);
+  std::error_code ignored;
+  for (const std::string& file : files) {
+    if (!std::filesystem::is_regular_file(file, ignored))
+      return std::unexpected("the data are not in regular files");
+    if (sgd::has_weight_file(file)) return std::unexpected("the rows have weights");
+  }
+  if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments) return std::unexpected("there are too many files");
+  if (learn.holdout_fraction()) return std::unexpected("--test " + learn.test + " needs all rows");
+  const std::string option(settings.option_requiring_all_rows());
+  if (!option.empty()) return std::unexpected(option + " needs all rows");
+  return {};
+}
+
+std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
+                               std::size_t members) {
+  if (members < 2) return {};
+  const auto rows = static_cast<double>(sgd::count_segment_rows(segments));
+  double mean = 0;
+  double mean_square = 0;
+  for (const sgd::SegmentSummary& segment : segments) {
+    mean += segment.label_sum / rows;
+    mean_square += segment.label_squares / rows;
+  }
+  // The variance of a member's mean label if segments are assigned at random.
+  double variance_of_shares = 0;
+  // The size of the largest segment, relative to one member's fair share of the rows.
+  double largest = 0;
+  for (const sgd::SegmentSummary& segment : segments) {
+    const auto size = static_cast<double>(segment.rows);
+    variance_of_shares +=
+        static_cast<double>(members) * std::pow((segment.label_sum - mean * size) / rows, 2);
+    largest = std::max(largest, static_cast<double>(members) * size / rows);
+  }
+  if (variance_of_shares > (mean_square - mean * mean) / 16) {
+    return "the files are sorted by label, so the model may be much worse than it could be";
+  }
+  return largest > 1.5 ? "the files are too few to give all nodes equal shares" : "";
+}
+
+std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments) {
+  std::uint64_t hash = 0;
+  for (const sgd::TextSegment& segment : segments) hash = sgd::mix64(hash + segment.bytes);
+  return segments.empty() ? 0 : hash % sgd::ByteReader::kMaxCounter + 1;
+}
+
+DataResult<TrainingData> list_text_segments(const LearnOptions& learn, sgd::LoadProgress* progress) {
+  TrainingData data{.recipe = learn.recipe_text,
+                    .segments = sgd::split_text_files(sgd::list_files(learn.train))};
+  if (data.segments.empty()) return bad_data(sgd::no_rows_error(learn.train));
+  if (const auto fits = check_disk_space(learn, 0); !fits) return std::unexpected(fits.error());
+  if (learn.test.empty()) return data;
+  const auto test = read_test_data(learn, progress);
+  if (!test) return std::unexpected(test.error());
+  data.test_fingerprint = test->fingerprint;
+  data.test_source = test->shared_source;
+  return data;
+}
+
+DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
+                                     const LearnOptions& learn, sgd::LoadProgress* progress) {
+  auto scaling = estimate_scaling(listed.segments, learn, listed.feature_warning);
+  if (!scaling) return bad_data(scaling.error());
+  std::vector<sgd::TextSegment> assigned;
+  for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
+    progress->total_bytes += assigned.emplace_back(listed.segments[i]).bytes;
+  }
+  // Each thread has fixed segments, so that floating-point sums are reproducible.
+  std::vector<std::optional<StatsCollector>> collectors(learn.threads);
+  std::vector<sgd::Result<sgd::SegmentSummary>> found(assigned.size());
+  std::atomic<bool> has_failed{false};
+  sgd::parallel_for(collectors.size(), learn.threads, [&](std::size_t thread) {
+    StatsCollector& collector = collectors[thread].emplace(learn.label_kind());
+    for (std::size_t i = thread; i < assigned.size() && !has_failed; i += collectors.size()) {
+      found[i] = collector.read(assigned[i]);
+      if (!found[i]) has_failed = true;
+      progress->bytes += assigned[i].bytes;
+      progress->rows += found[i] ? found[i]->rows : 0;
+    }
+  });
+  sgd::DataSummary summary{
+      .fingerprint = assignment.index, .test_fingerprint = listed.test_fingerprint, .assignment = assignment};
+  for (const auto& segment : found) {
+    if (!segment) return bad_data(segment.error());
+    summary.rows += summary.segments.emplace_back(*segment).rows;
+  }
+  for (std::size_t i = 1; i < collectors.size(); ++i) collectors[0]->merge(*collectors[i]);
+  if (auto done = collectors[0]->summarize(*scaling, summary); !done) return bad_data(done.error());
+  if (summary.labels.size() > sgd::kMaxOutputs ||
+      (!summary.is_multilabel && learn.shape.labels.empty() &&
+       sgd::has_too_many_classes(summary.labels.size(), summary.rows))) {
+    return too_many_classes(learn.train, summary.labels.size(), summary.rows);
+  }
+  listed.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+  return listed;
+}
+
+DataResult<TrainingData> open_text_segments(const TrainingData& listed, const LearnOptions& learn,
+                                      const sgd::RunConstants& constants, std::size_t members,
+                                      sgd::LoadProgress* progress) {
+  if (listed.segments.size() != constants.segments.size()) {
+    return bad_data({.file = learn.train, .reason = "the files are not those of the run"});
+  }
+  auto data = learn.test.empty() ? TrainingData{} : load_test_data(learn, constants, progress);
+  if (!data) return data;
+  data->segments = listed.segments;
+  std::vector<std::uint64_t> rows;
+  std::uint64_t nonzeros = 0;
+  for (const sgd::SegmentSummary& segment : constants.segments) {
+    rows.push_back(segment.rows);
+    nonzeros += segment.nonzeros;
+  }
+  const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
+  if (const auto fits = check_disk_space(learn, share_bytes); !fits) return std::unexpected(fits.error());
+  SegmentReader reader{.segments = listed.segments,
+                       .summaries = constants.segments,
+                       .layout = make_empty_set(constants),
+                       .standardization = make_standardization(constants),
+                       .spill = make_spill_policy()};
+  reader.spill.memory_bytes /= 4 * learn.threads;  // the model and the other segments need memory, too
+  const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
+                                  reader.layout.feature_index.size());
+  data->train = {.rows = {no_rows_error, rows, nonzeros, std::move(reader), exit_on_read_error},
+                 .labels = constants.labels,
+                 .fingerprint = constants.train_fingerprint};
+  const auto fits = check_memory(learn.train, *data->train, learn);
+  if (!fits) return std::unexpected(fits.error());
+  return data;
+}
+
+}  // namespace hogwild::daemon

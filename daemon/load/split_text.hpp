@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/options/options.hpp"
+#include "daemon/load/training_data.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/job/data_summary.hpp"
+
+// With --split on svmlight text, no node reads all the data. Loading has three steps:
+//
+// 1. Each node lists the segments (byte ranges) of the files.
+// 2. In a statistics pass before the run, each of the first nodes reads some of the segments. It
+//    counts rows, labels and features, but keeps no rows. The summaries are merged into the
+//    constants of the run.
+// 3. During the run, a node reads a segment when its workers first need one of its rows. It checks
+//    the rows against the segment's summary, and stores them in a temporary file.
+
+namespace hogwild::daemon {
+
+/// Checks that the training data can be read segment by segment with --split. The error says why
+/// they cannot, for example because they are not svmlight text or an option needs all rows.
+[[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
+                                            const sgd::RunSettings& settings);
+
+/// Returns a warning if dividing `segments` among this many members would train badly, because the
+/// text is sorted by label or the segments are too few. Otherwise returns an empty string.
+[[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
+                                             std::size_t members);
+
+/// Returns a nonzero hash of the segments' sizes, or 0 if there are no segments. Nodes compare it
+/// to check that they have the same files; see sgd::RunConstants::text_id.
+[[nodiscard]] std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments);
+
+/// Lists the segments of the training files for --split (step 1), without reading their rows. Also
+/// reads the test data, but keeps only their fingerprint.
+///
+/// Fails with exit code 3 if the files are empty or the test data are unreadable, and with exit
+/// code 1 if the temporary directory is not writable.
+/// REQUIRES: validate_split() succeeds.
+[[nodiscard]] DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
+                                                 sgd::LoadProgress* progress);
+
+/// Reads the segments in `assignment` (step 2 of --split), and returns `listed`, the result of
+/// list_text_segments(), with its summary set. Needs about 50 bytes of memory per feature and
+/// thread.
+///
+/// Fails with exit code 3 on a malformed line or label.
+/// REQUIRES: `progress` is not null.
+[[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
+                                                   const LearnOptions& learn,
+                                                   sgd::LoadProgress* progress);
+
+/// Returns training data whose segments are read on first use (step 3 of --split), together with
+/// the test rows. If a segment later differs from its summary, the process exits with code 3.
+///
+/// Fails with exit code 1 if the model does not fit in memory, or if 1/`members` of the rows does
+/// not fit on disk. Fails with exit code 3 if the files differ from the run's, or the test data are
+/// unreadable.
+[[nodiscard]] DataResult<TrainingData> open_text_segments(const TrainingData& listed,
+                                                    const LearnOptions& learn,
+                                                    const sgd::RunConstants& constants,
+                                                    std::size_t members,
+                                                    sgd::LoadProgress* progress);
+
+}  // namespace hogwild::daemon

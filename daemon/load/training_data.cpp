@@ -1,0 +1,470 @@
+#include "daemon/load/training_data.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <cstddef>
+#include <iterator>
+#include <numeric>
+#include <span>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "daemon/os/messages.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/data_source.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/load.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/job/data_summary.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+/// Returns the error in `done` if there is one. Otherwise returns `data` with load_s set.
+DataResult<TrainingData> finish_load(TrainingData data, const DataResult<void>& done,
+                                  Clock::time_point start) {
+  if (!done) return std::unexpected(done.error());
+  data.load_s = std::chrono::duration<double>(Clock::now() - start).count();
+  return data;
+}
+
+/// A parsed data source, with the options for loading it.
+struct OpenedSource {
+  sgd::DataSource source;
+  sgd::LoadOptions options;
+
+  [[nodiscard]] std::unexpected<DataFailure> failure(const sgd::DataError& error) const {
+    return data_failure(kBadData, sgd::explain_error(error, source));
+  }
+};
+
+/// Parses the source of the training or test data, and prepares the options for loading it. Gives
+/// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
+/// training and testing, so they will be skipped.
+DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit split,
+                                  sgd::LoadProgress* progress, sgd::RecipeContext& raw) {
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  const auto source = sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
+  if (!source) return data_failure(kUsage, source.error());
+  raw.needs_labels = true;
+  if (!raw.recipe && !learn.recipe_text.empty()) {
+    auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
+    if (!recipe) return bad_data(recipe.error());
+    raw.recipe = std::move(*recipe);
+  }
+  auto spill = make_spill_policy(*source);
+  if (!spill) return data_failure(kFailed, spill.error());
+  spill->on_corruption = exit_on_read_error;
+  return OpenedSource{
+      *source, {.progress = progress, .recipe_context = &raw, .spill = *spill, .kind = learn.label_kind()}};
+}
+
+DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn, sgd::LoadProgress* progress,
+                                      sgd::RecipeContext& raw) {
+  const auto test = open_data(learn, sgd::DataSplit::kTest, progress, raw);
+  if (!test) return std::unexpected(test.error());
+  auto rows = sgd::load_data(test->source, learn.threads, test->options);
+  if (!rows) return test->failure(rows.error());
+  // Check this here, because later stages know only the numbers of the classes, not their names.
+  if (test->source.kind == sgd::DataSource::Kind::kCsvOrText && raw.recipe->classes.size() == 2) {
+    const auto row =
+        static_cast<std::uint64_t>(std::ranges::find(rows->label, 3.0F) - rows->label.begin());
+    if (row < rows->row_count()) {
+      return bad_data({learn.test, rows->lines.line_number(row), 1,
+                       fmt::format("a third class; expected {}, the classes of the training data",
+                                   fmt::join(raw.recipe->classes, " or "))});
+    }
+  }
+  return std::move(*rows);
+}
+
+/// Returns true if the class labels look like measurements: they are not integers, or are many
+/// integers with large gaps.
+bool look_like_regression_targets(const sgd::LabelEncoding& labels) {
+  if (labels.is_multilabel || labels.labels.size() <= 2) return false;
+  const auto is_integer = [](float label) { return label == std::nearbyint(label); };
+  const float span = labels.labels.back() - labels.labels.front();
+  return !std::ranges::all_of(labels.labels, is_integer) ||
+         (labels.labels.size() > 20 && span > 2.0F * static_cast<float>(labels.labels.size()));
+}
+
+/// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
+/// in `data`.
+DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet& reference,
+                          unsigned threads, TrainingData& data) {
+  if (!test) return std::unexpected(test.error());
+  data.test_fingerprint = test->fingerprint;
+  data.test_source = test->shared_source;
+  const std::uint64_t entries = test->rows.nonzero_count();
+  auto rows = sgd::prepare_scoring(std::move(*test), reference, threads);
+  if (!rows) return bad_data(rows.error());
+  data.unknown_test_entries = entries - rows->nonzero_count();
+  data.unknown_test_labels = rows->labels().unseen_count();
+  data.test = std::move(*rows);
+  return {};
+}
+
+/// Reads the test data named in `learn`, if any, and converts them to match data.train.
+DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress* progress,
+                                TrainingData& data) {
+  if (learn.test.empty()) return {};
+  return add_test(read_test_data(learn, progress), *data.train, learn.threads, data);
+}
+
+/// Returns a vector of the same size in which every element is the mean of `values`.
+std::vector<double> replace_by_mean(const std::vector<double>& values) {
+  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
+  return std::vector<double>(values.size(), sum / static_cast<double>(values.size()));
+}
+
+std::unexpected<DataFailure> mismatched_data(std::string_view what) {
+  return data_failure(kBadData,
+                      fmt::format("the {} that came from other members is not the run's", what));
+}
+
+sgd::SpillPolicy standardization_spill_policy() {
+  return {.memory_bytes = available_memory_bytes() / 2,
+          .create_file = make_spill_policy().create_file,
+          .on_corruption = exit_on_read_error};
+}
+
+/// Returns true if test data with the labels `test` can belong to a run with the labels `run`. The
+/// test data may have additional labels, unless the problem is binary or a regression.
+bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncoding& run) {
+  if (run.output_count() == 1 || test.output_count() == 1) return test == run;
+  return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
+}
+
+/// Wraps the test rows in a TrainingSet, with one output for each label that they have, so that
+/// they can be sent as a cache. Every node with these rows produces the same bytes.
+sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants& constants) {
+  sgd::TrainingSet set = make_empty_set(constants);
+  set.rows = *data.test;
+  set.scale.factor = data.train->scale.factor;
+  set.mean_square.resize(constants.feature_ids.size());
+  set.fingerprint = data.test_fingerprint;
+  sgd::LabelEncoding all = constants.labels;
+  std::ranges::copy(data.test->labels().unseen(), std::back_inserter(all.labels));
+  std::ranges::sort(all.labels);
+  set.relabel(std::move(all));
+  return set;
+}
+
+/// Loads the test rows from a downloaded cache into `data`. This is the inverse of make_test_set().
+DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
+                                  unsigned threads, sgd::LoadProgress* progress,
+                                  TrainingData& data) {
+  auto test = sgd::open_cache(path, threads, progress);
+  if (!test) return bad_data(test.error());
+  if (test->fingerprint != constants.test_fingerprint ||
+      !are_labels_compatible(test->labels, constants.labels) ||
+      test->scale.factor != data.train->scale.factor ||
+      !std::ranges::equal(test->feature_index.features(), constants.feature_ids)) {
+    return mismatched_data("test data");
+  }
+  test->relabel(constants.labels);
+  data.test = std::move(test->rows);
+  data.test_fingerprint = test->fingerprint;
+  return {};
+}
+
+/// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
+sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
+  const sgd::TrainingSet& train = *data.train;
+  auto standardization = sgd::fit_standardization(train, settings.bias, !settings.init.empty());
+  if (settings.l1 <= 0 && !settings.is_sharded) {
+    if (const auto feature = sgd::find_outlier_feature(train.rows)) {
+      data.feature_warning = fmt::format(
+          "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
+          "remove that value",
+          train.feature_index.to_feature(*feature) + 1);
+    }
+    return standardization;
+  }
+  if (const std::size_t count = standardization.ill_scaled.size(); count > 0) {
+    data.feature_warning = fmt::format(
+        "feature {}{} is far from zero or of another size than the rest, so the model may be poor; "
+        "centre and scale it yourself, since {}",
+        train.feature_index.to_feature(standardization.ill_scaled.front()) + 1,
+        count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
+        settings.l1 > 0 ? "--l1 is one strength for all weights"
+                        : "no member of --shard knows the columns of the others");
+  }
+  return {};
+}
+
+void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings, unsigned threads,
+                   TrainingData& data) {
+  if (data.test) sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
+  sgd::SpillPolicy spill = standardization_spill_policy();
+  if (settings.is_split) spill.memory_bytes = 0;  // only this node's segments will be read
+  sgd::standardize(*data.train, standardization, threads, spill);
+  data.standardization = std::move(standardization);
+}
+
+}  // namespace
+
+std::unexpected<DataFailure> data_failure(int exit_code, std::string message) {
+  return std::unexpected(DataFailure{exit_code, std::move(message)});
+}
+
+std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
+  return data_failure(kBadData, error.message());
+}
+
+void exit_on_read_error(const sgd::DataError& error) {
+  print_to(stderr, "hogwild: {}\n", error.message());
+  ::_exit(kBadData);
+}
+
+DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+                              const LearnOptions& learn) {
+  const std::uint64_t features = train.rows.feature_count();
+  const std::uint64_t outputs = train.labels.output_count();
+  const auto valid = validate_memory(
+      fmt::format("training on {} with {} features and {} threads", what, features, learn.threads),
+      sgd::estimate_learner_bytes(features, outputs, learn.threads), available_memory_bytes());
+  if (valid) return {};
+  return data_failure(kFailed, valid.error() + "; expected fewer threads or features");
+}
+
+sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
+  return {.feature_index = sgd::FeatureIndex::from_features(constants.feature_ids),
+          .labels = constants.labels,
+          .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)}};
+}
+
+sgd::Standardization make_standardization(const sgd::RunConstants& constants) {
+  sgd::Standardization standardization{.mean = constants.feature_mean, .factor = constants.feature_scale};
+  for (float& mean : standardization.mean) mean = std::ldexp(mean, constants.scale_exponent);
+  return standardization;
+}
+
+std::unexpected<DataFailure> too_many_classes(const std::string& data, std::uint64_t labels,
+                                            std::uint64_t rows) {
+  return bad_data({.file = data,
+                   .reason = fmt::format("{} different labels in {} rows; expected --loss squared "
+                                         "to predict numbers, or a few classes",
+                                         labels, rows)});
+}
+
+DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
+  sgd::RecipeContext raw;
+  return read_test_with_recipe(learn, progress, raw);
+}
+
+DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
+  sgd::RecipeContext raw{.options = learn.raw};
+  raw.options->needs_labels = true;
+  raw.options->is_regression = sgd::is_regression(learn.loss);
+  const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, raw);
+  if (!train) return std::unexpected(train.error());
+  InputData input{.recipe = learn.recipe_text};
+  if (const auto fraction = learn.holdout_fraction()) {
+    auto splits = sgd::load_with_holdout(train->source, *fraction, learn.threads, train->options);
+    if (!splits) return train->failure(splits.error());
+    std::tie(input.train, input.test) = std::move(*splits);
+  } else {
+    auto set = sgd::load_training(train->source, learn.threads, train->options);
+    if (!set) return train->failure(set.error());
+    input.train = std::move(*set);
+  }
+  if (!input.test && !learn.test.empty()) {
+    raw.options.reset();  // the recipe is never fitted to test data
+    auto test = read_test_with_recipe(learn, progress, raw);
+    if (!test) return std::unexpected(test.error());
+    input.test = std::move(*test);
+  }
+  if (input.recipe.empty() && raw.recipe) input.recipe = sgd::format_recipe(*raw.recipe);
+  input.notes.assign(raw.notes.begin(), raw.notes.end());
+  return input;
+}
+
+DataResult<TrainingData> load_training_data(const LearnOptions& learn,
+                                            sgd::LoadProgress* progress) {
+  const Clock::time_point start = Clock::now();
+  auto input = read_input_data(learn, progress);
+  if (!input) return std::unexpected(input.error());
+  TrainingData data{.train = std::move(input->train),
+                    .recipe = std::move(input->recipe),
+                    .notes = std::move(input->notes)};
+  sgd::TrainingSet& train = *data.train;
+  if (auto declared = sgd::apply_schema(learn.shape, train); !declared) {
+    return data_failure(kBadData, learn.train + " has " + declared.error());
+  }
+  if (auto added = sgd::add_features(learn.extra_features, train); !added) {
+    return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
+  }
+  const auto valid =
+      sgd::validate_class_weights(learn.class_weight, train.labels, sgd::parse_class_names(data.recipe));
+  if (!valid) return data_failure(kUsage, valid.error());
+  const std::size_t labels = train.labels.labels.size();
+  if (!train.labels.is_multilabel && learn.shape.labels.empty() &&
+      sgd::has_too_many_classes(labels, train.rows.row_count())) {
+    return too_many_classes(learn.train, labels, train.rows.row_count());
+  }
+  if (look_like_regression_targets(train.labels)) {
+    data.notes.push_back(
+        fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
+                    "predicts numbers",
+                    labels));
+  }
+  auto done = check_memory(learn.train, train, learn);
+  if (done && input->test) done = add_test(std::move(*input->test), train, learn.threads, data);
+  return finish_load(std::move(data), done, start);
+}
+
+DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
+                                                sgd::LoadProgress* progress) {
+  auto data = load_training_data(learn, progress);
+  if (!data || !learn.shape.labels.empty() || data->train->labels.is_regression()) return data;
+  const std::vector<float> labels = sgd::find_present_labels(*data->train);
+  if (labels.size() > 1) return data;
+  return data_failure(kBadData,
+                      fmt::format("{}: all {} rows have the label {}; expected two classes, or the "
+                                  "missing ones named by --labels",
+                                  learn.train, data->train->rows.row_count(),
+                                  sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
+}
+
+DataResult<TrainingData> load_test_data(const LearnOptions& learn,
+                                        const sgd::RunConstants& constants,
+                                        sgd::LoadProgress* progress) {
+  const Clock::time_point start = Clock::now();
+  TrainingData data;
+  const auto done = add_test(read_test_data(learn, progress), make_empty_set(constants), learn.threads, data);
+  if (done && constants.is_standardized()) {
+    sgd::standardize(*data.test, make_standardization(constants), learn.threads, standardization_spill_policy());
+  }
+  return finish_load(std::move(data), done, start);
+}
+
+DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const LearnOptions& learn,
+                                           const sgd::RunSpec& spec, sgd::LoadProgress* progress) {
+  const Clock::time_point start = Clock::now();
+  const sgd::RunConstants& constants = spec.constants;
+  TrainingData data;
+  if (fetched.train_cache.empty()) {
+    LearnOptions train_only = learn;
+    train_only.test.clear();
+    // The run includes the features of its --init model, even those that occur in no row.
+    if (!spec.settings.init.empty()) train_only.extra_features = constants.feature_ids;
+    auto loaded = load_training_data(train_only, progress);
+    if (!loaded) return loaded;
+    data = std::move(*loaded);
+  } else {
+    auto train = sgd::open_cache(fetched.train_cache, learn.threads, progress);
+    if (!train) return bad_data(train.error());
+    const auto fits = check_memory("the run's data", data.train.emplace(std::move(*train)), learn);
+    if (!fits) return std::unexpected(fits.error());
+  }
+  auto done = fetched.test_cache.empty()
+                  ? load_and_add_test(learn, progress, data)
+                  : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
+  if (done && constants.is_standardized()) {
+    auto standardized = standardize_copy(data, spec.settings, learn.threads);
+    if (standardized) data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
+    data.feature_warning = {};  // the members that loaded the files have logged it
+  }
+  if (done && !fetched.train_cache.empty()) {
+    sgd::RunConstants local = compute_run_constants(data.standardized ? *data.standardized : data);
+    local.test_fingerprint = constants.test_fingerprint;
+    if (local != constants) done = mismatched_data("training data");
+  }
+  return finish_load(std::move(data), done, start);
+}
+
+DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOptions& learn,
+                                      const sgd::RunConstants& constants,
+                                      sgd::LoadProgress* progress) {
+  const Clock::time_point start = Clock::now();
+  const sgd::TempFileFactory new_file = make_spill_policy().factory_if_too_large(local.train->rows.unverified().byte_count());
+  auto shard = sgd::remap_shard(*local.train, constants, new_file);
+  if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
+  TrainingData data{.train = std::move(*shard), .summary = local.summary};
+  auto done = check_memory(learn.train, *data.train, learn);
+  if (done) done = load_and_add_test(learn, progress, data);
+  return finish_load(std::move(data), done, start);
+}
+
+std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
+                                             const sgd::RunConstants& constants,
+                                             sgd::DataSplit split) {
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  if (is_train ? !data->train.has_value() : !data->test.has_value()) return std::nullopt;
+  const auto set = is_train
+                       ? std::shared_ptr<const sgd::TrainingSet>(data, &*data->train)
+                       : std::make_shared<const sgd::TrainingSet>(make_test_set(*data, constants));
+  // Omit the feature names. The run's spec has them, and not every donor knows them.
+  const auto cache = std::make_shared<const sgd::VirtualCacheFile>(
+      *set, std::ranges::max(constants.feature_ids) + 1, "", 1);
+  return sgd::OfferedData{
+      cache->id(), cache->file_bytes(),
+      [set, cache](std::uint64_t offset, std::span<std::byte> out) { cache->read(offset, out); }};
+}
+
+void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
+                             TrainingData& data) {
+  sgd::Standardization standardization = plan_standardization(settings, data);
+  if (standardization.changes_rows()) apply_standardization(std::move(standardization), settings, threads, data);
+}
+
+std::optional<TrainingData> standardize_copy(TrainingData& data, const sgd::RunSettings& settings,
+                                           unsigned threads) {
+  sgd::Standardization standardization = plan_standardization(settings, data);
+  if (!standardization.changes_rows()) return std::nullopt;
+  TrainingData standardized = data;
+  apply_standardization(std::move(standardization), settings, threads, standardized);
+  return standardized;
+}
+
+sgd::RunConstants compute_run_constants(const TrainingData& data) {
+  const sgd::TrainingSet& train = *data.train;
+  sgd::RunConstants constants;
+  constants.rows = train.rows.row_count();
+  constants.scale_exponent = std::ilogb(train.scale.factor);
+  constants.train_fingerprint = train.fingerprint;
+  constants.test_fingerprint = data.test_fingerprint;
+  constants.labels = train.labels;
+  if (train.labels.is_regression()) {
+    constants.positives = {0};
+    constants.target_stats = sgd::compute_target_stats(train.rows);
+  } else {
+    constants.positives = sgd::count_positives(train.rows.labels());
+  }
+  constants.mean_weight = train.rows.labels().mean_weight();
+  constants.preconditioner = sgd::is_wide_table(train.rows)
+                         ? sgd::compute_preconditioner(replace_by_mean(train.mean_square), constants.rows)
+                         : sgd::compute_preconditioner(train.mean_square, constants.rows);
+  constants.feature_ids.assign(train.feature_index.features().begin(), train.feature_index.features().end());
+  if (const sgd::Standardization& standardization = data.standardization; standardization.changes_rows()) {
+    constants.feature_scale = standardization.factor;
+    for (float& factor : constants.feature_scale) factor /= standardization.common_factor;
+    constants.feature_mean = standardization.mean;
+    for (float& mean : constants.feature_mean) mean *= standardization.common_factor / train.scale.factor;
+  }
+  return constants;
+}
+
+sgd::RowSpan calibration_rows(const sgd::RunSpec& spec) {
+  return {spec.trained_rows(), spec.constants.rows};
+}
+
+std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn, std::uint64_t rows) {
+  const bool wants = learn.probabilities && learn.loss != sgd::Loss::kLogistic;
+  if (!wants || sgd::calibration_row_count(learn.loss, true, rows) > 0) return {};
+  return std::unexpected("--probabilities: " + std::to_string(rows) +
+         " rows are too few to keep a tenth back; expected 10 or more, or --loss logistic");
+}
+
+}  // namespace hogwild::daemon

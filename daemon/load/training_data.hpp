@@ -1,0 +1,195 @@
+#pragma once
+
+// daemon/load/ turns command-line options into rows that are ready for training. `hogwild train`
+// and nodes both use it. Its functions block on the disk, so a node calls them off the network
+// thread. They report errors as a DataFailure, which carries the exit code.
+//
+// The result is a TrainingData. The usual path is:
+//
+//   1. load_warm_start_model()  reads the --init model, if any (warm_start.hpp)
+//   2. load_training_data()     reads and validates the training and test data
+//   3. standardize_in_place()   centres and scales features that need it; or standardize_copy()
+//   4. prepare_warm_start()     converts the --init model to the feature order of these rows
+//   5. compute_run_constants()  derives the sgd::RunConstants with which a run is created
+//
+// A node that joins an existing run must convert its rows to that run's constants instead:
+//
+//   load_fetched_data()  for data that were downloaded from other members
+//   load_test_data()     for a node that has only test data
+//   prepare_shard()      for a private shard (--shard)
+//   split_text.hpp       for text that is read segment by segment (--split)
+
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/log/log_line.hpp"
+#include "daemon/options/options.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/data/training/standardization.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/run/state/transfer.hpp"
+
+namespace hogwild::daemon {
+
+/// An error from loading data: the message for the user, and the exit code for the process.
+struct DataFailure {
+  int exit_code;
+  SensitiveText message;
+};
+
+/// The result of a loading step: a value, or a DataFailure.
+template <class T>
+using DataResult = std::expected<T, DataFailure>;
+
+/// Returns a DataFailure that converts to any DataResult.
+[[nodiscard]] std::unexpected<DataFailure> data_failure(int exit_code, std::string message);
+/// Converts `error` to a DataFailure with exit code 3 (bad data).
+[[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
+/// Returns the failure (exit code 3) for a data set named `data` that has too many distinct labels
+/// for its rows to be a classification problem. The message suggests regression.
+[[nodiscard]] std::unexpected<DataFailure> too_many_classes(const std::string& data,
+                                                          std::uint64_t labels, std::uint64_t rows);
+/// Prints `error` and exits the process immediately with code 3. This is the error handler for rows
+/// that are read lazily during training, where no caller could handle the error.
+void exit_on_read_error(const sgd::DataError& error);
+/// Checks that the available memory is enough to train on `train` with the threads in `learn`.
+/// Fails with exit code 1 otherwise. `what` names the data in the error message.
+[[nodiscard]] DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+                                            const LearnOptions& learn);
+
+/// The data of --train and --test as read from their sources. The test rows still have their
+/// original feature ids.
+struct InputData {
+  sgd::TrainingSet train{};
+  std::optional<sgd::Dataset> test{};
+  std::string recipe{};  ///< the serialized recipe of CSV or text input, or empty
+  std::vector<SensitiveText> notes{};  ///< lines that explain choices made in fitting the recipe
+};
+
+/// Reads the training and test data named in `learn`, in any supported format. If --test is a
+/// fraction, those rows are moved from the training data to the test data. `progress` may be null.
+///
+/// Fails with exit code 2 for a malformed source name, and with exit code 3 for data that cannot be
+/// read or trained on.
+[[nodiscard]] DataResult<InputData> read_input_data(const LearnOptions& learn,
+                                                    sgd::LoadProgress* progress);
+
+/// Reads only the test data named in `learn`. Fails with exit code 2 for a malformed source name,
+/// and with exit code 3 for data that cannot be read.
+[[nodiscard]] DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn,
+                                                 sgd::LoadProgress* progress);
+
+/// The training and test rows of one process, in the feature order, scale and label encoding that
+/// are used for training. Either set of rows may be absent.
+struct TrainingData {
+  std::optional<sgd::TrainingSet> train{};
+  std::optional<sgd::TrainingRows> test{};
+  /// The standardization that has been applied to `train` and `test`, if any.
+  sgd::Standardization standardization{};
+  /// A standardized copy of these data, for runs that need one. Null if no feature needs it.
+  std::shared_ptr<const TrainingData> standardized{};
+  /// A warning about features or an --init model that may spoil training, or empty.
+  SensitiveText feature_warning{};
+  std::uint64_t test_fingerprint = 0;  ///< a hash of the test data, or 0 if there are none
+  std::uint64_t unknown_test_entries = 0;  ///< test values of features that no training row has
+  std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has
+  std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty
+  double load_s = 0;  ///< the wall time spent on loading
+  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< from --init; null means zero weights
+  std::string recipe{};  ///< see InputData::recipe
+  std::vector<SensitiveText> notes{};  ///< see InputData::notes
+  std::vector<sgd::TextSegment> segments{};  ///< the segments of text with --split
+  /// The statistics of this node's shard or assigned segments. Null if it has all the data.
+  std::shared_ptr<const sgd::DataSummary> summary{};
+};
+
+/// Loads and validates the training and test data named in `learn`, and converts the test rows to
+/// the feature order of the training rows. Blocks until it is done. `progress` may be null.
+///
+/// Fails with exit code 2 for a malformed source name or class weight, 3 for unusable rows or
+/// labels, and 1 if memory or disk space is insufficient.
+[[nodiscard]] DataResult<TrainingData> load_training_data(const LearnOptions& learn,
+                                                          sgd::LoadProgress* progress);
+
+/// Calls load_training_data() for data that are a complete training set, not a shard. It also
+/// fails, with exit code 3, if all rows have the same class and --labels names no others.
+[[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
+                                                              sgd::LoadProgress* progress);
+
+/// Returns a copy of `data` in which the features that would train slowly are centred and scaled:
+/// those far from zero, or much larger or smaller than the rest. Returns nullopt if no feature
+/// needs it, or if --l1 or --shard rules it out. May set data.feature_warning.
+///
+/// The transformation depends only on the rows and settings, so all members compute the same one.
+/// to_linear_model() undoes it, so the saved model applies to the original data.
+[[nodiscard]] std::optional<TrainingData> standardize_copy(TrainingData& data,
+                                                         const sgd::RunSettings& settings,
+                                                         unsigned threads);
+
+/// Centres and scales the features of `data` that need it, like standardize_copy() but without a
+/// copy. May set data.feature_warning.
+void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
+                             TrainingData& data);
+
+/// Returns a training set without rows that has the feature order, labels and scale of a run. It
+/// serves as the template to which other rows are converted.
+[[nodiscard]] sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants);
+/// Returns the standardization of a run, in the form that applies to rows that have already been
+/// multiplied by 2^scale_exponent.
+[[nodiscard]] sgd::Standardization make_standardization(const sgd::RunConstants& constants);
+
+/// Loads only the test data named in `learn`, and converts them to the feature order and scaling of
+/// a run. It is for nodes that do not hold the run's full training data.
+[[nodiscard]] DataResult<TrainingData> load_test_data(const LearnOptions& learn,
+                                                      const sgd::RunConstants& constants,
+                                                      sgd::LoadProgress* progress);
+
+/// The paths of the cache files that a node downloaded from other members of a run.
+struct FetchedData {
+  std::string train_cache;  ///< if empty, the local --train data are used
+  std::string test_cache;  ///< if empty, the local --test data are used, if any
+};
+
+/// Loads the data of a run from the downloaded caches in `fetched`, and from the sources in `learn`
+/// where there is no cache. Fails with exit code 3 if a cache is unusable or does not match `spec`.
+/// Otherwise fails like load_training_data().
+[[nodiscard]] DataResult<TrainingData> load_fetched_data(const FetchedData& fetched,
+                                                         const LearnOptions& learn,
+                                                         const sgd::RunSpec& spec,
+                                                         sgd::LoadProgress* progress);
+
+/// Makes the training or test rows of `data` available for download, as the bytes of a cache file
+/// that are generated on demand. Returns nullopt if `data` has no such rows. Test rows use the
+/// feature order of the training rows.
+[[nodiscard]] std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
+                                                           const sgd::RunConstants& constants,
+                                                           sgd::DataSplit split);
+
+/// Converts this node's private shard `local` to the feature order, scale and label encoding of a
+/// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels
+/// that the run lacks. Otherwise fails like load_training_data().
+[[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
+                                                    const LearnOptions& learn,
+                                                    const sgd::RunConstants& constants,
+                                                    sgd::LoadProgress* progress);
+
+/// Returns the constants for a new run that trains on `data`. REQUIRES: data.train is set.
+[[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
+
+/// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
+/// and so are not trained on. The range may be empty.
+[[nodiscard]] sgd::RowSpan calibration_rows(const sgd::RunSpec& spec);
+/// Checks that a training set of `rows` rows is large enough to reserve calibration rows, if
+/// --probabilities needs them. The error is a message for the user.
+[[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn, std::uint64_t rows);
+
+}  // namespace hogwild::daemon

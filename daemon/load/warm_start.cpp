@@ -1,0 +1,377 @@
+#include "daemon/load/warm_start.hpp"
+
+#include <fmt/format.h>
+
+#include <Eigen/Core>
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <iterator>
+#include <limits>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "daemon/os/exit_code.hpp"
+#include "sgd/base/block_hash.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/workers/worker.hpp"
+#include "sgd/model/binary_model.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// The number of rows used to measure the gradients at the initial weights.
+constexpr std::uint64_t kMaxProbeRows = 10'000;
+
+std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path, std::string_view reason) {
+  return data_failure(exit_code, fmt::format("--init {}: {}", path, reason));
+}
+
+std::string format_labels(const std::vector<float>& labels) {
+  constexpr std::size_t kMaxShown = 8;
+  std::string text;
+  for (std::size_t i = 0; i < std::min(kMaxShown, labels.size()); ++i) {
+    text += (i > 0 ? ", " : "") + sgd::format_label(labels[i]);
+  }
+  return text + (labels.size() > kMaxShown ? ", …" : "");
+}
+
+/// Maps the outputs of a run to the outputs of the --init model.
+struct OutputMap {
+  /// The model's output for each output of the run. Empty if their labels differ.
+  std::vector<std::size_t> source;
+  double sign = 1;  ///< −1 if a binary model has its classes the other way round
+
+  OutputMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
+    if (model.is_multilabel != labels.is_multilabel ||
+        !std::ranges::is_permutation(model.labels, labels.labels)) {
+      return;
+    }
+    source.resize(labels.output_count());
+    // A positive score means the first label in a model file, but the larger label in a run.
+    if (labels.is_binary() && model.labels[0] != labels.positive()) sign = -1;
+    for (std::size_t i = 0; source.size() > 1 && i < source.size(); ++i) {
+      source[labels.find_output(model.labels[i])] = i;
+    }
+  }
+};
+
+/// Calls `visit(index, position)` for each feature of the run whose id is in the sorted list
+/// `features`. `index` is the run's feature index, and `position` is the position in the list.
+template <class Visit>
+void for_each_common_feature(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
+                    const Visit& visit) {
+  for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
+    const auto found = std::ranges::lower_bound(features, constants.feature_ids[index]);
+    if (found == features.end() || *found != constants.feature_ids[index]) continue;
+    visit(index, static_cast<std::size_t>(found - features.begin()));
+  }
+}
+
+/// The distance by which new rows may shift all scores without being resisted. Many rows can lie
+/// just inside the margin of the hinge loss, and their gradient vanishes after a small shift.
+constexpr double kHarmlessShift = 0.25;
+
+/// Statistics of the gradients of the first new rows at the initial weights. Each array has one
+/// element per output. A slope is −∂ℓ/∂s, the negative derivative of the loss by the score.
+struct GradientStats {
+  explicit GradientStats(const sgd::Weights& weights)
+      : mean_square(Eigen::ArrayXd::Zero(weights.output_count())),
+        absolute_sum(mean_square),
+        square_sum(mean_square),
+        upward(mean_square),
+        downward(mean_square),
+        predicted(mean_square),
+        mean_row(weights.w.size() / weights.output_count()) {}
+
+  /// The mean of (weight·ℓ′)² for the one-vs-rest loss, scaled as in training.
+  Eigen::ArrayXd mean_square;
+  /// The sums of the absolute and of the squared slopes.
+  Eigen::ArrayXd absolute_sum, square_sum;
+  /// The net pull up or down that remains after the scores have moved that way by kHarmlessShift.
+  Eigen::ArrayXd upward, downward;
+  Eigen::ArrayXd predicted;  ///< the fraction of rows for which each output is predicted
+  std::vector<double> mean_row;  ///< the mean value of each feature
+};
+
+/// Returns −∂ℓ/∂s of each output under the one-vs-rest loss, with all margins raised by `shift`.
+Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
+                            double shift) {
+  return sign * (sign * score + shift).unaryExpr([loss](double margin) {
+    return static_cast<double>(sgd::negative_derivative(loss, static_cast<float>(margin)));
+  });
+}
+
+/// Returns −∂ℓ/∂s of each output under the joint multiclass loss, with the score of the true class
+/// raised by `shift`.
+Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
+                                 double shift) {
+  Eigen::ArrayXd slopes =
+      static_cast<double>(sgd::kOneVsRestWeight) * one_vs_rest_slopes(loss, score, sign, shift);
+  Eigen::Index true_class = 0;
+  sign.maxCoeff(&true_class);
+  score[true_class] += shift;
+  if (loss == sgd::Loss::kLogistic) {
+    const Eigen::ArrayXd odds = (score - score.maxCoeff()).exp();
+    slopes = -odds / odds.sum();
+    slopes[true_class] += 1;
+    return slopes;
+  }
+  const double true_score = std::exchange(score[true_class], -std::numeric_limits<double>::infinity());
+  Eigen::Index rival = 0;
+  const auto margin = static_cast<float>(true_score - score.maxCoeff(&rival));
+  slopes[true_class] += static_cast<double>(sgd::negative_derivative(loss, margin));
+  slopes[rival] -= static_cast<double>(sgd::negative_derivative(loss, margin));
+  return slopes;
+}
+
+/// Measures the gradients at `weights` on the first kMaxProbeRows rows.
+/// REQUIRES: rule.loss is a classification loss.
+GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRule& rule,
+                      const sgd::TrainingRows& rows, bool has_one_class_per_row) {
+  const std::uint32_t outputs = weights.output_count();
+  const std::uint64_t count = std::min(rows.row_count(), kMaxProbeRows);
+  GradientStats stats(weights);
+  Eigen::ArrayXd score, sign(outputs), class_weight(outputs);
+  for (std::uint64_t row = 0; row < count; ++row) {
+    score = Eigen::ArrayXd::Map(weights.bias.data(), outputs);
+    const auto features = rows.features(row);
+    const auto values = rows.values(row);
+    for (std::size_t i = 0; i < features.size(); ++i) {
+      const auto value = static_cast<double>(values[i]);
+      score += value * Eigen::ArrayXd::Map(&weights.w[std::size_t{features[i]} * outputs], outputs);
+      stats.mean_row[features[i]] += value / static_cast<double>(count);
+    }
+    sign = outputs == 1 ? static_cast<double>(rows.target(row)) : -1.0;
+    if (outputs > 1) {
+      for (const std::uint32_t c : rows.positives(row)) sign[c] = 1.0;
+    }
+    for (std::uint32_t c = 0; c < outputs; ++c) {
+      const auto weight = rule.class_weight.empty() ? sgd::ClassWeight{} : rule.class_weight[c];
+      class_weight[c] = static_cast<double>(sign[c] > 0 ? weight.positive : weight.negative);
+    }
+    const double row_weight = rows.weights().empty() ? 1.0
+                                                     : static_cast<double>(rows.weights()[row]) /
+                                                           rows.labels().mean_weight();
+    stats.mean_square +=
+        (row_weight * class_weight * one_vs_rest_slopes(rule.loss, score, sign, 0)).square();
+    if (has_one_class_per_row) class_weight.setConstant((sign > 0).select(class_weight, 0.0).sum());
+    const auto slopes_at = [&](double shift) -> Eigen::ArrayXd {
+      return row_weight * class_weight *
+             (has_one_class_per_row ? multiclass_slopes(rule.loss, score, sign, shift)
+                                    : one_vs_rest_slopes(rule.loss, score, sign, shift));
+    };
+    const Eigen::ArrayXd slopes = slopes_at(0);
+    const Eigen::ArrayXd weaker = slopes_at(kHarmlessShift);
+    const Eigen::ArrayXd stronger = slopes_at(-kHarmlessShift);
+    stats.upward += (sign > 0).select(weaker, stronger);
+    stats.downward -= (sign > 0).select(stronger, weaker);
+    const double threshold = has_one_class_per_row ? score.maxCoeff() : 0.0;
+    stats.predicted += (score >= threshold).cast<double>() / static_cast<double>(count);
+    stats.absolute_sum += slopes.abs();
+    stats.square_sum += slopes.square();
+  }
+  stats.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
+                          sgd::compute_design_effect(rows.labels());
+  return stats;
+}
+
+/// Returns the initial √A (A is the squared-gradient sum) that is needed to resist new rows that
+/// all pull the score of `output` in one direction, as rows of a single class do. Returns 0 if the
+/// new rows are balanced. See docs/algorithm.md, "Training that continues".
+double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weights,
+                          const sgd::UpdateRule& rule, std::uint32_t output) {
+  // Tuned by experiment on text and tabular data (bench/days.py --one-class).
+  constexpr double kCurvature = 1;
+  constexpr double kNoiseStddevs = 3;
+  constexpr double kMinClassFraction = 0.02;
+  const double pull = std::max(stats.upward[output], stats.downward[output]) -
+                      kNoiseStddevs * std::sqrt(stats.square_sum[output]);
+  if (!(pull > 0)) return 0;
+  const double one_sidedness = pull / stats.absolute_sum[output];
+  // Prior rows resist a shift only near the decision boundary. They do not resist a class that they
+  // lack.
+  const double fraction = stats.predicted[output];
+  const double curvature = kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
+  double compliance = rule.has_bias ? 1 / sgd::kMaxBiasDamping : 0;
+  double limit = 0x1p26;  // leaves headroom for A and the sums to grow
+  for (std::size_t j = 0; j < stats.mean_row.size(); ++j) {
+    const double w = std::abs(weights.w[j * weights.output_count() + output]);
+    if (w == 0) continue;  // the prior rows do not have this feature
+    const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
+    compliance += stats.mean_row[j] * stats.mean_row[j] / preconditioner;
+    limit = std::min(limit, sgd::SharedSums::kMaxSum / 8 * sgd::kSumUnit / (w * preconditioner));
+  }
+  return std::min(limit, one_sidedness * curvature * rule.initial_updates * compliance);
+}
+
+/// Returns the mean squared gradient of each output at `weights`, raised where the weights need a
+/// stronger anchor. See StartingPoint::squared_slope.
+std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sgd::RunSpec& spec,
+                                   const sgd::TrainingRows& rows) {
+  // The second derivative of the squared loss does not depend on the residuals.
+  if (sgd::is_regression(spec.settings.loss)) return {1.0};
+  const sgd::UpdateRule rule = spec.rule();
+  const bool has_classes = weights.output_count() > 1 && !spec.constants.labels.is_multilabel;
+  const GradientStats stats = measure_gradients(weights, rule, rows, has_classes);
+  std::vector<double> slopes(stats.mean_square.begin(), stats.mean_square.end());
+  for (std::uint32_t c = 0; c < slopes.size() && spec.settings.init_rows() > 0U; ++c) {
+    const double anchor = anchor_against_shift(stats, weights, rule, c);
+    slopes[c] = std::max(slopes[c], anchor * anchor / rule.initial_gradient_count);
+  }
+  return slopes;
+}
+
+/// Returns true if `weights` have more than twice the loss of a constant prediction on the first
+/// 100 rows. Returns false if there are fewer rows.
+bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& rule,
+                    const sgd::TrainingRows& rows) {
+  constexpr std::uint64_t kSampleRows = 100;
+  if (rows.row_count() < kSampleRows) return false;
+  const auto sample_loss = [&](const sgd::Weights& model) {
+    return sgd::evaluate(model, rows, {0, kSampleRows}, rule.loss, 1).mean_loss;
+  };
+  return sample_loss(weights) >
+         2 * sample_loss({.w = std::vector<double>(weights.w.size()),
+                      .bias = std::vector<double>(weights.output_count(), rule.target.centre)});
+}
+
+/// Converts the `state` saved by --keep-state to the run's feature order and units, and stores it
+/// in `start`.
+void import_training_state(const sgd::TrainingState& state, const OutputMap& map,
+               const sgd::RunConstants& constants, sgd::InitialWeights& start) {
+  if (state.feature.empty()) return;
+  const std::size_t outputs = state.subgradient.empty() ? 0 : map.source.size();
+  start.preconditioner.resize(constants.preconditioner.size());
+  start.weights.subgradient.resize(constants.preconditioner.size() * outputs);
+  for_each_common_feature(constants, state.feature, [&](std::size_t index, std::size_t position) {
+    start.preconditioner[index] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[position]) *
+                                                      constants.total_scale(index));
+    for (std::size_t c = 0; c < outputs; ++c) {
+      start.weights.subgradient[index * outputs + c] =
+          static_cast<float>(map.sign) * state.subgradient[position * outputs + map.source[c]];
+    }
+  });
+}
+
+/// Returns the name of an option in `learn` that contradicts the serialized recipe `text`, or an
+/// empty string if there is none.
+std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
+  const auto recipe = sgd::parse_recipe(text, "recipe");
+  if (!recipe) return {};  // the error is reported when the rows are read
+  if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
+  const sgd::RecipeOptions& raw = learn.raw;
+  const sgd::RecipeOptions unset;
+  if (!raw.label_column.empty() && raw.label_column != recipe->label_column) return "--label";
+  if (raw.hash_bits != unset.hash_bits && raw.hash_bits != recipe->hash_bits) return "--hash";
+  if (raw.ngrams != unset.ngrams && raw.ngrams != recipe->ngrams) return "--ngrams";
+  if (raw.weight != unset.weight && raw.weight != recipe->weight) return "--weight";
+  for (const auto& [name, kind] : raw.columns) {
+    const auto column = std::ranges::find(recipe->columns, name, &sgd::RecipeColumn::name);
+    const bool is_known = column != recipe->columns.end();
+    if (kind != (is_known ? column->kind : sgd::ColumnKind::kIgnored)) return "--columns";
+  }
+  return {};
+}
+
+}  // namespace
+
+DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOptions& learn) {
+  if (!learn.recipe.empty()) {
+    const auto recipe = sgd::load_recipe(learn.recipe.string());
+    if (!recipe) return bad_data(recipe.error());
+    learn.recipe_text = sgd::format_recipe(*recipe);
+  }
+  if (learn.init.empty()) return nullptr;
+  const std::string path = learn.init.string();
+  auto model = sgd::load_model(path);
+  if (!model) return data_failure(kBadData, "--init: " + model.error().message());
+  if (!learn.train.empty() && model->is_regression() != sgd::is_regression(learn.loss)) {
+    return init_failure(kBadData, path,
+                   model->is_regression() ? "it predicts numbers; expected --loss squared or huber"
+                                       : "it predicts classes; expected a --loss for classes");
+  }
+  if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
+  // The weights are valid only for features that are scaled and numbered by the same recipe.
+  if (!model->recipe.empty()) {
+    if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
+      return init_failure(kUsage, path,
+                     fmt::format("it was trained with another {0}; expected no {0}", option));
+    }
+    learn.recipe_text = model->recipe;
+  }
+  if (learn.shape.labels.empty()) {
+    learn.shape.labels = model->labels;
+    std::ranges::sort(learn.shape.labels);
+  }
+  learn.extra_features.clear();
+  std::ranges::set_union(model->feature, model->state.feature,
+                         std::back_inserter(learn.extra_features));
+  const std::string bytes = sgd::to_binary(*model);
+  std::string id = fmt::format("{:016x}", sgd::hash_chunk(std::as_bytes(std::span(bytes))));
+  if (learn.forget)
+    model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
+  if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);
+  return std::make_shared<const WarmStartModel>(
+      WarmStartModel{path, std::move(*model), std::move(id)});
+}
+
+DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::RunSettings& settings,
+                             TrainingData& data) {
+  const sgd::LinearModel& model = initial.model;
+  sgd::RunSpec spec;
+  spec.settings = settings;
+  spec.constants = compute_run_constants(data);
+  spec.recipe = data.recipe;
+  const sgd::RunConstants& constants = spec.constants;
+  const sgd::UpdateRule rule = spec.rule();
+  const OutputMap map(model, constants.labels);
+  if (map.source.empty()) {
+    return init_failure(kBadData, initial.path,
+                   fmt::format("its labels are {} and those of the training rows {}; expected the "
+                               "same ones",
+                               format_labels(model.labels), format_labels(constants.labels.labels)));
+  }
+  if (!model.intercept.empty() && !settings.bias) {
+    return init_failure(kUsage, initial.path, "it has an intercept; expected --bias too");
+  }
+
+  const std::size_t outputs = map.source.size();
+  sgd::Weights weights{.w = std::vector<double>(constants.preconditioner.size() * outputs),
+                       .bias = std::vector<double>(outputs)};
+  for_each_common_feature(constants, model.feature, [&](std::size_t index, std::size_t position) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      const double w = map.sign * model.weight[position * outputs + map.source[c]];
+      weights.w[index * outputs + c] = w / constants.total_scale(index);
+      weights.bias[c] += w * constants.subtracted_mean(index);
+    }
+  });
+  for (std::size_t c = 0; c < outputs && !model.intercept.empty(); ++c) {
+    weights.bias[c] += map.sign * model.intercept[map.source[c]];
+  }
+
+  if (is_worse_than_baseline(weights, rule, data.train->rows)) {
+    data.feature_warning = std::string(
+        "the model of --init is worse on these rows than no model; if columns or labels have "
+        "changed, train on all files again, or use --forget");
+  }
+  sgd::InitialWeights start{std::move(weights), {}};
+  import_training_state(model.state, map, constants, start);
+  spec.prior_preconditioner = start.preconditioner;
+  start.mean_squared_gradient = compute_squared_slopes(start.weights, spec, data.train->rows);
+  if (!sgd::make_initial_sums(start, spec.rule())) {
+    return init_failure(
+        kBadData, initial.path,
+        "its weights are too large to continue training; expected a model of similar rows");
+  }
+  data.initial = std::make_shared<const sgd::InitialWeights>(std::move(start));
+  return {};
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,106 @@
+#include "daemon/log/console.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <string>
+#include <utility>
+
+#include "daemon/os/messages.hpp"
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using http::get_env;
+
+bool should_use_colour(int descriptor) {
+  return terminal_size(descriptor) && get_env("NO_COLOR").empty();
+}
+
+constexpr int kRetryDelayMs = 10;
+
+/// Returns a non-blocking descriptor for standard error, or STDERR_FILENO if that is a regular file
+/// or cannot be reopened. Setting O_NONBLOCK on the original would affect processes that share it.
+int reopen_stderr_nonblocking() {
+  struct stat info {};
+  if (::fstat(STDERR_FILENO, &info) != 0 || S_ISREG(info.st_mode)) return STDERR_FILENO;
+  const int reopened = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  return reopened >= 0 ? reopened : STDERR_FILENO;
+}
+
+}  // namespace
+
+std::optional<TerminalSize> terminal_size(int descriptor) {
+  if (::isatty(descriptor) == 0) return std::nullopt;
+  if (get_env("TERM").empty() || get_env("TERM") == "dumb") return std::nullopt;
+  TerminalSize size;
+  winsize reported{};
+  if (::ioctl(descriptor, TIOCGWINSZ, &reported) == 0 && reported.ws_col > 0 &&
+      reported.ws_row > 0) {
+    size.columns = reported.ws_col;
+    size.rows = reported.ws_row;
+  }
+  return size;
+}
+
+std::string highlight(const std::string& text) {
+  return should_use_colour(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
+}
+
+Console::Console(const LogOptions& options)
+    : options_(options), descriptor_(options.file.empty() ? reopen_stderr_nonblocking() : -1) {}
+
+Console::~Console() {
+  if (descriptor_ > STDERR_FILENO) ::close(descriptor_);
+}
+
+std::expected<void, std::string> Console::open() {
+  if (options_.file.empty()) return {};
+  // With O_RDWR, a FIFO stays writable when its reader exits, so another reader can take over.
+  const int opened = ::open(options_.file.c_str(),
+                            O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
+  if (opened < 0) return file_error(options_.file, "cannot open");
+  const int previous = std::exchange(descriptor_, opened);
+  if (previous >= 0) ::close(previous);
+  return {};
+}
+
+void Console::print(std::string_view line, LogLevel level, bool is_warning) {
+  if (options_.is_watched && !is_warning && level <= LogLevel::kEvaluations) return;
+  std::string text = options_.prefix + std::string(line);
+  if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
+    text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // Yellow, bold.
+  }
+  if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // Erase the live line.
+  is_stalled_ = !write_with_timeout(descriptor_, text + '\n', is_stalled_ ? 0 : kWriteTimeoutMs);
+}
+
+// A writable pipe accepts PIPE_BUF bytes without blocking. A terminal may poll as writable and
+// still have too little space for one character, so EAGAIN is retried after a delay.
+bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms) {
+  while (!text.empty()) {
+    pollfd ready{.fd = descriptor, .events = POLLOUT, .revents = 0};
+    if (::poll(&ready, 1, timeout_ms) <= 0) return false;
+    const ssize_t written =
+        ::write(descriptor, text.data(), std::min<std::size_t>(text.size(), PIPE_BUF));
+    if (written > 0) {
+      text.remove_prefix(static_cast<std::size_t>(written));
+    } else if (errno == EAGAIN && timeout_ms >= kRetryDelayMs) {
+      ::poll(nullptr, 0, kRetryDelayMs);
+      timeout_ms -= kRetryDelayMs;
+    } else {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstddef>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/log/log_line.hpp"
+
+namespace hogwild::daemon {
+
+/// The size of a terminal, in characters.
+struct TerminalSize {
+  std::size_t columns = 80;
+  std::size_t rows = 24;
+};
+
+/// Returns the size of the terminal at `descriptor`, or 80 by 24 if it reports none. Returns
+/// nullopt for files, pipes, and terminals that cannot move the cursor (TERM is `dumb` or unset).
+[[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
+
+/// Returns `text` in bold green if standard output is a terminal and NO_COLOR is not set.
+[[nodiscard]] std::string highlight(const std::string& text);
+
+/// Writes log lines to standard error or to --log-file, in colour on a terminal.
+///
+/// If the reader stalls for a second, lines are dropped until it resumes.
+/// Thread safety: none; the caller must lock.
+class Console {
+ public:
+  explicit Console(const LogOptions& options);
+  ~Console();
+  Console(const Console&) = delete;
+  Console& operator=(const Console&) = delete;
+
+  /// Opens --log-file, or reopens it after log rotation. Does nothing without --log-file. On
+  /// failure, keeps the previous destination and returns a message that names the file.
+  [[nodiscard]] std::expected<void, std::string> open();
+  /// Writes `line` and a newline. Skips lines that `hogwild watch` shows on the same terminal.
+  void print(std::string_view line, LogLevel level, bool is_warning);
+
+ private:
+  const LogOptions options_;
+  int descriptor_;
+  const bool is_terminal_ = terminal_size(descriptor_).has_value();
+  bool is_stalled_ = false;
+};
+
+/// The default timeout of write_with_timeout().
+inline constexpr int kWriteTimeoutMs = 1000;
+/// Writes all of `text` to `descriptor`. Returns false if a write fails, or if the descriptor
+/// accepts no data for `timeout_ms`.
+bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms = kWriteTimeoutMs);
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,196 @@
+#include "daemon/log/logging.hpp"
+
+#include <spdlog/async_logger.h>
+#include <spdlog/details/thread_pool.h>
+#include <spdlog/sinks/base_sink.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <ranges>
+#include <utility>
+
+#include "daemon/os/clocks.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/log/log_file.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+// spdlog's levels warn to trace encode the four LogLevels, so its level err encodes a warning.
+constexpr auto kWarning = spdlog::level::err;
+
+/// The name of the logger whose lines go only to the console.
+constexpr const char* kConsoleOnlyLogger = "console";
+
+constexpr spdlog::level::level_enum to_spdlog(LogLevel level) {
+  constexpr std::array kLevels{spdlog::level::warn, spdlog::level::info, spdlog::level::debug,
+                               spdlog::level::trace};
+  return kLevels[static_cast<std::size_t>(level)];
+}
+
+constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
+  return level >= spdlog::level::warn
+             ? LogLevel::kMinimal
+             : static_cast<LogLevel>(spdlog::level::warn - static_cast<int>(level));
+}
+
+}  // namespace
+
+/// Passes lines to the console, the files and the ring buffers. spdlog holds mutex_ for each line.
+class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
+ public:
+  explicit Sink(const LogOptions& options)
+      : level(static_cast<LogLevel>(options.level)), console(options) {}
+
+  [[nodiscard]] bool is_enabled(LogLevel line) const {
+    return line <= level.load(std::memory_order_relaxed);
+  }
+
+  std::atomic<LogLevel> level;  // Relaxed: a line may see the old level, which is harmless.
+
+  // Guarded by mutex_.
+  using base_sink::mutex_;
+  Console console;
+  LogFile filtered{kMaxFileBytes};
+  LogFile all{kMaxFileBytes};
+  std::uint64_t handled = 0;
+  std::condition_variable line_handled;
+
+  // The ring buffers for /v1/logs. They have their own lock, so readers never wait for a disk.
+  std::mutex recent_mutex;
+  std::uint64_t last_sequence = 0;
+  std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
+
+ private:
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    const std::string_view text(message.payload.data(), message.payload.size());
+    const LogLevel line_level = from_spdlog(message.level);
+    if (is_enabled(line_level))
+      console.print(text, line_level, /*is_warning=*/message.level == kWarning);
+    if (message.logger_name != kConsoleOnlyLogger) {
+      if (is_enabled(line_level)) filtered.append(line_level, text);
+      all.append(line_level, text);
+      const std::scoped_lock lock(recent_mutex);
+      auto& lines = recent[std::to_underlying(line_level)];
+      if (lines.size() == kRingLinesPerLevel) lines.pop_front();
+      lines.push_back({++last_sequence, floor<std::chrono::milliseconds>(message.time),
+                       std::to_underlying(line_level), std::string(text)});
+    }
+    ++handled;
+    line_handled.notify_all();
+  }
+  void flush_() override {
+    filtered.flush();
+    all.flush();
+  }
+};
+
+std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOptions& options) {
+  std::unique_ptr<Logging> log(new Logging(options));
+  if (auto opened = log->reopen(); !opened) return std::unexpected(std::move(opened.error()));
+  return log;
+}
+
+Logging::Logging(const LogOptions& options)
+    : format_(options.format),
+      sink_(std::make_shared<Sink>(options)),
+      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, 1)) {
+  const auto make_logger = [this](const char* name) {
+    auto logger = std::make_shared<spdlog::async_logger>(
+        name, sink_, pool_, spdlog::async_overflow_policy::overrun_oldest);
+    logger->set_level(spdlog::level::trace);
+    logger->flush_on(spdlog::level::info);
+    return logger;
+  };
+  main_logger_ = make_logger("hogwild");
+  console_logger_ = make_logger(kConsoleOnlyLogger);
+}
+
+Logging::~Logging() {
+  drain();
+  pool_.reset();  // Join the writer thread first, because queued lines refer to the loggers.
+}
+
+void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
+                  std::span<const LogField> fields) {
+  if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
+    dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter.
+    return;
+  }
+  const LogRecord record{wall_now(), level, event, fields};
+  const auto line = format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
+  queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
+  logger.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
+}
+
+void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,
+                             const SensitiveText& text) {
+  const LogField field{key, std::string_view(text)};
+  log(*console_logger_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
+}
+
+bool Logging::is_enabled(LogLevel level) const { return sink_->is_enabled(level); }
+void Logging::set_level(LogLevel level) { sink_->level.store(level, std::memory_order_relaxed); }
+
+std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
+  std::vector<http::LogLine> found;
+  const std::scoped_lock lock(sink_->recent_mutex);
+  for (const auto& lines : sink_->recent | std::views::take(query.level + 1)) {
+    // The newest `limit` of all levels are among the newest `limit` of each.
+    for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
+      if (lines[i].sequence > query.since) found.push_back(lines[i]);
+    }
+  }
+  std::ranges::sort(found, std::greater(), &http::LogLine::sequence);
+  found.resize(std::min(found.size(), query.limit));
+  std::ranges::reverse(found);
+  return found;
+}
+
+std::expected<void, std::string> Logging::reopen() {
+  const std::scoped_lock lock(sink_->mutex_);
+  return sink_->console.open();
+}
+
+std::expected<void, std::string> Logging::open_files(const std::filesystem::path& directory) {
+  const std::scoped_lock lock(sink_->mutex_);
+  const auto filtered = sink_->filtered.open(directory / "filtered_logs.txt");
+  const auto all = sink_->all.open(directory / "all_logs.txt");
+  return filtered ? all : filtered;
+}
+
+std::expected<void, std::string> Logging::finish_files() {
+  drain();
+  if (const auto dropped = dropped_lines(); dropped != 0) {
+    warning("log_lines_dropped", {{"lines", dropped}});
+    drain();
+  }
+  const std::scoped_lock lock(sink_->mutex_);
+  const auto filtered = sink_->filtered.finish();
+  const auto all = sink_->all.finish();
+  return filtered ? all : filtered;
+}
+
+bool Logging::drain() {
+  const auto queued = queued_lines_.load(std::memory_order_relaxed);
+  std::unique_lock lock(sink_->mutex_);
+  const bool is_done = sink_->line_handled.wait_for(lock, std::chrono::seconds(2), [&] {
+    return sink_->handled + pool_->overrun_counter() >= queued;
+  });
+  lock.unlock();
+  sink_->flush();
+  return is_done;
+}
+
+std::uint64_t Logging::dropped_lines() {
+  const std::scoped_lock lock(sink_->mutex_);
+  return dropped_lines_.load(std::memory_order_relaxed) + pool_->overrun_counter() +
+         sink_->filtered.dropped_lines() + sink_->all.dropped_lines();
+}
+
+}  // namespace hogwild::daemon

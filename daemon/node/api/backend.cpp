@@ -1,0 +1,297 @@
+#include "daemon/node/api/backend.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <functional>
+#include <iterator>
+
+#include "daemon/os/clocks.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/http_token.hpp"
+#include "daemon/node/api/predictions.hpp"
+#include "daemon/options/option_table.hpp"
+#include "daemon/report/run_files.hpp"
+#include "daemon/report/run_report.hpp"
+#include "sgd/job/export_model.hpp"
+#include "http/util/json.hpp"
+#include "sgd/model/binary_model.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using http::ApiError;
+using sgd::hex;
+
+/// During training, predictions may use a model that is up to this old.
+constexpr std::chrono::seconds kMaxCachedModelAge{1};
+// Each pending job holds a snapshot, a model or a request body. Further requests get status 503.
+constexpr long kMaxPendingExports = 8;
+constexpr long kMaxPendingPredictions = 32;
+const ApiError kTooManyRequests{ApiError::kUnavailable, "too many requests are waiting; try again"};
+const ApiError kNoModel{ApiError::kUnavailable, "there is no model yet: the run has not begun"};
+
+std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
+  return std::unexpected(ApiError{status, std::move(reason)});
+}
+
+/// Returns the probability calibration of the final model. Empty until that model is confirmed.
+sgd::Sigmoids final_sigmoids(const sgd::Run& run) {
+  return run.phase() >= sgd::Phase::kConfirmed ? run.final_record()->result.sigmoids
+                                               : sgd::Sigmoids();
+}
+
+/// The minimum length of the id prefix that identifies a member in a request.
+constexpr std::size_t kMinIdDigits = 8;
+
+}  // namespace
+
+NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
+                         const DataLoader& loader, const WaitMonitor& wait_monitor,
+                         const Trainer& trainer, const Checkpointer& checkpointer,
+                         const RunResults& results)
+    : context_(context),
+      transport_(transport),
+      seeds_(seeds),
+      loader_(loader),
+      wait_monitor_(wait_monitor),
+      trainer_(trainer),
+      checkpointer_(checkpointer),
+      results_(results),
+      server_(context_.io, kClocks,
+              {context_.options.http_cert, context_.options.http_key, membership::to_string(context_.id)},
+              *this) {}
+
+void NodeBackend::listen() {
+  HostPort& address = context_.options.http;
+  const auto bound = server_.listen(address);
+  if (!bound) {
+    const auto text = "--http " + address.text() + ": " + bound.error().message;
+    if (bound.error().is_port_in_use) throw PortInUse("http", text);
+    throw std::runtime_error(text);
+  }
+  address.port = bound->port;
+}
+
+void NodeBackend::close() {
+  std::error_code ignored;
+  if (!generated_token_file_.empty()) std::filesystem::remove(generated_token_file_, ignored);
+  server_.drain(std::chrono::seconds(1), [this] { context_.io.stop(); });
+}
+
+void NodeBackend::configure_access() {
+  NodeOptions& options = context_.options;
+  if (options.http_token_file.empty()) {
+    if (auto token_file = create_token_file(options.state, options.http.port)) {
+      options.http_token_file = *token_file;
+      generated_token_file_ = std::move(*token_file);
+    }
+  }
+
+  http::AccessPolicy access{.token = {}, .hosts = options.http_hosts};
+  access.hosts.push_back(options.name);
+  access.hosts.push_back(options.http.host);
+  if (options.advertise) access.hosts.push_back(options.advertise->host);
+  const auto& file = options.http_token_file;
+  if (!file.empty()) access.token = read_token(file);
+  if (!file.empty() && !access.token) {
+    throw std::runtime_error("--http-token-file " + file.string() +
+                             ": cannot read a token from its first line");
+  }
+  server_.set_access(std::move(access));
+}
+
+// ── Queries (see also status.cpp and metrics.cpp) ──
+
+http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {context_.log.lines(query)}; }
+
+http::Config NodeBackend::config() const {
+  const sgd::Run& run = context_.run();
+  const bool has_run = run.spec() != nullptr;
+  return make_config_response(context_.options,
+                   settings_to_json(has_run ? run.spec()->settings : run.options().settings), has_run);
+}
+
+http::ReportStatus NodeBackend::report() const {
+  http::ReportStatus report;
+  report.complete = results_.has_all_files();
+  for (const sgd::FeatureImportance& effect : results_.effects()) {
+    report.effects.push_back({effect.name, effect.label, effect.effect});
+  }
+  report.upload = results_.upload_status();
+  if (!results_.directory()) return report;
+  report.directory = results_.directory()->string();
+  report.files = list_run_files(*report.directory);
+  const auto& errors = results_.upload_errors();
+  for (http::ReportFile& file : report.files) {
+    file.link = find_link(context_.run().links(), file.name);
+    if (errors.contains(file.name)) file.error = errors.at(file.name);
+  }
+  return report;
+}
+
+std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
+  const sgd::Run& run = context_.run();
+  if (run.spec() != nullptr && context_.rule) {
+    return [snapshot = run.model_snapshot(), info = *run.spec(), rule = context_.rule,
+            sigmoids = final_sigmoids(run)] {
+      return to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
+    };
+  }
+  if (loader_.initial_model() == nullptr) return nullptr;
+  return [initial = loader_.initial_model()] { return initial->model; };
+}
+
+void NodeBackend::export_model(http::ModelFormat format,
+                               std::move_only_function<void(http::ExportResult)> completion) {
+  // Check the limit first, because model_builder() copies the whole state on the network thread.
+  if (export_jobs_.use_count() > kMaxPendingExports) return completion(std::unexpected(kTooManyRequests));
+  auto build = model_builder();
+  if (!build) return completion(std::unexpected(kNoModel));
+  const sgd::RunSpec* run = context_.run().spec();
+  boost::asio::post(
+      context_.background, [build = std::move(build), info = run != nullptr ? *run : sgd::RunSpec(),
+                         format, token = export_jobs_, completion = std::move(completion)]() mutable {
+        const sgd::LinearModel model = build();
+        using enum http::ModelFormat;
+        const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
+        if (format == kLiblinear && !valid) {
+          return completion(api_error(ApiError::kConflict, valid.error() + ": /v1/model.bin"));
+        }
+        std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
+                            : format == kBinary
+                                ? sgd::to_binary(model)
+                                : sgd::to_weights_csv(model, make_feature_notes(model, info));
+        // The token lives as long as the response body, so slow clients cannot make models pile up
+        // in memory.
+        const auto held =
+            std::make_shared<std::pair<std::string, JobToken>>(std::move(bytes), std::move(token));
+        completion(http::SharedBytes(held, &held->first));
+      });
+}
+
+std::string NodeBackend::model_tag() const {
+  const sgd::Run& run = context_.run();
+  if (run.spec() == nullptr || !context_.rule) {
+    return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
+  }
+  const bool uses_best_model = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
+  // The final model gains its calibration without a change of the digest, so the tag marks it.
+  return hex(uses_best_model ? run.final_record()->best_digest : run.replica()->digest()) +
+         (final_sigmoids(run).empty() ? "" : "-p");
+}
+
+void NodeBackend::predict(http::PredictionQuery query,
+                          std::move_only_function<void(http::PredictResult)> completion) {
+  const std::string tag = model_tag();
+  if (tag.empty()) return completion(std::unexpected(kNoModel));
+  if (prediction_jobs_.use_count() > kMaxPendingPredictions) return completion(std::unexpected(kTooManyRequests));
+  const Instant now = NodeContext::Clock::now();
+  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
+  if (!cached_model_ ||
+      (cached_model_->tag != tag && (is_final || now - cached_model_->created_at >= kMaxCachedModelAge))) {
+    cached_model_ = std::make_shared<CachedModel>(CachedModel{tag, now, model_builder()});
+  }
+  boost::asio::post(
+      context_.background,
+      [cached = cached_model_, query = std::move(query), token = prediction_jobs_,
+       completion = std::move(completion)]() mutable { completion(cached->predict(query)); });
+}
+
+// ── Server-sent events ──
+
+void NodeBackend::publish_member(const membership::MemberEvent& event, std::string_view name) {
+  constexpr std::string_view kPrefix = "member_";
+  if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
+  const std::uint64_t id = event.member.short_id();
+  if (event.type == membership::MemberEventType::kReaped) {
+    last_transitions_.erase(id);
+  } else if (event.type != membership::MemberEventType::kMetaChanged) {
+    last_transitions_[id] = {std::string(name), event.evidence};
+  }
+  http::MemberStatus row = to_member_status(event.member);
+  row.change = name;
+  server_.publish("member", format_json(row));
+}
+
+void NodeBackend::publish_evaluations() {
+  const auto& history = context_.run().history();
+  if (history.size() < published_points_) published_points_ = 0;  // The run was replaced.
+  for (; published_points_ < history.size(); ++published_points_) {
+    server_.publish("evaluation", format_json(to_history_row(history[published_points_])));
+  }
+}
+
+void NodeBackend::publish_result() {
+  publish_evaluations();
+  const http::FinishedEvent end{status(), report()};
+  server_.publish(end.report.complete ? "finished" : "uploading", format_json(end));
+}
+
+void NodeBackend::publish_leaders() {
+  const sgd::Run& run = context_.run();
+  const std::pair leaders(run.leader(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
+  if (leaders == std::exchange(published_leaders_, leaders)) return;
+  const http::ClusterInfo now = cluster();
+  server_.publish("coordinator", format_json(http::LeaderEvent{now.coordinator, now.evaluator}));
+}
+
+// ── Actions ──
+
+http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
+  const sgd::Run& run = context_.run();
+  if (run.spec() == nullptr) {
+    return api_error(ApiError::kConflict, "no run is under way");
+  }
+  if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
+    return api_error(ApiError::kConflict,
+                   "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
+  }
+  context_.call_run(&sgd::Run::request_stop, std::string(reason));
+  return {};
+}
+
+http::ApiResult<void> NodeBackend::request_leave() {
+  context_.leave(kDone, "asked to");
+  return {};
+}
+
+http::ApiResult<void> NodeBackend::request_join(const HostPort& peer) {
+  if (seeds_.add(peer)) return {};
+  return api_error(ApiError::kConflict, "too many addresses to join are waiting already");
+}
+
+http::ApiResult<void> NodeBackend::set_log_level(int level) {
+  context_.options.log.level = level;
+  context_.log.set_level(static_cast<LogLevel>(level));
+  return {};
+}
+
+http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
+  if (id.size() < kMinIdDigits) {
+    return api_error(ApiError::kNotFound, "expected 8 or more digits of an id; see /v1/members");
+  }
+  const auto& members = context_.members().all();
+  const auto matches_id = [&](const membership::Member& candidate) {
+    return membership::to_string(candidate.profile.id).starts_with(id);
+  };
+  const auto member = std::ranges::find_if(members, matches_id);
+  if (member == members.end()) {
+    return api_error(ApiError::kNotFound,
+                   fmt::format("no member has an id that begins with {}; see /v1/members", id));
+  }
+  if (std::ranges::count_if(members, matches_id) > 1) {
+    return api_error(ApiError::kConflict, "several ids begin like this; give more digits");
+  }
+  if (!context_.core->remove(member->short_id(), NodeContext::Clock::now(), context_.outbox)) {
+    const bool has_left = member->state == membership::MemberState::kLeft;
+    return api_error(ApiError::kConflict,
+                   fmt::format("{} {}", member->profile.name,
+                               has_left ? "has left already, and is listed for 10 minutes"
+                                        : "is alive; send POST /v1/leave to that member"));
+  }
+  return {};
+}
+
+}  // namespace hogwild::daemon

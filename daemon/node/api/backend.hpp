@@ -1,0 +1,166 @@
+#pragma once
+
+// daemon/node/api/ implements the node's side of the HTTP API. http/ parses the requests and
+// formats the responses, and knows a node only through the http::Backend interface. NodeBackend
+// implements that interface on top of the node's context and services.
+//
+//   backend.cpp  the server's setup, the actions (stop, leave, join), model downloads, and events
+//   status.cpp   converts the core's state to the response types in http/api/types.hpp
+//   metrics.cpp  the Prometheus metrics
+//   predictions  POST /v1/predict (CachedModel)
+//
+// Requests are handled on the network thread and must not block. To build a model, the backend
+// copies the state, and continues on the background thread. Node calls the publish_...() functions
+// to send server-sent events. Nothing in this folder depends on Node.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <variant>
+
+#include "daemon/node/services/checkpoints.hpp"
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/transport.hpp"
+#include "daemon/node/services/trainer.hpp"
+#include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/results.hpp"
+#include "daemon/node/context/seeds.hpp"
+#include "daemon/node/services/wait_monitor.hpp"
+#include "http/api/backend.hpp"
+#include "http/server/server.hpp"
+#include "membership/swim.hpp"
+#include "sgd/model/model_file.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/base/ids.hpp"
+#include "sgd/replica/wire.hpp"
+
+namespace hogwild::daemon {
+
+/// Pairs each count with the name of its reason. `counts` is indexed by the enum `Reason`.
+template <typename Reason>
+[[nodiscard]] http::LabeledCounts label_by_reason(std::span<const std::uint64_t> counts) {
+  http::LabeledCounts labelled;
+  for (const std::uint64_t count : counts) {
+    labelled.emplace_back(to_string(static_cast<Reason>(labelled.size())), count);
+  }
+  return labelled;
+}
+
+struct CachedModel;
+
+/// Serves a node's HTTP API. It owns the HTTP server, converts the node's state to response types,
+/// and applies actions such as stop and leave.
+///
+/// Thread safety: network thread only.
+class NodeBackend final : public http::Backend {
+ public:
+  /// All arguments must outlive the backend.
+  NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds, const DataLoader& loader,
+              const WaitMonitor& wait_monitor, const Trainer& trainer, const Checkpointer& checkpointer,
+              const RunResults& results);
+
+  /// Binds the server to --http. Throws PortInUse if the port is taken, and otherwise
+  /// std::runtime_error with a message for the user.
+  void listen();
+  /// Configures the allowed Host names and the bearer token. Without --http-token-file, generates a
+  /// token. Throws std::runtime_error if the token file cannot be read.
+  void configure_access();
+  /// Deletes a generated token file, lets open requests finish for 1 s, and stops the event loop.
+  void close();
+  [[nodiscard]] http::Server& server() { return server_; }
+  /// Returns the path of the token file that this node generated, or an empty path.
+  [[nodiscard]] const std::filesystem::path& generated_token_file() const { return generated_token_file_; }
+
+  /// Sends a `member` event to the clients of /v1/events, and records the change for /v1/members.
+  /// `name` is the name of the log event, such as "member_joined".
+  void publish_member(const membership::MemberEvent& event, std::string_view name);
+  /// Sends an `evaluation` event to the clients of /v1/events for each new point of the history.
+  void publish_evaluations();
+  /// Sends the run's result to the clients of /v1/events: as an `uploading` event while files are
+  /// outstanding, and as a `finished` event once all files are complete.
+  void publish_result();
+  /// Sends a `coordinator` event to the clients of /v1/events if the leader or coordinator changed.
+  void publish_leaders();
+
+  /// Adds the duration of a synchronous round to its Prometheus histogram.
+  void observe_round_duration(double seconds) { round_duration_.observe(seconds); }
+  /// Adds the duration of an evaluation to its Prometheus histogram.
+  void observe_evaluation_duration(double seconds) { evaluation_duration_.observe(seconds); }
+
+  // Implementation of http::Backend, which documents these functions.
+  [[nodiscard]] http::NodeStatus status() const override;
+  [[nodiscard]] http::MemberList members() const override;
+  [[nodiscard]] http::History history() const override;
+  [[nodiscard]] http::Deltas deltas() const override;
+  [[nodiscard]] http::ModelSummary model_summary() const override;
+  void metrics(http::MetricsWriter& out) const override;
+  [[nodiscard]] http::Health health() const override;
+  [[nodiscard]] http::Logs logs(const http::LogQuery& query) const override;
+  [[nodiscard]] http::Config config() const override;
+  [[nodiscard]] http::ReportStatus report() const override;
+  void export_model(http::ModelFormat format,
+                    std::move_only_function<void(http::ExportResult)> completion) override;
+  [[nodiscard]] std::string model_tag() const override;
+  void predict(http::PredictionQuery query,
+               std::move_only_function<void(http::PredictResult)> completion) override;
+  http::ApiResult<void> request_stop(std::string_view reason) override;
+  http::ApiResult<void> request_leave() override;
+  http::ApiResult<void> request_join(const http::HostPort& peer) override;
+  http::ApiResult<void> set_log_level(int level) override;
+  http::ApiResult<void> remove_member(std::string_view id) override;
+
+ private:
+  /// Copies the run's state, and returns a function that builds the model from it on the background
+  /// thread. Without a run, the function returns the model from --init. Null if there is neither.
+  [[nodiscard]] std::function<sgd::LinearModel()> model_builder() const;
+  [[nodiscard]] http::NodeState state() const;
+  [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
+  [[nodiscard]] http::RunOverview run_overview() const;
+  [[nodiscard]] std::optional<double> majority_accuracy() const;
+  [[nodiscard]] http::TrainingInfo training() const;
+  [[nodiscard]] http::ClusterInfo cluster() const;
+  void add_membership_metrics(http::MetricsWriter& out) const;
+  void add_round_metrics(http::MetricsWriter& out) const;
+  void add_training_metrics(http::MetricsWriter& out) const;
+  void add_delta_metrics(http::MetricsWriter& out) const;
+  void add_peer_metrics(http::MetricsWriter& out) const;
+  /// Returns the longest time since the last datagram from any live peer, in seconds.
+  [[nodiscard]] double max_staleness_s() const;
+  [[nodiscard]] http::HistoryRow to_history_row(const sgd::HistoryPoint& point) const;
+  [[nodiscard]] http::MemberStatus to_member_status(const membership::Member& member) const;
+
+  NodeContext& context_;
+  const Transport& transport_;
+  SeedJoiner& seeds_;
+  const DataLoader& loader_;
+  const WaitMonitor& wait_monitor_;
+  const Trainer& trainer_;
+  const Checkpointer& checkpointer_;
+  const RunResults& results_;
+  /// A change of a member's state, such as "failed", and the evidence for it.
+  struct Transition {
+    std::string name;
+    std::string evidence;
+  };
+  std::map<std::uint64_t, Transition> last_transitions_;  ///< Keyed by the member's short id.
+  /// Maps a member's short id to the origin of its deltas. Entries outlive the member.
+  mutable std::map<std::uint64_t, sgd::OriginId> origins_;
+  /// Caches the fingerprint of the test set and the share of its largest class.
+  mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
+  std::size_t published_points_ = 0;  ///< History points already sent.
+  std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< The leader and the coordinator.
+  std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.
+  /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
+  using JobToken = std::shared_ptr<std::monostate>;
+  JobToken export_jobs_ = std::make_shared<std::monostate>();
+  JobToken prediction_jobs_ = std::make_shared<std::monostate>();
+  http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
+  http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
+  std::filesystem::path generated_token_file_;
+  http::Server server_;
+};
+
+}  // namespace hogwild::daemon

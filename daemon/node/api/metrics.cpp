@@ -1,0 +1,214 @@
+// The Prometheus metrics of a node.
+
+#include "daemon/os/version.hpp"
+#include "daemon/node/api/backend.hpp"
+
+namespace hogwild::daemon {
+
+void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
+  const membership::SwimCounters& swim = context_.core->swim().counters();
+  const http::MemberCounts members = cluster().members;
+  out.gauge("hogwild_members", "Members by state, as this node sees them, including itself.")
+      .samples("state", {{"alive", members.alive},
+                         {"suspect", members.suspect},
+                         {"dead", members.dead},
+                         {"left", members.left}});
+  out.counter("hogwild_membership_changes_total", "Membership changes, by event.")
+      .samples("event", {{"joined", swim.joined_total},
+                         {"suspect", swim.suspected_total},
+                         {"refuted", swim.refuted_total},
+                         {"failed", swim.failed_total},
+                         {"returned", swim.returned_total},
+                         {"left", swim.left_total}});
+  out.counter("hogwild_probes_total", "Probes sent, by result.")
+      .samples("result", {{"acked", swim.probes_acked_total},
+                          {"relayed", swim.probes_relayed_total},
+                          {"stream", swim.probes_tcp_total},
+                          {"refused", swim.probes_refused_total},
+                          {"failed", swim.probes_failed_total},
+                          {"late", swim.probes_late_total}});
+  const auto& bounds = membership::RttHistogram::kBoundsSeconds;
+  out.histogram("hogwild_probe_rtt_seconds", "Round-trip times of direct probes.",
+                {{bounds.begin(), bounds.end()},
+                 {swim.rtt.buckets.begin(), swim.rtt.buckets.end()},
+                 swim.rtt.sum_seconds});
+  out.gauge("hogwild_local_health_score", "How slow this node finds itself; 0 is healthy.")
+      .sample(swim.health_score);
+  out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
+      .sample(swim.bytes_sent_total);
+  out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
+      .sample(swim.bytes_received_total);
+  const NodeTraffic& traffic = context_.core->traffic();
+  out.counter("hogwild_messages_refused_total",
+              "Messages from other nodes that were not accepted, by reason.")
+      .samples("reason", label_by_reason<RefusalReason>(traffic.refused_total));
+  out.counter("hogwild_messages_refused_by_peers_total",
+              "Requests of this node that other nodes did not accept, by reason.")
+      .samples("reason", label_by_reason<RefusalReason>(traffic.hints_total));
+  out.counter("hogwild_messages_unsealable_total",
+              "Messages not sent, because all message numbers are used.")
+      .sample(traffic.encrypt_failures_total);
+}
+
+// An asynchronous run reports these metrics as 0, so that queries work in both modes.
+void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
+  const sgd::Rounds* rounds = run.rounds();
+  const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
+  out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
+      .sample(rounds && rounds->is_coordinator() && !context_.lacks_coordinator());
+  out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
+      .sample(rounds ? rounds->last_commit().term : 0);
+  out.counter("hogwild_elections_total", "Elections seen.").sample(counters.elections_total);
+  out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
+      .samples("outcome", {{"complete", rounds ? run.round_driver().complete_total() : 0},
+                           {"partial", rounds ? run.round_driver().partial_total() : 0}});
+  out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
+                round_duration_);
+  out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
+      .sample(counters.stragglers_total);
+}
+
+void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
+  const sgd::Replica* replica = run.replica();
+  const http::TrainingInfo info = training();
+  out.gauge("hogwild_training_state", "1 for the current state.");
+  for (const std::string_view name : http::kNodeStates) {
+    out.sample(name == enum_name(state()), {{"state", name}});
+  }
+  out.counter("hogwild_updates_total",
+              "Rows processed by this node (local) and by others (remote).")
+      .sample(info.node_updates_total, {{"source", "local"}});
+  if (replica != nullptr) {
+    out.sample(replica->counters().remote_updates_total, {{"source", "remote"}});
+  }
+  out.counter("hogwild_nonzeros_total", "Feature values processed by this node.")
+      .sample(trainer_.nonzeros());
+  out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
+      .sample(info.epoch);
+  out.gauge("hogwild_rows_missing", "Rows of private parts whose nodes are gone.")
+      .sample(run.joined() == nullptr ? std::nullopt : run.joined()->rows_missing());
+  out.gauge("hogwild_sampling_blocks", "Blocks of rows that finished epochs missed or repeated.");
+  if (info.sampling) {
+    out.samples("outcome", {{"missed", info.sampling->missed_blocks},
+                            {"repeated", info.sampling->repeated_blocks}});
+  }
+  out.gauge("hogwild_loss", "Latest mean loss, without regularization.")
+      .sample(info.train_loss, {{"set", "train"}})
+      .sample(info.test_loss, {{"set", "test"}});
+  out.gauge("hogwild_accuracy_ratio", "Latest share of correct predictions.")
+      .sample(info.test_accuracy, {{"set", "test"}});
+  out.gauge("hogwild_rmse", "Latest root mean squared error, with numbers to predict.")
+      .sample(info.test_rmse, {{"set", "test"}});
+  out.gauge("hogwild_r2", "Latest share of explained variance, with numbers to predict.")
+      .sample(info.test_r2, {{"set", "test"}});
+  out.gauge("hogwild_mae", "Mean absolute error of the final model, with numbers to predict.")
+      .sample(status().result.value_or(http::ResultInfo{}).mae, {{"set", "test"}});
+  out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
+                evaluation_duration_);
+  if (replica == nullptr) return;
+  out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
+      .sample(trainer_.pending_updates());
+  out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
+      .sample(context_.core->lookahead(NodeContext::Clock::now()));
+  out.gauge("hogwild_replica_divergence",
+            "Datagrams that a live member has and this node has not applied.")
+      .sample(run.joined()->divergence());
+}
+
+void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
+  const sgd::Run& run = context_.run();
+  const NodeTraffic& traffic = context_.core->traffic();
+  out.counter("hogwild_delta_datagrams_total", "Delta datagrams, by direction.")
+      .samples("direction", {{"sent", traffic.delta_datagrams_sent_total},
+                             {"received", traffic.delta_datagrams_received_total}});
+  out.counter("hogwild_delta_bytes_total", "Bytes of delta datagrams, by direction.")
+      .samples("direction", {{"sent", traffic.delta_bytes_sent_total},
+                             {"received", traffic.delta_bytes_received_total}});
+  const sgd::Replica* replica = run.replica();
+  const auto counters = replica ? replica->counters() : sgd::ReplicaCounters();
+  out.counter("hogwild_delta_lost_total", "Delta datagrams found missing.")
+      .sample(counters.lost_total);
+  out.counter("hogwild_delta_repaired_total", "Missing delta datagrams that were received later.")
+      .sample(counters.repaired_total);
+  out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
+      .sample(counters.duplicate_total);
+  out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
+      .sample(replica ? replica->delta_log().bytes() : 0);
+  out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
+      .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
+  if (run.phase() == sgd::Phase::kTraining) {
+    out.gauge("hogwild_delta_staleness_seconds", "Longest time since a live member was heard.")
+        .sample(max_staleness_s());
+  }
+  out.counter("hogwild_udp_receive_drops_total",
+              "Datagrams that the kernel dropped, because this process was slow.")
+      .sample(transport_.gossip_socket().counters().receive_drops_total +
+              transport_.data_socket().counters().receive_drops_total);
+  out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
+      .sample(transport_.gossip_socket().counters().send_failures_total +
+              transport_.data_socket().counters().send_failures_total);
+  out.gauge("hogwild_send_rate_limit_bytes",
+            "Bytes per second that this node sends at most, as measured.")
+      .sample(context_.core->congestion_control().bytes_per_second());
+  const sgd::SnapshotCounters& snapshots = run.snapshots();
+  out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
+      .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
+      .sample(snapshots.failed_total, {{"direction", "in"}, {"result", "failure"}})
+      .sample(snapshots.sent_total, {{"direction", "out"}, {"result", "success"}});
+  out.counter("hogwild_snapshot_bytes_total", "Bytes of snapshots transferred.")
+      .sample(snapshots.bytes_total);
+  if (const auto saved = checkpointer_.info()) {
+    out.counter("hogwild_checkpoints_total", "Checkpoints written to --state, by result.")
+        .samples("result", {{"success", saved->written_total}, {"failure", saved->failed_total}});
+    out.gauge("hogwild_checkpoint_age_seconds", "Time since the last checkpoint.")
+        .sample(saved->age_seconds);
+  }
+}
+
+void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
+  const std::vector<http::DeltaPeer> peers = deltas().peers;
+  using Total = std::uint64_t http::DeltaPeer::*;
+  const auto add = [&](std::string_view name, std::string_view help, Total sent, Total received) {
+    out.counter(name, help);
+    for (const http::DeltaPeer& peer : peers) {
+      out.sample(peer.*sent, {{"peer", peer.name}, {"id", peer.id}, {"direction", "sent"}});
+      out.sample(peer.*received, {{"peer", peer.name}, {"id", peer.id}, {"direction", "received"}});
+    }
+  };
+  const auto add_one = [&](const auto& value) {
+    for (const http::DeltaPeer& peer : peers) {
+      out.sample(peer.*value, {{"peer", peer.name}, {"id", peer.id}});
+    }
+  };
+  add("hogwild_peer_delta_datagrams_total", "Delta datagrams, by peer.",
+      &http::DeltaPeer::datagrams_sent_total, &http::DeltaPeer::datagrams_received_total);
+  add("hogwild_peer_delta_bytes_total", "Bytes of delta datagrams, by peer.",
+      &http::DeltaPeer::bytes_sent_total, &http::DeltaPeer::bytes_received_total);
+  out.counter("hogwild_peer_delta_lost_total", "Delta datagrams found missing, by origin.");
+  add_one(&http::DeltaPeer::lost_total);
+  out.counter("hogwild_peer_delta_repaired_total",
+              "Missing delta datagrams that were received later, by origin.");
+  add_one(&http::DeltaPeer::repaired_total);
+  out.gauge("hogwild_peer_delta_staleness_seconds", "Time since the last datagram, by peer.");
+  add_one(&http::DeltaPeer::staleness_seconds);
+}
+
+void NodeBackend::metrics(http::MetricsWriter& out) const {
+  out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
+      .sample(1, {{"version", version()}});
+  out.gauge("hogwild_start_time_seconds", "Start of the node, Unix time.")
+      .sample(static_cast<double>(context_.members().self().profile.start_time_unix_ms) / 1000.0);
+  http::add_process_metrics(out);
+  add_membership_metrics(out);
+  add_round_metrics(out);
+  add_training_metrics(out);
+  add_delta_metrics(out);
+  if (context_.options.metrics_per_peer) add_peer_metrics(out);
+  server_.metrics().write_to(out);
+  out.counter("hogwild_uploads_total", "Files uploaded, by result.")
+      .samples("result", results_.uploads_total());
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,94 @@
+#include "daemon/node/api/predictions.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+#include <vector>
+
+#include "sgd/data/formats/svmlight.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Bounds the response size: a row of two bytes can produce one score per class.
+constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
+
+std::unexpected<http::ApiError> bad_request(std::string reason) {
+  return std::unexpected(http::ApiError{http::ApiError::kInvalid, std::move(reason)});
+}
+
+/// Parses `rows` with `recipe`, or as svmlight text if `recipe` is null, and predicts each row.
+http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* recipe,
+                                 const sgd::Predictor& predictor) {
+  if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
+    return bad_request("the body is a form, as curl -F sends it; use curl --data-binary @FILE");
+  }
+  if (const auto valid = sgd::validate_text_prefix(rows); !valid) {
+    return bad_request("body: " + valid.error());
+  }
+  const sgd::TextBuffer body = sgd::TextBuffer::copy_of(rows);
+  const auto dataset = recipe != nullptr ? sgd::apply_recipe(*recipe, body, "body", /*threads=*/1)
+                                         : sgd::parse_svmlight(body, "body");
+  if (!dataset) {
+    std::string reason = dataset.error().message();
+    if (!rows.contains('\n')) {
+      reason += "; the body is one line, as curl -d makes of a file: use curl --data-binary";
+    }
+    return bad_request(std::move(reason));
+  }
+  const std::size_t scores_per_row = predictor.model().output_count();
+  if (dataset->row_count() * scores_per_row > kMaxScoresPerRequest) {
+    return bad_request(fmt::format("expected {} rows at most, since each has {} scores; got {}",
+                               kMaxScoresPerRequest / scores_per_row, scores_per_row, dataset->row_count()));
+  }
+  std::string lines;
+  const auto result = predictor.predict(*dataset, /*threads=*/1, sgd::make_string_sink(lines));
+  if (!result) {
+    return bad_request(result.error().message);
+  }
+  return lines;
+}
+
+}  // namespace
+
+http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
+  if (!model) {
+    model = build();
+    build = nullptr;
+  }
+  const bool uses_recipe = query.from != http::RowFormat::kSvmlight;
+  if (uses_recipe) {
+    if (model->recipe.empty()) {
+      return bad_request("the model was not trained on raw data; expected svmlight lines");
+    }
+    if (!recipe) {
+      auto parsed = sgd::parse_recipe(model->recipe, "recipe");
+      if (!parsed) return bad_request(parsed.error().message());
+      recipe = std::move(*parsed);
+    }
+    const bool is_csv = recipe->format == sgd::InputFormat::kCsv;
+    if (is_csv != (query.from == http::RowFormat::kCsv)) {
+      return bad_request(std::string("the model was trained on other data; expected ?from=") +
+                    (is_csv ? "csv" : "text"));
+    }
+  }
+  auto& predictor = predictors[(uses_recipe ? 2 : 0) + (query.with_probabilities ? 1 : 0)];
+  if (!predictor) {
+    if (query.with_probabilities) {
+      if (auto valid = sgd::validate_probability_support(*model); !valid) {
+        return bad_request(std::move(valid.error()));
+      }
+    }
+    predictor.emplace(*model,
+                      query.with_probabilities ? sgd::PredictionFormat::kProbabilities
+                                               : sgd::PredictionFormat::kScores,
+                      uses_recipe ? recipe->classes : std::vector<std::string>());
+  }
+  auto predictions = predict_rows(query.rows, uses_recipe ? &*recipe : nullptr, *predictor);
+  if (!predictions && !uses_recipe && !model->recipe.empty()) {
+    predictions.error().detail += "; for CSV add ?from=csv, for plain text ?from=text";
+  }
+  return predictions;
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,432 @@
+// Converts the state of a node, its members and its traffic to the response types of the HTTP API.
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <numeric>
+#include <set>
+#include <string_view>
+
+#include "daemon/os/clocks.hpp"
+#include "daemon/os/version.hpp"
+#include "daemon/node/api/backend.hpp"
+#include "daemon/report/run_report.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using sgd::hex;
+using std::chrono::duration;
+
+/// The summary omits the norm of larger models, because computing it would block the network
+/// thread.
+constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
+
+/// Returns `value`, or std::nullopt if it is NaN or infinite.
+std::optional<double> if_finite(double value) {
+  return std::isfinite(value) ? std::optional(value) : std::nullopt;
+}
+
+/// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
+std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
+  const auto data = loader.run_data();
+  if (!data || !data->train) return std::nullopt;
+  const auto& set = data->train->rows;
+  return if_finite(rows * static_cast<double>(set.nonzero_count()) /
+               static_cast<double>(set.row_count()));
+}
+
+void fill_result_metrics(const sgd::Metrics& measures, const sgd::RunSpec& run,
+                  http::ResultInfo& result) {
+  if (measures.rows == 0) return;
+  if (measures.is_regression()) {
+    result.rmse = if_finite(measures.regression.rmse);
+    result.mae = if_finite(measures.regression.mae);
+    result.r2 = if_finite(measures.regression.r2);
+    result.mean_rmse = if_finite(measures.regression.mean_rmse);
+    return;
+  }
+  result.log_loss = if_finite(measures.log_loss);
+  if (measures.is_multilabel) return;
+  result.majority_accuracy = measures.majority_accuracy();
+  result.balanced_accuracy = measures.balanced_accuracy();
+  if (!measures.is_binary()) return;
+  result.f1 = sgd::compute_f1(measures.labels[1]);
+  result.positive = sgd::format_label(run.constants.labels.positive(), sgd::parse_class_names(run.recipe));
+  result.roc_auc = if_finite(measures.roc_auc);
+}
+
+/// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
+double estimate_remaining_s(const sgd::Run& run, Instant now) {
+  const sgd::RunSettings& settings = run.spec()->settings;
+  const auto done = static_cast<double>(run.replica()->sums().updates());
+  const double rate = run.cluster_rate();
+  double remaining = std::numeric_limits<double>::infinity();
+  const auto limit = [&](double seconds) { remaining = std::min(remaining, std::max(0.0, seconds)); };
+  if (settings.max_time_s > 0) {
+    limit(settings.max_time_s - run.joined()->elapsed_s(now));
+  }
+  if (const double max_updates = run.spec()->max_updates(); rate > 0 && max_updates > 0) {
+    limit((max_updates - done) / rate);
+  }
+  return remaining;
+}
+
+}  // namespace
+
+http::HistoryRow NodeBackend::to_history_row(const sgd::HistoryPoint& point) const {
+  const auto rows = static_cast<double>(context_.run().spec()->trained_rows());
+  const double epoch = static_cast<double>(point.updates) / rows;
+  return {point.t_seconds,
+          point.updates,
+          if_finite(point.train_loss),
+          if_finite(point.test_loss),
+          if_finite(point.test_accuracy),
+          if_finite(epoch),
+          if_finite(point.test_rmse),
+          if_finite(point.test_r2),
+          estimate_nonzeros(static_cast<double>(point.updates) / point.t_seconds, loader_)};
+}
+
+http::NodeState NodeBackend::state() const {
+  using State = http::NodeState;
+  const sgd::Run& run = context_.run();
+  if (context_.has_failed) return State::kFailed;
+  if (results_.is_reported()) return State::kFinished;
+  if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
+  if (context_.lacks_coordinator()) return State::kWaiting;
+  if (run.stop_order()) return State::kFinishing;
+  if (run.is_training()) return State::kTraining;
+  if (loader_.is_loading() || loader_.is_fetching()) return State::kLoading;
+  return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
+}
+
+// The result is cached, because computing it scans the test labels on the network thread.
+std::optional<double> NodeBackend::majority_accuracy() const {
+  const auto data = loader_.run_data();
+  if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
+  if (sgd::is_regression(context_.run().spec()->settings.loss)) return std::nullopt;
+  if (majority_accuracy_.first != data->test_fingerprint) {
+    majority_accuracy_ = {data->test_fingerprint, data->test->labels().majority_fraction()};
+  }
+  return majority_accuracy_.second;
+}
+
+http::TrainingInfo NodeBackend::training() const {
+  const sgd::Run& run = context_.run();
+  http::TrainingInfo training;
+  training.node_updates_total = trainer_.updates();
+  if (run.spec() == nullptr) return training;
+  if (run.rounds() != nullptr) training.round = run.rounds()->last_commit().round;
+  const auto rows = static_cast<double>(run.spec()->trained_rows());
+  const std::uint64_t updates = run.replica()->sums().updates();
+  const bool is_progressing = run.phase() == sgd::Phase::kTraining && !context_.lacks_coordinator();
+  training.updates_total = updates;
+  training.epoch = static_cast<double>(updates) / rows;
+  training.updates_per_second = is_progressing ? run.cluster_rate() : 0.0;
+  training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, loader_);
+  training.majority_accuracy = majority_accuracy();
+  if (run.is_training() && run.rounds() == nullptr) {
+    training.waiting_ratio = trainer_.waiting_ratio();
+  }
+  for (const sgd::HistoryPoint& point : run.history()) {
+    if (if_finite(point.train_loss)) training.train_loss = point.train_loss;
+    if (!if_finite(point.test_loss)) continue;
+    training.test_loss = point.test_loss;
+    training.test_accuracy = if_finite(point.test_accuracy);
+    training.test_rmse = if_finite(point.test_rmse);
+    training.test_r2 = if_finite(point.test_r2);
+    training.best_test_loss =
+        std::min(training.best_test_loss.value_or(point.test_loss), point.test_loss);
+  }
+  if (run.phase() >= sgd::Phase::kConfirmed) {  // Report the metrics of the exported model.
+    const sgd::RunResult& result = run.final_record()->result;
+    if (if_finite(result.test_loss)) training.test_loss = result.test_loss;
+    if (if_finite(result.test_accuracy)) training.test_accuracy = result.test_accuracy;
+    if (result.measures.is_regression()) {
+      training.test_rmse = if_finite(result.measures.regression.rmse);
+      training.test_r2 = if_finite(result.measures.regression.r2);
+    }
+  }
+  training.sampling = to_sampling_info(*run.replica());
+  if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
+  if (is_progressing) training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
+  return training;
+}
+
+http::ClusterInfo NodeBackend::cluster() const {
+  const sgd::Run& run = context_.run();
+  http::ClusterInfo cluster;
+  cluster.name = context_.options.cluster;
+  cluster.mode = run.spec() != nullptr                   ? run.spec()->settings.mode
+                 : context_.options.mode == NodeMode::kIdle ? "idle"
+                 : context_.options.mode == NodeMode::kSync ? "sync"
+                                                         : "async";
+  const membership::MemberCounts counts = context_.members().counts();
+  cluster.members = {counts.alive, counts.suspect, counts.dead, counts.left};
+  // A dead member is not counted if a new process has rejoined under the same name.
+  std::set<std::string_view> live;
+  for (const membership::Member& member : context_.members().all()) {
+    if (member.is_live()) live.insert(member.profile.name);
+  }
+  for (const membership::Member& member : context_.members().all()) {
+    const bool is_dead = member.state == membership::MemberState::kDead;
+    if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
+  }
+  if (const auto* member = context_.members().find(run.leader().bits)) {
+    cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
+  }
+  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !context_.lacks_coordinator()) {
+    if (const auto* member = context_.members().find(rounds->coordinator().bits)) {
+      cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
+                             rounds->last_commit().term, to_wall_time(rounds->coordinator_since()),
+                             rounds->coordinator_reason()};
+    }
+  }
+  return cluster;
+}
+
+// Returns std::nullopt unless the run is synchronous.
+std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
+  const NodeCore& core = *context_.core;
+  const sgd::Rounds* rounds = core.run().rounds();
+  if (rounds == nullptr) return std::nullopt;
+  http::RoundsInfo info;
+  info.members = rounds->last_commit().roster.size();
+  info.member = rounds->is_member();
+  info.contributors = core.run().round_driver().last_round().contributors;
+  info.round_seconds = duration<double>(rounds->round_time()).count();
+  info.elections_total = rounds->counters().elections_total;
+  info.stragglers_total = rounds->counters().stragglers_total;
+  if (context_.lacks_coordinator()) {
+    info.waiting = "coordinator";
+  } else if (!rounds->last_commit().has_started) {
+    info.waiting = "members";
+  }
+  return info;
+}
+
+// REQUIRES: the node has joined a run.
+http::RunOverview NodeBackend::run_overview() const {
+  const sgd::Run& run = context_.run();
+  const sgd::RunSpec& info = *run.spec();
+  http::RunOverview overview;
+  overview.id = hex(info.id);
+  overview.loss = std::string(sgd::to_string(info.settings.loss));
+  overview.lambda = info.settings.lambda;
+  overview.features = info.constants.preconditioner.size();
+  overview.rows = info.constants.rows;
+  overview.seed = std::to_string(info.settings.seed);
+  overview.rows_missing = run.joined()->rows_missing();
+  if (const auto& resumed = run.joined()->resumed) {
+    overview.resumed_from = overview.id;
+    overview.resumed_updates = resumed->updates;
+  }
+  const Instant now = NodeContext::Clock::now();
+  overview.started_at = to_wall_time(now - std::chrono::duration_cast<NodeContext::Clock::duration>(
+                                         duration<double>(run.joined()->elapsed_s(now))));
+  return overview;
+}
+
+http::NodeStatus NodeBackend::status() const {
+  const NodeCore& core = *context_.core;
+  const sgd::Run& run = core.run();
+  const membership::Member& self = context_.members().self();
+  const std::optional<WaitStatus> wait = wait_monitor_.status();
+  http::NodeStatus status;
+  status.node = {membership::to_string(self.profile.id),
+                 self.profile.name,
+                 std::string(version()),
+                 state(),
+                 wait ? std::optional(wait->text) : std::nullopt,
+                 wait ? std::optional(wait->reason) : std::nullopt,
+                 wait ? wait->join_error : std::nullopt,
+                 wait ? wait->served_model : std::nullopt,
+                 duration<double>(NodeContext::Clock::now() - context_.started_at).count(),
+                 membership::to_string(self.profile.gossip),
+                 context_.options.http.text()};
+  status.cluster = cluster();
+  status.rounds = rounds_info();
+  status.training = training();
+  const NodeTraffic& traffic = core.traffic();
+  status.network.sent_bytes_total = traffic.sent_bytes_total;
+  status.network.received_bytes_total = traffic.received_bytes_total;
+  const sgd::RejectionCounts& rejected = run.peers().rejections();
+  status.network.datagrams_rejected_total =
+      std::reduce(rejected.begin(), rejected.end()) +
+      std::reduce(traffic.refused_total.begin(), traffic.refused_total.end());
+  status.checkpoint = checkpointer_.info();
+  if (run.spec() == nullptr) return status;
+
+  status.run = run_overview();
+  status.replica = {.state_digest = hex(run.replica()->digest()),
+                    .pending_updates = trainer_.pending_updates(),
+                    .divergence = run.joined()->divergence(),
+                    .published_seq = run.replica()->last_seq()};
+  status.network.datagrams_lost_total = run.replica()->counters().lost_total;
+  status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
+  if (run.phase() == sgd::Phase::kDone) {
+    status.result.emplace();
+    status.result->partial = !run.unreached().empty();
+    for (const sgd::PeerId peer : run.unreached()) {
+      status.result->unreached.push_back(core.member_name(peer));
+    }
+    status.result->nodes = run.confirmed_count();
+    if (run.final_record()) {
+      status.result->objective = if_finite(run.final_record()->result.objective);
+      fill_result_metrics(run.final_record()->result.measures, *run.spec(), *status.result);
+      status.result->advice = final_advice(*run.spec(), *run.final_record());
+      status.result->diverged = run.final_record()->result.has_diverged;
+    }
+  }
+  return status;
+}
+
+http::MemberStatus NodeBackend::to_member_status(const membership::Member& member) const {
+  http::MemberStatus row;
+  row.id = membership::to_string(member.profile.id);
+  row.name = member.profile.name;
+  static_assert(std::size(http::kMemberStates) == 1 + std::size_t(membership::MemberState::kLeft));
+  row.state = static_cast<http::MemberState>(member.state);  // Both enums have the same order.
+  row.gossip = membership::to_string(member.profile.gossip);
+  if (const auto meta = decode_meta(member.profile.meta)) {
+    row.http = meta->http;
+    row.version = meta->version;
+    for (const std::uint16_t key : meta->keys) row.keys.push_back(format_key_id(key));
+  }
+  for (const membership::Accusation& accusation : member.suspected_by) {
+    row.suspected_by.push_back(context_.core->member_name(sgd::PeerId(accusation.accuser)));
+  }
+  row.incarnation = member.incarnation;
+  if (const auto rtt = member.rtt.smoothed()) row.rtt_seconds = duration<double>(*rtt).count();
+  row.since = to_wall_time(member.since);
+  row.self = member.is_self;
+  if (const auto found = last_transitions_.find(member.short_id()); found != last_transitions_.end()) {
+    row.change = found->second.name;
+    row.evidence = found->second.evidence;
+  }
+  const sgd::Run& run = context_.run();
+  const sgd::PeerId id(member.short_id());
+  if (run.rounds() != nullptr && run.rounds()->coordinator() == id && !context_.lacks_coordinator()) {
+    row.roles.emplace_back("coordinator");
+  }
+  if (run.leader() == id) row.roles.emplace_back("evaluator");
+  if (run.phase() != sgd::Phase::kTraining || context_.lacks_coordinator()) return row;
+  if (member.is_self) {
+    row.updates_per_second = run.local_rate();
+  } else if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(id)) {
+    row.updates_per_second = static_cast<double>(heartbeat->rate);
+  }
+  return row;
+}
+
+http::MemberList NodeBackend::members() const {
+  const membership::MemberTable& table = context_.members();
+  http::MemberList list;
+  for (const membership::Member& member : table.all()) list.members.push_back(to_member_status(member));
+  list.now = wall_now();
+  std::ranges::sort(list.members, {}, &http::MemberStatus::id);
+  std::ranges::stable_sort(list.members, node_name_less, &http::MemberStatus::name);
+  list.digest = hex(table.view_digest());
+  for (const RefusedBy& refused : context_.core->refused_by()) {
+    list.refused_by.push_back(
+        {membership::to_string(refused.at), std::string(to_string(refused.reason)),
+         describe_refusal(refused.reason, refused.version), to_wall_time(refused.last)});
+  }
+  return list;
+}
+
+http::History NodeBackend::history() const {
+  http::History history;
+  for (const sgd::HistoryPoint& point : context_.run().history()) {
+    history.points.push_back(to_history_row(point));
+  }
+  return history;
+}
+
+http::Deltas NodeBackend::deltas() const {
+  http::Deltas deltas;
+  for (const auto& [id, traffic] : context_.core->peer_traffic()) {
+    const membership::Member* member = context_.members().find(id);
+    http::DeltaPeer peer;
+    peer.id = member == nullptr ? membership::short_id_to_string(id)
+                                : membership::to_string(member->profile.id);
+    peer.name = context_.core->member_name(sgd::PeerId(id));
+    peer.datagrams_sent_total = traffic.datagrams_sent_total;
+    peer.datagrams_received_total = traffic.datagrams_received_total;
+    peer.bytes_sent_total = traffic.bytes_sent_total;
+    peer.bytes_received_total = traffic.bytes_received_total;
+    const sgd::Run& run = context_.run();
+    peer.rejected_total = label_by_reason<sgd::Rejection>(run.peers().rejections_from(sgd::PeerId(id)));
+    std::erase_if(peer.rejected_total, [](const auto& entry) { return entry.second == 0; });
+    if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(sgd::PeerId(id)))
+      origins_[id] = heartbeat->origin;
+    if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
+      const sgd::ReplicaCounters counters = run.replica()->origin_counters(origin->second);
+      peer.lost_total = counters.lost_total;
+      peer.repaired_total = counters.repaired_total;
+      peer.duplicate_total = counters.duplicate_total;
+    }
+    if (traffic.datagrams_received_total > 0) {
+      peer.staleness_seconds = duration<double>(NodeContext::Clock::now() - traffic.last_received).count();
+    }
+    deltas.peers.push_back(std::move(peer));
+  }
+  return deltas;
+}
+
+double NodeBackend::max_staleness_s() const {
+  double max_s = 0;
+  for (const auto& [id, traffic] : context_.core->peer_traffic()) {
+    const membership::Member* member = context_.members().find(id);
+    if (member == nullptr || !member->is_live() || traffic.datagrams_received_total == 0) continue;
+    max_s =
+        std::max(max_s, duration<double>(NodeContext::Clock::now() - traffic.last_received).count());
+  }
+  return max_s;
+}
+
+http::ModelSummary NodeBackend::model_summary() const {
+  http::ModelSummary summary;
+  const sgd::Run& run = context_.run();
+  if (run.spec() == nullptr || !context_.rule) return summary;
+  const sgd::Replica& replica = *run.replica();
+  summary.state_digest = hex(replica.digest());
+  summary.updates = replica.sums().updates();
+  summary.features = run.spec()->constants.preconditioner.size();
+  if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
+  const sgd::Weights weights = sgd::compute_weights(run.model_snapshot(), *context_.rule);
+  const sgd::RunConstants& constants = run.spec()->constants;
+  double squared_norm = 0;
+  std::uint64_t nonzero = 0;
+  for (std::size_t i = 0; i < weights.w.size(); ++i) {
+    const double w = weights.w[i] * constants.total_scale(i / weights.output_count());
+    squared_norm += w * w;
+    nonzero += w != 0 ? 1U : 0U;
+  }
+  summary.nonzero_weights = nonzero;
+  summary.norm = std::sqrt(squared_norm);
+  return summary;
+}
+
+http::Health NodeBackend::health() const {
+  const sgd::Run& run = context_.run();
+  const bool is_loaded = loader_.loaded() || context_.options.learn.train.empty() ||
+                         context_.options.mode == NodeMode::kIdle;
+  const bool is_loading = loader_.is_loading() || loader_.is_fetching();
+  const bool has_data = is_loaded && (!is_loading || run.phase() == sgd::Phase::kDone);
+  const bool awaits_run = !run.spec() && std::ranges::any_of(run.peers(), [](const auto& peer) {
+    return peer.second.heartbeat.run != 0;
+  });
+  const bool is_alone = !run.spec() && !context_.options.join.empty() && context_.is_alone();
+  return {.live = {{"not_failed", context_.has_failed ? "this node found itself faulty" : ""}},
+          // A rolling update proceeds to the next node once this node is ready.
+          .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
+                    {"joined", is_alone    ? "no other member was found"
+                               : awaits_run ? "the state of the run has not come yet"
+                                           : ""},
+                    {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
+          .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
+}
+
+}  // namespace hogwild::daemon

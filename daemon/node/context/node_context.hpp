@@ -1,0 +1,132 @@
+#pragma once
+
+// daemon/node/context/ holds the foundation that every service of a node builds on.
+//
+//   NodeContext         the options, the log, the protocol core and its outbox, the event loop
+//                       and the background thread; every component holds a reference to it
+//   Transport           the UDP and TCP sockets to other nodes, and the cluster keys
+//   SeedJoiner          resolves the seed addresses and joins the cluster through them
+//   make_run_options()  converts the command line to the options of a run
+//
+// Transport passes each incoming message to the core. Components call into the run with
+// NodeContext::call_run(). In both cases the core only appends messages and events to
+// NodeContext::outbox, which Node (daemon/node/node.hpp) drains after the current handler.
+// Slow work goes through run_in_background(), whose result returns to the network thread.
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <chrono>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/log/logging.hpp"
+#include "daemon/os/process.hpp"
+#include "daemon/core/node_core.hpp"
+#include "daemon/options/options.hpp"
+
+namespace hogwild::daemon {
+
+/// Holds the state that all components of a node share: the options, the log, the protocol core,
+/// the event loop and the background thread.
+///
+/// Thread safety: use it only on the network thread, except for run_and_post_result().
+struct NodeContext {
+  using Clock = std::chrono::steady_clock;
+
+  NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
+      : options(std::move(node_options)), log(node_log), id(node_id) {}
+  ~NodeContext() {
+    background.stop();
+    background.join();
+  }
+  NodeContext(const NodeContext&) = delete;
+  NodeContext& operator=(const NodeContext&) = delete;
+
+  NodeOptions options;
+  Logging& log;
+  const membership::NodeId id;
+  /// The time at which this node was created.
+  const Instant started_at = Clock::now();
+  boost::asio::io_context io{1};  ///< The event loop of the network thread.
+  std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
+  NodeOutbox outbox;  ///< Messages and events that the core has queued.
+  std::shared_ptr<const sgd::UpdateRule> rule;  ///< The run's update rule; null before a run is joined.
+  int exit_code = 0;  ///< The process's exit code, as known so far.
+  bool has_failed = false;  ///< True after fail().
+  bool is_leaving = false;  ///< True after leave().
+  bool is_closed = false;  ///< True after shutdown. Scheduled actions no longer run.
+  boost::asio::thread_pool background{1};  ///< The thread for evaluations, predictions and files.
+
+  /// Returns the core's state machine for training runs. It exists before any run is joined.
+  [[nodiscard]] sgd::Run& run() const { return core->run(); }
+  /// Returns this node's view of the cluster's members, including itself.
+  [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
+  /// Returns true if this node knows no other alive or suspect member.
+  [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
+
+  /// Returns true if a synchronous run is stalled because it has no coordinator.
+  [[nodiscard]] bool lacks_coordinator() const {
+    return run().rounds() != nullptr && run().phase() <= sgd::Phase::kStopped &&
+           run().rounds()->lacks_coordinator(Clock::now());
+  }
+
+  /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
+  /// unless an earlier call has set a failure code. Repeated calls are safe.
+  void leave(int code, std::string_view reason) {
+    // An earlier failure code is kept. Only Ctrl-C overrides it.
+    if (exit_code == kDone || code == kInterrupted) exit_code = code;
+    if (std::exchange(is_leaving, true)) return;
+    log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
+    notify_systemd("STOPPING=1");
+    core->leave(Clock::now(), outbox);
+  }
+  /// Logs `reason` as a fatal error, and leaves the cluster with the exit code kFailed.
+  void fail(const std::string& reason) {
+    if (std::exchange(has_failed, true)) return;
+    log.warning("failed", {{"reason", reason}});
+    leave(kFailed, "failed");
+  }
+
+  /// Calls the sgd::Run member function `step` with `arguments` and the current time. The messages
+  /// and events that it produces are appended to `outbox`.
+  template <typename... Arguments>
+  void call_run(auto step, Arguments&&... arguments) {
+    core->call_run(Clock::now(), outbox, step, std::forward<Arguments>(arguments)...);
+  }
+  /// Calls `action` on the network thread after `delay`, unless the node has shut down by then.
+  void schedule(Duration delay, std::function<void()> action) {
+    const auto timer = std::make_shared<boost::asio::steady_timer>(io, delay);
+    timer->async_wait(
+        [this, timer, action = std::move(action)](const boost::system::error_code& error) {
+          if (!error && !is_closed) action();
+        });
+  }
+  /// Runs `job` on the background thread, and then `on_done(result)` on the network thread.
+  template <typename Job, typename OnDone>
+  void run_in_background(Job job, OnDone on_done) {
+    boost::asio::post(background, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
+      run_and_post_result(job, std::move(on_done));
+    });
+  }
+  /// Runs `job` on the calling thread, and posts `on_done(result)` to the network thread. If `job`
+  /// throws, the exception is rethrown on the network thread. Any thread may call this.
+  template <typename Job, typename OnDone>
+  void run_and_post_result(Job& job, OnDone on_done) {
+    try {
+      boost::asio::post(
+          io, [result = job(), on_done = std::move(on_done)]() mutable { on_done(std::move(result)); });
+    } catch (...) {
+      boost::asio::post(io,
+                        [error = std::current_exception()] { std::rethrow_exception(error); });
+    }
+  }
+};
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,147 @@
+#include "daemon/node/context/seeds.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <utility>
+
+#include "daemon/os/output_file.hpp"
+#include "daemon/os/process.hpp"
+#include "daemon/net/addresses.hpp"
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using std::chrono::milliseconds;
+
+// A node that is alone retries with exponential backoff. Once it has peers, the membership protocol
+// retries the known addresses itself, but a host name may still gain new addresses.
+constexpr milliseconds kInitialRetryDelay{250};
+constexpr milliseconds kMaxRetryDelay{2000};
+constexpr milliseconds kRetryDelayWithPeers{10'000};
+constexpr std::size_t kMaxSeeds = 64;
+/// These lookups take about 10 s, enough for pods that start together to appear in DNS.
+constexpr int kMinSelfLookups = 8;
+/// Exceeds the time after which the system resolver gives up on unresponsive name servers.
+constexpr std::chrono::minutes kSeedLookupTimeout{5};
+
+/// Reads the `HOST:PORT NAME` lines that save_members() wrote. A missing file has no members.
+std::expected<std::vector<HostPort>, std::string> read_saved_members(
+    const std::filesystem::path& state) {
+  const auto path = state / "peers";
+  std::error_code error;
+  if (state.empty() || (!exists(path, error) && !error)) return {};
+  const std::string prefix = fmt::format("--state {}: {}", state.string(), path.string());
+  const auto content = read_file(path);
+  if (!content) return std::unexpected(prefix + " cannot be read");
+  std::vector<HostPort> members;
+  std::string_view text = *content;
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    std::string_view line = http::take_until(text, '\n');
+    if (line.empty() || line.starts_with('#')) continue;
+    const auto address = parse_host_port(http::take_until(line, ' '));
+    if (!address) return std::unexpected(fmt::format("{}, line {}: {}", prefix, number, address.error()));
+    members.push_back(*address);
+  }
+  return members;
+}
+
+}  // namespace
+
+void SeedJoiner::start() {
+  for (const HostPort& address : context_.options.join) contact(address);
+  const auto saved = read_saved_members(context_.options.state);
+  if (!saved) return context_.log.warning("peers_forgotten", {{"reason", saved.error()}});
+  for (const HostPort& address : *saved) add(address);
+  if (saved->empty()) return;
+  context_.log.event(LogLevel::kEvaluations, "peers_remembered",
+                  {{"count", saved->size()},
+                   {"first", saved->front().text()},
+                   {"file", (context_.options.state / "peers").string()},
+                   {"hint", "this node joins them; to start alone, use another --state"}});
+}
+
+bool SeedJoiner::add(const HostPort& address) {
+  const bool can_add = seeds_.size() < kMaxSeeds || std::ranges::count(seeds_, address, &Seed::address) > 0;
+  if (can_add) contact(address);
+  return can_add;
+}
+
+void SeedJoiner::contact(const HostPort& address) {
+  if (seeds_.empty()) schedule_retry(kInitialRetryDelay);
+  const auto known = std::ranges::find(seeds_, address, &Seed::address);
+  const auto index = static_cast<std::size_t>(known - seeds_.begin());
+  if (known == seeds_.end()) seeds_.push_back({address});
+  if (std::exchange(seeds_[index].is_resolving, true)) return;
+  boost::asio::co_spawn(
+      context_.io, http::resolve(address, kSeedLookupTimeout),
+      [this, index](const std::exception_ptr&, const http::ResolveResult& found) {
+        on_resolved(seeds_[index], found);
+      });
+}
+
+void SeedJoiner::schedule_retry(milliseconds delay) {
+  const bool had_peers = !context_.is_alone();
+  context_.schedule(had_peers ? kRetryDelayWithPeers : delay, [this, had_peers, delay] {
+    for (const Seed& seed : seeds_) {
+      if (context_.is_alone() || !seed.address.is_address()) contact(seed.address);
+    }
+    schedule_retry(had_peers ? kInitialRetryDelay : std::min(delay * 2, kMaxRetryDelay));
+  });
+}
+
+void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
+  seed.is_resolving = false;
+  lookup_error_ = found ? "" : found.error();
+  const auto is_local = [this](const auto& endpoint) {
+    return to_endpoint(endpoint) == context_.members().self().profile.gossip;
+  };
+  const bool is_self = is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_local));
+  seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
+  seed.may_resolve_to_others = found && !is_self;
+  if (!found) return;
+  for (const auto& endpoint : *found) {
+    if (!context_.core->swim().is_joined_via(to_endpoint(endpoint))) transport_.join(to_endpoint(endpoint));
+  }
+}
+
+bool SeedJoiner::is_local_name(const HostPort& address) const {
+  return address == HostPort{host_name(), transport_.address().port};
+}
+
+bool SeedJoiner::is_first_node() const {
+  if (seeds_.empty()) return false;
+  const auto is_this_node = [this](const Seed& seed) {
+    return seed.self_resolutions > 0 && (seed.address.is_address() || is_local_name(seed.address));
+  };
+  return seeds_.front().self_resolutions >= kMinSelfLookups ||
+         (std::ranges::any_of(seeds_, is_this_node) &&
+          std::ranges::none_of(seeds_, &Seed::may_resolve_to_others));
+}
+
+// Dead members are saved too, because they may only be unreachable. Members that left are not.
+void SeedJoiner::save_members() {
+  if (context_.options.state.empty() || context_.is_closed) return;
+  should_save_again_ = is_saving_;
+  if (is_saving_) return;
+  std::string lines;
+  for (const membership::Member& member : context_.members().all()) {
+    if (member.is_self || member.state == membership::MemberState::kLeft) continue;
+    lines += membership::to_string(member.profile.gossip) + ' ' + member.profile.name + '\n';
+  }
+  if (lines.empty()) return;  // Keep the last known members rather than an empty list.
+  is_saving_ = true;
+  context_.run_in_background(
+      [lines = std::move(lines), path = context_.options.state / "peers"] {
+        return write_file(path, "# members to ask when this node starts again\n" + lines);
+      },
+      [this](const std::expected<void, std::string>& written) {
+        is_saving_ = false;
+        if (!written) context_.log.warning("peers_unsaved", {{"reason", written.error()}});
+        if (should_save_again_) save_members();
+      });
+}
+
+}  // namespace hogwild::daemon

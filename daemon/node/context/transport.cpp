@@ -1,0 +1,172 @@
+#include "daemon/node/context/transport.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "daemon/os/version.hpp"
+#include "daemon/net/addresses.hpp"
+#include "daemon/core/member_meta.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+namespace asio = boost::asio;
+namespace ip = asio::ip;
+
+/// Holds about 2,900 datagrams, which is what 32 nodes send while this node is busy for a turn.
+constexpr int kReceiveBufferBytes = 8 << 20;
+// Logging a traffic line takes 10 µs. A user who watches the console wants detail, but writing only
+// all_logs.txt must not slow down twenty nodes on one machine.
+constexpr std::chrono::milliseconds kConsoleTrafficLogInterval{1};
+constexpr std::chrono::milliseconds kFileTrafficLogInterval{20};
+
+}  // namespace
+
+// TCP and UDP share one port number. If the system picks a free TCP port whose UDP twin is in use,
+// another port is tried.
+void Transport::open() {
+  HostPort& address = context_.options.gossip;
+  const ip::address bind = resolve(address, "gossip");
+  for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0; --attempts_left) {
+    try {
+      tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
+      gossip_socket_.emplace(context_.io, ip::udp::endpoint(bind, tcp_->port()),
+                           kReceiveBufferBytes / 8, /*use_gro=*/false);
+      data_socket_.emplace(context_.io, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
+                         /*use_gro=*/true);
+      break;
+    } catch (const boost::system::system_error& error) {
+      if (attempts_left > 1) continue;
+      const auto text = fmt::format("--gossip {}: cannot listen there: {}", address.text(),
+                                    error.code().message());
+      if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
+      throw std::runtime_error(text);
+    }
+  }
+  address.port = tcp_->port();
+  find_advertised_address();
+}
+
+// A node that is bound to all interfaces advertises the interface that routes to a seed. Seeds that
+// are host names are resolved later, so that startup never waits for DNS.
+void Transport::find_advertised_address() {
+  const NodeOptions& options = context_.options;
+  const bool is_v6 = gossip_socket_->is_v6();
+  if (const auto& advertised = options.advertise) {
+    const std::uint16_t port = advertised->port == 0 ? options.gossip.port : advertised->port;
+    address_ = to_endpoint(resolve(*advertised, "advertise", !is_v6), port);
+    return;
+  }
+  IpAddress local = resolve(options.gossip, "gossip");
+  for (const HostPort& seed : options.join) {
+    if (!local.is_unspecified() || !seed.is_address()) continue;
+    local = local_address_toward(ip::make_address(seed.host), is_v6).value_or(local);
+  }
+  is_address_guessed_ = local.is_unspecified();
+  address_ =
+      to_endpoint(is_address_guessed_ ? guess_local_address(is_v6) : local, options.gossip.port);
+}
+
+Bytes Transport::member_meta(const KeyRing& keys) const {
+  // If NAT maps the gossip port to a different port, the data port is not reachable. Deltas are
+  // then sent to the gossip socket.
+  const bool is_mapped = address_.port != tcp_->port();
+  MemberMeta meta{is_mapped ? address_.port : data_socket_->port(), context_.options.http.text(),
+                  std::string(version())};
+  for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
+  return encode_meta(meta);
+}
+
+void Transport::start() {
+  const auto receive = [this](const Endpoint& from, std::span<const std::byte> bytes) {
+    received_.add(from, 1, bytes.size());
+    context_.core->on_datagram(from, bytes, NodeContext::Clock::now(), context_.outbox);
+  };
+  const auto unreachable = [this](const Endpoint& to) {
+    context_.core->on_port_unreachable(to, NodeContext::Clock::now(), context_.outbox);
+  };
+  gossip_socket_->start(context_.options.fault, receive, unreachable);
+  FaultSpec data_fault = context_.options.fault;
+  data_fault.seed ^= 0x9e3779b9U;  // Gives this socket its own random sequence.
+  data_socket_->start(data_fault, receive, unreachable);
+  tcp_->start([this](const Endpoint& from, std::span<const std::byte> request) {
+    return context_.core->on_tcp_request(from, request, NodeContext::Clock::now(), context_.outbox);
+  });
+  if (!context_.options.key_file.empty()) watch_key_file();
+}
+
+void Transport::join(const Endpoint& seed) {
+  if (context_.is_leaving) return;
+  const auto local = is_address_guessed_ ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
+                                       : std::nullopt;
+  if (local) {
+    is_address_guessed_ = false;
+    context_.core->set_address(to_endpoint(*local, address_.port), NodeContext::Clock::now(), context_.outbox);
+  }
+  context_.core->join(seed, NodeContext::Clock::now(), context_.outbox);
+}
+
+void Transport::send(NodeOutbox& outbox) {
+  for (const OutgoingDatagrams& datagrams : outbox.datagrams) {
+    const auto bytes = outbox.datagram_bytes(datagrams);
+    sent_.add(datagrams.to, (bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes,
+              bytes.size());
+    (datagrams.is_data ? data_socket_ : gossip_socket_)->send(datagrams.to, bytes, datagrams.segment_bytes);
+  }
+  for (OutgoingRequest& request : outbox.tcp_requests) {
+    tcp_->request(request.to, std::move(request.bytes), request.timeout, request.max_response_bytes,
+                      [this, token = request.token](auto reply) {
+                        context_.core->on_tcp_response(token, reply, NodeContext::Clock::now(),
+                                                    context_.outbox);
+                      });
+  }
+}
+
+void Transport::log_traffic(Instant now) {
+  if (now < next_traffic_log_at_) return;
+  for (const auto& [event, totals] : {std::pair("received", &received_), {"sent", &sent_}}) {
+    const auto [datagrams, bytes, peer] = std::exchange(*totals, {});
+    if (datagrams == 0) continue;
+    context_.log.event(LogLevel::kTraffic, event,
+                    {{"datagrams", datagrams},
+                     {"bytes", bytes},
+                     {"peer", peer ? membership::to_string(*peer) : "several"}});
+    const bool is_shown = context_.log.is_enabled(LogLevel::kTraffic);
+    next_traffic_log_at_ = now + (is_shown ? kConsoleTrafficLogInterval : kFileTrafficLogInterval);
+  }
+}
+
+// Polls, because a mounted Kubernetes secret changes without a signal.
+void Transport::watch_key_file() {
+  std::error_code error;
+  const auto time = last_write_time(context_.options.key_file, error);
+  if (key_file_mtime_ == std::filesystem::file_time_type()) key_file_mtime_ = time;
+  if (!error && time != key_file_mtime_) reload_keys();
+  context_.schedule(std::chrono::seconds(5), [this] { watch_key_file(); });
+}
+
+void Transport::reload_keys() {
+  const std::filesystem::path& file = context_.options.key_file;
+  if (file.empty()) return;
+  std::error_code error;
+  key_file_mtime_ = last_write_time(file, error);
+  // Reading a pipe could block the network thread.
+  const auto keys =
+      is_fifo(file, error)
+          ? std::unexpected("--key-file is a pipe now, which is read at the start alone")
+          : read_key_file(file);
+  if (!keys) return context_.log.warning("keys_kept", {{"reason", keys.error()}});
+  context_.log.event(
+      LogLevel::kMinimal, "keys_loaded",
+      {{"seals_with", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
+  context_.core->set_keys(*keys, member_meta(*keys), NodeContext::Clock::now(), context_.outbox);
+}
+
+void Transport::close() {
+  gossip_socket_->close();
+  data_socket_->close();
+  tcp_->close();
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,77 @@
+#include "daemon/node/services/checkpoint_file.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <cstring>
+#include <system_error>
+
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "sgd/base/block_hash.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+constexpr std::string_view kMagic = "hwckpt5\n";
+/// The prefix of the magic number in all versions of the format.
+constexpr std::string_view kMagicPrefix = "hwckpt";
+constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< an offset in bytes
+constexpr std::size_t kHeaderBytes = 3 * sizeof(std::uint64_t);
+
+std::uint64_t read_word(std::string_view text, std::size_t at) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, text.data() + at, sizeof word);
+  return word;
+}
+
+std::uint64_t compute_checksum(std::string_view text) {
+  return sgd::hash_bytes(std::as_bytes(std::span(text)).subspan(kChecksumStart), 1);
+}
+
+}  // namespace
+
+std::filesystem::path checkpoint_path(const std::filesystem::path& state_directory) {
+  return state_directory / "checkpoint";
+}
+
+std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::path& path,
+                                                         std::string_view cluster,
+                                                         std::span<const std::byte> content) {
+  std::string text(kMagic);
+  text.resize(kHeaderBytes);
+  text.append(cluster).append(reinterpret_cast<const char*>(content.data()), content.size());
+  const auto put_word = [&text](std::size_t at, std::uint64_t word) {
+    std::memcpy(text.data() + at, &word, sizeof word);  // every supported machine is little-endian
+  };
+  put_word(kChecksumStart, cluster.size());
+  put_word(kMagic.size(), compute_checksum(text));
+  if (auto written = write_file(path, text); !written) return std::unexpected(written.error());
+  return text.size();
+}
+
+std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
+    const std::filesystem::path& path) {
+  std::error_code error;
+  if (!std::filesystem::exists(path, error) && !error) return std::nullopt;
+  const auto read = read_file(path);
+  if (!read) return file_error(path, "cannot be read");
+  const std::string& text = *read;
+  const auto corrupt = [&](std::string_view what) {
+    return std::unexpected(fmt::format(
+        "{}: {}; remove it to begin anew, or to join members that go on", path.string(), what));
+  };
+  if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
+    return corrupt("a checkpoint in the form of another version of this program");
+  }
+  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its beginning is damaged");
+  if (text.size() < kHeaderBytes) return corrupt("cut short");
+  const std::uint64_t name_bytes = read_word(text, kChecksumStart);
+  if (read_word(text, kMagic.size()) != compute_checksum(text) || name_bytes > text.size() - kHeaderBytes) {
+    return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
+  }
+  const auto content = std::as_bytes(std::span(text)).subspan(kHeaderBytes + name_bytes);
+  return CheckpointFile{text.substr(kHeaderBytes, name_bytes), {content.begin(), content.end()}};
+}
+
+}  // namespace hogwild::daemon

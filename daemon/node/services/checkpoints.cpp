@@ -1,0 +1,103 @@
+#include "daemon/node/services/checkpoints.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "daemon/node/services/checkpoint_file.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// The maximum fraction of time spent on writing checkpoints. Slow writes stretch the interval.
+constexpr double kMaxWriteTimeShare = 0.02;
+/// The time after which an identical failure is logged again.
+constexpr std::chrono::minutes kFailureLogInterval{1};
+
+}  // namespace
+
+void Checkpointer::start() {
+  if (context_.options.state.empty()) return;
+  save();
+  const std::chrono::duration<double> min_interval(counters_.write_seconds / kMaxWriteTimeShare);
+  context_.schedule(
+      std::max(context_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(min_interval)),
+      [this] { start(); });
+}
+
+bool Checkpointer::save() {
+  const sgd::Run& run = context_.run();
+  const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
+                         !is_discarded_ && !context_.has_failed;
+  if (!is_enabled || is_saving_) return false;
+  const std::uint64_t updates = run.replica()->sums().updates();
+  const std::pair saved(run.spec()->id, run.replica()->digest());
+  if (saved == last_saved_) return false;
+  if (!info_ || info_->id != run.spec()->id) {
+    info_ = std::make_shared<const sgd::RunSpec>(*run.spec());
+  }
+  is_saving_ = true;
+  context_.run_in_background(
+      [info = info_, state = run.state(NodeContext::Clock::now()),
+       path = checkpoint_path(context_.options.state), cluster = context_.options.cluster] {
+        const Instant started_at = NodeContext::Clock::now();
+        auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*info, state));
+        return std::pair(std::move(bytes), sgd::seconds_between(started_at, NodeContext::Clock::now()));
+      },
+      [this, saved, updates](const auto& result) {
+        const auto& [bytes, seconds] = result;
+        is_saving_ = false;
+        counters_.write_seconds = seconds;
+        if (!bytes) return on_write_failed(bytes.error());
+        last_saved_ = saved;
+        ++counters_.written_total;
+        counters_.updates = updates;
+        counters_.bytes = *bytes;
+        written_at_ = NodeContext::Clock::now();
+        context_.log.event(LogLevel::kTraffic, "checkpoint_written",
+                        {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
+      });
+  return true;
+}
+
+// A failed write is not fatal. It only means that a restart of all nodes would lose more work.
+void Checkpointer::on_write_failed(const std::string& reason) {
+  ++counters_.failed_total;
+  const Instant now = NodeContext::Clock::now();
+  if (reason == logged_reason_ && now - logged_at_ < kFailureLogInterval) return;
+  logged_reason_ = reason;
+  logged_at_ = now;
+  context_.log.warning("checkpoint_failed",
+                    {{"reason", reason}, {"updates_saved", counters_.updates.value_or(0)}});
+}
+
+std::optional<http::CheckpointInfo> Checkpointer::info() const {
+  if (context_.options.state.empty()) return std::nullopt;
+  http::CheckpointInfo info = counters_;
+  if (info.updates) info.age_seconds = sgd::seconds_between(written_at_, NodeContext::Clock::now());
+  return info;
+}
+
+bool Checkpointer::flush_before_exit() {
+  if (is_saving_ || is_removing_) return true;
+  return !std::exchange(has_started_final_save_, true) && save();
+}
+
+void Checkpointer::discard() {
+  if (context_.options.state.empty()) return;
+  is_discarded_ = is_removing_ = true;
+  context_.run_in_background(
+      [path = checkpoint_path(context_.options.state)] {
+        std::error_code error;
+        std::filesystem::remove(path, error);
+        return error;
+      },
+      [this](std::error_code error) {
+        is_removing_ = false;
+        if (!error) return;
+        context_.log.warning(
+            "checkpoint_stays",
+            {{"file", checkpoint_path(context_.options.state).string()}, {"reason", error.message()}});
+      });
+}
+
+}  // namespace hogwild::daemon

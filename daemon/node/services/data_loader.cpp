@@ -1,0 +1,369 @@
+#include "daemon/node/services/data_loader.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/log/load_display.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/report/run_files.hpp"
+#include "daemon/load/split_text.hpp"
+#include "sgd/data/data_source.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using std::chrono::seconds;
+
+/// The interval between log lines about a slow load.
+constexpr seconds kProgressLogInterval{3};
+constexpr std::uint32_t kMaxBadDownloads = 5;
+constexpr std::array kSplits = {sgd::DataSplit::kTrain, sgd::DataSplit::kTest};
+
+std::string_view split_name(sgd::DataSplit split) {
+  return split == sgd::DataSplit::kTrain ? "train" : "test";
+}
+
+/// Adds a note that explains why this node had to read all rows despite --split.
+void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
+                        TrainingData& data) {
+  if (learn.holdout_fraction()) {
+    data.notes.emplace_back(
+        "--split: each node reads all rows to hold some out; name a file in --test to avoid this");
+  } else if (!sgd::is_cache_file(learn.train)) {
+    data.notes.push_back("--split: each node reads all rows, because " + obstacle +
+                         "; train on a cache to avoid this, see hogwild data convert");
+  }
+}
+
+}  // namespace
+
+void DataLoader::load(const sgd::RunSettings& settings) {
+  LearnOptions learn = context_.options.learn;
+  if (learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
+    // Test data without training data are loaded later, once the run's feature order is known.
+    return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
+  }
+  start_loading([learn = std::move(learn), initial_model = initial_model_,
+         settings](sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
+    const auto splittable = settings.is_split ? validate_split(learn, settings) : std::expected<void, std::string>();
+    if (settings.is_split && splittable) return list_text_segments(learn, progress);
+    auto data = settings.is_sharded ? load_training_data(learn, progress)
+                                    : load_full_training_data(learn, progress);
+    if (!data) return data;
+    if (settings.is_sharded && !data->train->rows.weights().empty()) {
+      return std::unexpected(DataFailure{
+          kBadData, learn.train +
+                        " has weights of rows, which no member of --shard can compare with those "
+                        "of the others; expected rows without weights, or no --shard"});
+    }
+    if (settings.is_sharded) {
+      data->summary = std::make_shared<const sgd::DataSummary>(
+          sgd::summarize_shard(*data->train, data->test_fingerprint));
+    }
+    if (settings.is_split) note_split_fallback(learn, splittable.error(), *data);
+    auto changed = standardize_copy(*data, settings, learn.threads);
+    if (initial_model != nullptr) {
+      TrainingData& trained = changed ? *changed : *data;
+      const auto added = prepare_warm_start(*initial_model, settings, trained);
+      if (!added) return std::unexpected(added.error());
+      if (!trained.feature_warning.text.empty()) data->feature_warning = trained.feature_warning;
+    }
+    if (changed) data->standardized = std::make_shared<const TrainingData>(std::move(*changed));
+    return data;
+  });
+}
+
+void DataLoader::start_loading(LoadJob job) {
+  loading_since_ = NodeContext::Clock::now();
+  log_progress(*loading_since_);
+  load_thread_ = std::jthread([this, job = std::move(job)] {
+    const auto load = [this, &job] { return job(&progress_); };
+    context_.run_and_post_result(load, [this](auto loaded) { on_loaded(std::move(loaded)); });
+  });
+}
+
+// Logs the progress periodically, until the load that began at `start` has ended.
+void DataLoader::log_progress(Instant start) {
+  context_.schedule(kProgressLogInterval, [this, start] {
+    if (loading_since_ != start) return;
+    const double seconds = std::chrono::duration<double>(NodeContext::Clock::now() - start).count();
+    context_.log.event(LogLevel::kEvaluations, "data_loading",
+                    {{"bytes", progress_.bytes.load()},
+                     {"total_bytes", progress_.total_bytes.load()},
+                     {"percent", format_percent_loaded(progress_)},
+                     {"rows", progress_.rows.load()},
+                     {"seconds", seconds}});
+    log_progress(start);
+  });
+}
+
+void DataLoader::reject_data(const SensitiveText& reason, int exit_code) {
+  context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", reason);
+  context_.leave(exit_code, "data");
+}
+
+void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
+  loading_since_.reset();
+  if (!loaded) {
+    if (!retry_download()) reject_data(loaded.error().message, loaded.error().exit_code);
+    return;
+  }
+  // Data that are loaded after the node has joined a run must still be checked against that run.
+  if (const sgd::RunSpec* run = context_.run().spec(); run != nullptr) {
+    const auto valid = sgd::validate_test_data(loaded->test_fingerprint, *run);
+    if (!valid) return reject_data(valid.error(), kRefused);
+  }
+  for (const SensitiveText& note : loaded->notes) {
+    if (context_.options.log.is_watched) {
+      print_to(stdout, "\r\x1b[K{}\n", note.text);  // Overwrites the live status line.
+    } else {
+      context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
+    }
+  }
+  if (loaded->train) {
+    const sgd::TrainingRows& rows = loaded->train->rows;
+    context_.log.event(LogLevel::kMembership, "data_loaded",
+                    {{"rows", rows.row_count()},
+                     {"nonzeros", rows.nonzero_count()},
+                     {"features", rows.feature_count()},
+                     {"fingerprint", sgd::hex(loaded->train->fingerprint)},
+                     {"seconds", loaded->load_s}});
+    const auto valid = validate_calibration_rows(context_.options.learn, rows.row_count());
+    if (!valid) return reject_data(valid.error(), kBadData);
+    const auto model_fits =
+        validate_model_path(context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
+    if (!model_fits) return reject_data(model_fits.error(), kBadData);
+  }
+  if (!loaded->feature_warning.text.empty()) {
+    context_.log.log_sensitive(LogLevel::kMinimal, "columns_unlike", "reason",
+                             loaded->feature_warning);
+  }
+  if (loaded->unknown_test_entries > 0) {
+    context_.log.event(LogLevel::kMembership, "test_entries_unknown",
+                    {{"count", loaded->unknown_test_entries}});
+  }
+  sgd::LocalData data = to_local_data(*loaded);
+  data_ = std::make_shared<const TrainingData>(std::move(*loaded));
+  context_.call_run(&sgd::Run::on_data_loaded, std::move(data));
+  offer_data();
+  // Two separate runs may have merged while the shard was being laid out for one of them.
+  const sgd::RunSpec* info = context_.run().spec();
+  if (info != nullptr && info->is_built_from_summaries()) lay_out_shard(*info);
+  run_statistics_pass();  // This node's share may have changed during the load.
+}
+
+void DataLoader::run_statistics_pass() {
+  const sgd::StatsAssignment share = context_.run().assigned_share();
+  if (is_loading() || share.count == 0 || (data_->summary && data_->summary->assignment == share)) return;
+  context_.log.event(LogLevel::kMembership, "surveying_text",
+                  {{"share", share.index + 1}, {"of", share.count}});
+  start_loading([listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
+    return daemon::run_statistics_pass(*listed, share, learn, progress);
+  });
+}
+
+// Describes the loaded data to the run.
+sgd::LocalData DataLoader::to_local_data(const TrainingData& loaded) {
+  sgd::LocalData data{.has_train = loaded.train || !loaded.segments.empty(),
+                      .has_test = loaded.test_fingerprint != 0,
+                      .test_fingerprint = loaded.test_fingerprint,
+                      .text_id = compute_text_id(loaded.segments),
+                      .summary = loaded.summary,
+                      .indexed_for_run = laid_out_for_run_,
+                      .test_source = loaded.test_source,
+                      .recipe = loaded.recipe};
+  if (loaded.train && laid_out_for_run_ == 0) {
+    const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
+    data.constants = compute_run_constants(loaded);
+    if (loaded.standardized) data.standardized = compute_run_constants(*loaded.standardized);
+    data.nonzeros = trained.train->rows.nonzero_count();
+    data.train_source = loaded.train->shared_source;
+    if (!context_.options.shard) data.names = loaded.train->names;
+    data.initial_model = trained.initial;
+  }
+  return data;
+}
+
+// ── Data exchange with peers ──
+
+void DataLoader::on_run_joined() {
+  fetch_missing_data();
+  offer_data();
+}
+
+void DataLoader::fetch_missing_data() {
+  const sgd::RunSpec& info = *context_.run().spec();
+  if (info.is_built_from_summaries()) return lay_out_shard(info);
+  if (data_ || is_loading() || !context_.options.learn.train.empty()) return;
+  run_learn_options_ = merged_learn_options(info);
+  run_learn_options_.train = info.settings.train_source;
+  downloads_ = {};
+  if (run_learn_options_.train.empty()) start_download(sgd::DataSplit::kTrain);
+  if (run_learn_options_.test.empty() && info.constants.test_fingerprint != 0) {
+    start_download(sgd::DataSplit::kTest);
+  }
+  load_downloads();
+}
+
+bool DataLoader::is_fetching() const {
+  return std::ranges::any_of(downloads_, [](const auto& split) { return split && split->path.empty(); });
+}
+
+LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& info) const {
+  LearnOptions learn = context_.options.learn;
+  if (learn.test.empty()) learn.test = info.settings.test_source;
+  learn.shape = info.settings.shape;
+  learn.recipe_text = info.recipe;
+  return learn;
+}
+
+// Each member keeps its own rows and never sends them. A member without training rows only
+// replicates the state, and can evaluate it if it has test data.
+void DataLoader::lay_out_shard(const sgd::RunSpec& info) {
+  if (is_loading() || laid_out_for_run_ == info.id) return;
+  if (data_ && !data_->segments.empty()) {
+    laid_out_for_run_ = info.id;
+    const auto members =
+        std::max<std::size_t>(context_.run().peers().size() + 1, info.settings.expect);
+    if (const auto reason = diagnose_split(info.constants.segments, members); !reason.empty()) {
+      context_.log.warning("shares_unlike", {{"reason", reason},
+                                          {"hint", "train on a cache, see hogwild data convert"}});
+    }
+    return start_loading([listed = data_, learn = merged_learn_options(info), constants = info.constants,
+                  members](sgd::LoadProgress* progress) {
+      return open_text_segments(*listed, learn, constants, members, progress);
+    });
+  }
+  if (!data_ || !data_->train) {
+    run_learn_options_ = merged_learn_options(info);
+    if (data_ || run_learn_options_.test.empty() || !context_.options.learn.train.empty()) return;
+    laid_out_for_run_ = info.id;
+    return start_loading([learn = run_learn_options_, constants = info.constants](sgd::LoadProgress* progress) {
+      return load_test_data(learn, constants, progress);
+    });
+  }
+  laid_out_for_run_ = info.id;
+  start_loading([shard = data_, learn = merged_learn_options(info),
+         constants = info.constants](sgd::LoadProgress* progress) {
+    return prepare_shard(*shard, learn, constants, progress);
+  });
+}
+
+void DataLoader::start_download(sgd::DataSplit split) {
+  const sgd::RunConstants& constants = context_.run().spec()->constants;
+  const std::uint64_t fingerprint =
+      split == sgd::DataSplit::kTrain ? constants.train_fingerprint : constants.test_fingerprint;
+  SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace();
+  std::string name;
+  if (!context_.options.state.empty()) {  // A restarted node can reuse a file in --state.
+    name = fmt::format("{}-{:016x}.hwd", split_name(split), fingerprint);
+    if (std::filesystem::exists(context_.options.state / name)) {
+      download.path = (context_.options.state / name).string();
+      return;
+    }
+  }
+  auto file = DownloadFile::open(
+      context_.options.state.empty() ? context_.options.out : context_.options.state, name);
+  if (!file) return context_.fail(file.error());
+  context_.log.event(LogLevel::kMembership, "fetching_data",
+                  {{"part", split_name(split)},
+                   {"fingerprint", sgd::hex(fingerprint)},
+                   {"have_bytes", (*file)->existing_bytes}});
+  context_.run().fetch_data(split, (*file)->cache_id, (*file)->existing_bytes, NodeContext::Clock::now());
+  download.file = std::move(*file);
+}
+
+void DataLoader::store_chunk(sgd::FetchResult chunk) {
+  const auto split =
+      chunk.kind == sgd::TransferKind::kTrain ? sgd::DataSplit::kTrain : sgd::DataSplit::kTest;
+  const auto& download = downloads_[static_cast<std::size_t>(split)];
+  if (!download || !download->file) return;
+  const std::uint64_t end = chunk.offset + chunk.bytes.size();
+  const bool is_last = chunk.is_last;
+  context_.run_in_background(
+      [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
+      [this, split, end, is_last, file = download->file](const auto& stored) {
+        auto& current = downloads_[static_cast<std::size_t>(split)];
+        if (!current || current->file != file) return;  // The download was restarted.
+        if (!stored) return context_.fail(stored.error());
+        if (!is_last) return;
+        context_.log.event(LogLevel::kMembership, "data_fetched",
+                        {{"part", split_name(split)}, {"bytes", end}});
+        current->path = file->path();
+        load_downloads();
+      });
+}
+
+void DataLoader::load_downloads() {
+  FetchedData fetched;
+  for (const sgd::DataSplit split : kSplits) {
+    const auto& download = downloads_[static_cast<std::size_t>(split)];
+    if (!download) continue;
+    if (download->path.empty()) return;  // This split is still incomplete.
+    (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
+  }
+  start_loading([fetched, learn = run_learn_options_, info = *context_.run().spec()](sgd::LoadProgress* progress) {
+    return load_fetched_data(fetched, learn, info, progress);
+  });
+}
+
+// A file in --state may be corrupt, and a peer may have sent invalid data.
+bool DataLoader::retry_download() {
+  const auto is_stored = [](const auto& split) { return split && !split->file; };
+  const auto is_downloaded = [](const auto& split) { return split && split->file; };
+  if (std::ranges::any_of(downloads_, is_downloaded)) {
+    if (++bad_downloads_ == kMaxBadDownloads) return false;
+    context_.log.warning("fetched_data_unusable",
+                      {{"hint", "it is fetched again, from others first"}});
+    for (const sgd::DataSplit split : kSplits) context_.run().report_corrupt_data(split, NodeContext::Clock::now());
+  } else if (std::ranges::any_of(downloads_, is_stored)) {
+    context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
+  } else {
+    return false;
+  }
+  for (const sgd::DataSplit split : kSplits) {
+    const auto& download = downloads_[static_cast<std::size_t>(split)];
+    std::error_code ignored;
+    if (download && !context_.options.state.empty()) std::filesystem::remove(download->path, ignored);
+  }
+  fetch_missing_data();
+  return true;
+}
+
+std::shared_ptr<const TrainingData> DataLoader::run_data() const {
+  const bool is_changed = context_.run().spec()->constants.is_standardized();
+  return data_ && data_->standardized && is_changed ? data_->standardized : data_;
+}
+
+// Synthetic data are not offered, because every node can generate them.
+void DataLoader::offer_data() {
+  const sgd::RunSpec* info = context_.run().spec();
+  if (info == nullptr || !data_ || offered_for_run_ == info->id || info->is_built_from_summaries()) return;
+  offered_for_run_ = info->id;
+  const bool is_train_needed = info->settings.train_source.empty();
+  const bool is_test_needed = info->settings.test_source.empty();
+  if (!is_train_needed && !is_test_needed) return;
+  context_.run_in_background(
+      [data = data_, constants = info->constants, is_train_needed, is_test_needed] {
+        std::array<std::optional<sgd::OfferedData>, 2> offers;
+        for (const sgd::DataSplit split : kSplits) {
+          const bool is_needed = split == sgd::DataSplit::kTrain ? is_train_needed : is_test_needed;
+          if (is_needed) {
+            offers[static_cast<std::size_t>(split)] = make_data_offer(data, constants, split);
+          }
+        }
+        return offers;
+      },
+      [this, run = info->id](auto offers) {
+        if (context_.run().spec() == nullptr || context_.run().spec()->id != run) return;
+        for (const sgd::DataSplit split : kSplits) {
+          auto& offer = offers[static_cast<std::size_t>(split)];
+          if (offer) context_.run().offer_data(split, std::move(*offer));
+        }
+      });
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "daemon/node/services/download.hpp"
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/load/warm_start.hpp"
+#include "daemon/load/training_data.hpp"
+
+namespace hogwild::daemon {
+
+/// Provides a node's training and test rows. It loads the files that the user named, generates the
+/// run's synthetic data, or downloads the rows from peers. It also offers the rows to other peers.
+///
+/// Thread safety: network thread only. Loading runs on a dedicated thread.
+class DataLoader {
+ public:
+  /// `initial_model` is the model from --init, or null.
+  DataLoader(NodeContext& context, std::shared_ptr<const WarmStartModel> initial_model)
+      : context_(context), initial_model_(std::move(initial_model)) {}
+
+  /// Starts to load --train and --test, and notifies the run when they are ready. If the data are
+  /// invalid, the node leaves. `settings` are the settings of a run that this node would create.
+  void load(const sgd::RunSettings& settings);
+  /// Starts the statistics pass over this node's share of the text files under --split, which
+  /// counts their rows and features. Does nothing if that share is already scanned or a load is in
+  /// progress.
+  void run_statistics_pass();
+  /// Starts to obtain the run's data that this node lacks, and offers its own data to peers.
+  void on_run_joined();
+  /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
+  void store_chunk(sgd::FetchResult chunk);
+
+  /// Returns the model from --init, or null.
+  [[nodiscard]] const std::shared_ptr<const WarmStartModel>& initial_model() const { return initial_model_; }
+  /// Returns the data as they were loaded, or null if nothing is loaded yet.
+  [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
+  /// Returns the data that the current run trains and evaluates on: the standardized copy if the
+  /// run uses one, and otherwise loaded(). May be null. REQUIRES: the node has joined a run.
+  [[nodiscard]] std::shared_ptr<const TrainingData> run_data() const;
+  /// Returns true while the loader thread is working.
+  [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }
+  /// Returns true while data are being downloaded from peers.
+  [[nodiscard]] bool is_fetching() const;
+  /// Returns the progress counters of loading, which any thread may read.
+  [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
+
+ private:
+  using LoadJob =
+      std::function<std::expected<TrainingData, DataFailure>(sgd::LoadProgress* progress)>;
+  /// Runs `job` on the loader thread, and then on_loaded() on the network thread.
+  void start_loading(LoadJob job);
+  void log_progress(Instant start);
+  void on_loaded(std::expected<TrainingData, DataFailure> loaded);
+  /// Logs why the data cannot be used, and leaves the cluster with `exit_code`.
+  void reject_data(const SensitiveText& reason, int exit_code);
+  [[nodiscard]] sgd::LocalData to_local_data(const TrainingData& loaded);
+  /// Returns the user's options, completed with the settings of the run.
+  [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& info) const;
+  void fetch_missing_data();
+  /// Renumbers the local rows to the run's feature order (--shard, or --split on text).
+  void lay_out_shard(const sgd::RunSpec& info);
+  void start_download(sgd::DataSplit split);
+  void load_downloads();
+  /// Discards invalid downloads and fetches them again. Returns false if a retry cannot help.
+  [[nodiscard]] bool retry_download();
+  void offer_data();
+
+  /// The download of the training set or of the test set.
+  struct SplitDownload {
+    std::shared_ptr<DownloadFile> file;  ///< Null if a complete file was found in --state.
+    std::string path;  ///< Empty until the download is complete.
+  };
+
+  NodeContext& context_;
+  std::shared_ptr<const WarmStartModel> initial_model_;
+  std::shared_ptr<const TrainingData> data_;
+  sgd::LoadProgress progress_;  ///< Written by the loader thread.
+  std::jthread load_thread_;
+  std::optional<Instant> loading_since_;
+  std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
+  std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
+  LearnOptions run_learn_options_;  ///< The result of merged_learn_options().
+  sgd::RunId offered_for_run_ = 0;
+  sgd::RunId laid_out_for_run_ = 0;  ///< The run whose feature order data_ uses, or 0.
+};
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,53 @@
+#include "daemon/node/services/download.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdio>
+
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+
+namespace hogwild::daemon {
+
+std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
+    const std::filesystem::path& directory, const std::string& name) {
+  auto download = std::make_shared<DownloadFile>();
+  auto& file = download->file;
+  if (name.empty()) {
+    file.native_handle(open_anonymous_file(directory, 0600));
+    if (file.is_open()) return download;
+    return file_error(directory, "cannot make a file for the run's data");
+  }
+  download->final_path = directory / name;
+  const std::string partial = download->final_path + ".partial";
+  file.native_handle(::open(partial.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!file.is_open()) return file_error(partial, "cannot open");
+  boost::system::error_code error;
+  std::array<std::byte, 4096> header;
+  const std::size_t count = file.read(header.data(), header.size(), error);
+  if (const auto id = sgd::read_cache_id(std::span(header).first(count))) {
+    download->cache_id = *id;
+    download->existing_bytes = file.size(error);
+  }
+  return download;
+}
+
+std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chunk) {
+  if (chunk.is_restart && ::ftruncate(file.native_handle(), 0) != 0) {
+    return file_error(path(), "cannot empty it");
+  }
+  boost::system::error_code error;
+  file.seek(chunk.offset, error);
+  if (!error) file.write(chunk.bytes.data(), chunk.bytes.size(), error);
+  if (error) return file_error(path(), "cannot write the run's data");
+  if (!chunk.is_last || final_path.empty()) return {};
+  const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
+                        std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
+  if (!is_renamed) return file_error(final_path, "cannot complete it");
+  return {};
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,338 @@
+#include "daemon/node/services/results.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+#include <ranges>
+#include <tuple>
+
+#include "daemon/os/clocks.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/report/html_report.hpp"
+#include "daemon/report/metrics_report.hpp"
+#include "sgd/job/export_model.hpp"
+#include "daemon/load/training_data.hpp"
+#include "http/api/text_views.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// The maximum number of membership changes in report.json. Later changes are only in the logs.
+constexpr std::size_t kMaxMemberChanges = 10'000;
+
+/// Returns the command with which the user can upload this node's files later.
+std::string format_upload_command(const NodeOptions& options) {
+  return fmt::format("hogwild report {} --upload {}{}{}", options.out.string(), options.upload,
+                     options.upload_model ? " --upload-model" : "",
+                     options.ca_file.empty() ? "" : " --ca-file " + options.ca_file.string());
+}
+
+/// Formats the evaluations of a run as the table that `hogwild watch` prints.
+std::string format_evaluation_table(const sgd::Run& run) {
+  const auto rows = static_cast<double>(run.spec()->trained_rows());
+  const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
+  std::string table;
+  for (const sgd::HistoryPoint& point : run.history()) {
+    const http::HistoryRow row{.t_seconds = point.t_seconds,
+                               .updates = point.updates,
+                               .train_loss = point.train_loss,
+                               .test_loss = point.test_loss,
+                               .test_accuracy = point.test_accuracy,
+                               .epoch = static_cast<double>(point.updates) / rows,
+                               .test_rmse = point.test_rmse};
+    table += format_evaluation_row(row, is_regression, /*is_first=*/table.empty());
+  }
+  return table;
+}
+
+}  // namespace
+
+NodeReport RunResults::build_report(std::string state, std::optional<sgd::UploadLinks> links) const {
+  NodeReport report = make_node_report(context_.run());
+  report.node = {context_.options.name, std::move(state)};
+  report.result.nonzero_weights = nonzero_weights_;
+  for (const sgd::PeerId peer : context_.run().unreached()) {
+    report.result.unreached.push_back(context_.core->member_name(peer));
+  }
+  for (const membership::Member& member : context_.members().all()) {
+    report.add_node({membership::to_string(member.profile.id), member.profile.name,
+                std::string(membership::to_string(member.state)),
+                membership::to_string(member.profile.gossip)});
+  }
+  report.members = member_changes_;
+  report.links = std::move(links);
+  if (uploader_) report.upload = {context_.options.upload, upload_errors_};
+  return report;
+}
+
+// Renders report.html from the same content as report.json.
+std::string RunResults::render_report_html(const NodeReport& report) const {
+  const auto& history = context_.run().history();
+  auto files = list_run_files(*out_);
+  for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
+    // The logs have temporary names until the node exits, but the page must already link to them.
+    if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
+  }
+  return render_html_report(report, format_val_stats_csv(history), format_train_stats_csv(history), files);
+}
+
+std::expected<void, std::string> RunResults::open() {
+  if (out_) return {};
+  const std::filesystem::path& directory = context_.options.out;
+  std::error_code error;  // If --out is the --state directory, it is already locked.
+  if (!std::filesystem::equivalent(directory, context_.options.state, error)) {
+    if (const auto lock = lock_directory(directory); !lock) {
+      return std::unexpected(lock.error().message);
+    }
+  }
+  if (const auto moved = archive_earlier_files(directory); !moved) {
+    context_.log.warning("earlier_files_stay", {{"reason", moved.error()}});
+  }
+  out_ = directory;
+  if (const auto opened = context_.log.open_files(*out_); !opened) {
+    context_.log.warning("log_files_unusable", {{"reason", opened.error()}});
+  }
+  return {};
+}
+
+void RunResults::record_member_change(MemberChange change) {
+  if (const auto* run = context_.run().joined()) {
+    change.t_seconds = run->elapsed_s(NodeContext::Clock::now());
+  }
+  if (member_changes_.size() < kMaxMemberChanges) member_changes_.push_back(std::move(change));
+}
+
+void RunResults::export_model() {
+  const sgd::Run& run = context_.run();
+  context_.log.event(LogLevel::kMembership, "run_finished",
+                  {{"digest", sgd::hex(run.replica()->digest())},
+                   {"updates", run.replica()->sums().updates()}});
+  if (run.final_record()->result.has_diverged) {
+    has_diverged_ = true;
+    if (context_.exit_code == kDone) context_.exit_code = kFailed;
+  }
+  if (!out_) {  // An idle member writes no files.
+    is_exported_ = true;
+    return checkpointer_.discard();
+  }
+  is_exporting_ = true;
+  context_.run_in_background(
+      [snapshot = run.model_snapshot(), info = *run.spec(), history = run.history(), rule = context_.rule,
+       sigmoids = run.final_record()->result.sigmoids, options = context_.options] {
+        const sgd::LinearModel model =
+            to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
+        const sgd::FeatureInfo notes = make_feature_notes(model, info);
+        const auto errors = write_result_files(options, model, notes, history);
+        return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, notes));
+      },
+      [this](const auto& exported) {
+        const auto& [errors, nonzero_weights, effects] = exported;
+        is_exporting_ = false;
+        is_exported_ = true;
+        nonzero_weights_ = nonzero_weights;
+        effects_ = effects;
+        if (errors.empty()) return checkpointer_.discard();
+        for (const auto& error : errors) context_.log.warning("export_failed", {{"reason", error}});
+        context_.exit_code = kFailed;
+      });
+}
+
+void RunResults::step(Instant now) {
+  if (is_reported_ || !is_exported_) return;
+  if (upload_status() && !is_printed_) {  // Show the result without waiting for the upload.
+    write_report("finished");
+    print_result();
+    on_result_();
+  }
+  upload_if_requested();
+  // Wait for the upload links. If they never arrive, they are null in the report.
+  const sgd::Run& run = context_.run();
+  if (!run.links() && !run.can_exit(now)) return;
+  is_reported_ = true;
+  write_report("finished");
+  print_result();
+  print_links();
+  finish_logs();
+}
+
+// A node that keeps serving finishes its log files now. Other nodes do so when they exit.
+void RunResults::finish_logs() {
+  const auto finished = [this](const std::expected<void, std::string>& written) {
+    if (!written) context_.log.warning("log_files_unfinished", {{"reason", written.error()}});
+    has_all_files_ = true;
+    on_result_();
+  };
+  if (!out_ || context_.options.on_finish != OnFinish::kServe) return finished({});
+  context_.run_in_background([&log = context_.log] { return log.finish_files(); }, finished);
+}
+
+void RunResults::close() {
+  uploader_.reset();
+  if (is_reported_) return;
+  write_report(is_exported_ ? "finished" : context_.has_failed ? "failed" : "left");
+  if (!is_exported_) return;
+  print_result();  // A signal interrupted the end of the run.
+  print_links();
+}
+
+// ── Upload ──
+
+std::optional<http::UploadStatus> RunResults::upload_status() const {
+  if (!is_exported_ || !out_ || context_.options.upload.empty()) return std::nullopt;
+  http::UploadStatus status{.url = context_.options.upload, .done = is_reported_};
+  if (!upload_failure_.empty()) {
+    status.error = upload_failure_;
+  } else if (is_reported_ && context_.run().links().value_or(sgd::UploadLinks()).empty()) {
+    status.error = "the node that ended the run sent no file";
+  }
+  return status;
+}
+
+void RunResults::upload_if_requested() {
+  if (!is_exported_ || !std::exchange(should_upload_, false) || context_.run().links()) return;
+  const bool is_interrupted = context_.exit_code == kInterrupted;  // Ctrl-C
+  if (!out_ || context_.options.upload.empty() || is_interrupted) return on_upload_finished({});
+  start_upload();
+}
+
+// Files are uploaded from --out. The logs are still being written, so they are read under their
+// temporary names, with their current content.
+void RunResults::start_upload() {
+  auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
+                                      context_.members().self().short_id());
+  if (!options) return on_upload_finished({.first_error = options.error()});
+  const auto report_with = [this](const http::UploadOutcome& outcome_so_far) {
+    upload_errors_ = outcome_so_far.errors;
+    return build_report("finished", outcome_so_far.links);
+  };
+  context_.log.drain();  // The uploaded log must include all lines so far.
+  auto [files, bytes] = plan_upload(
+      *out_, ".partial", context_.options.upload_model,
+      [this, report_with](const auto& outcome_so_far) { return render_report_html(report_with(outcome_so_far)); },
+      [report_with](const auto& outcome_so_far) { return http::format_json(report_with(outcome_so_far)) + '\n'; });
+  context_.log.event(LogLevel::kMinimal, "uploading",
+                  {{"to", context_.options.upload},
+                   {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
+                   {"files", fmt::to_string(fmt::join(
+                                 files | std::views::transform(&http::Upload::name), ", "))},
+                   {"bytes", bytes}});
+  uploader_.emplace(context_.io, kClocks, std::move(*options), std::move(files),
+                    [this](http::UploadOutcome outcome) { on_upload_finished(std::move(outcome)); });
+}
+
+void RunResults::on_upload_finished(http::UploadOutcome outcome) {
+  uploads_total_["success"] += outcome.links.size();
+  uploads_total_["failure"] += outcome.errors.size();
+  if (!outcome.first_error.empty()) {
+    for (const auto& [name, reason] : outcome.errors) {
+      context_.log.event(LogLevel::kMembership, "file_not_uploaded",
+                      {{"file", name}, {"reason", reason}});
+    }
+    // LogField does not own its text.
+    const std::string retry_command = format_upload_command(context_.options);
+    const std::initializer_list<LogField> fields{{"to", context_.options.upload},
+                                                 {"reason", outcome.first_error},
+                                                 {"files", context_.options.out.native()},
+                                                 {"again", retry_command}};
+    if (context_.options.log.has_viewer) {  // The viewer prints the failure after the result.
+      context_.log.event(LogLevel::kMinimal, "upload_failed", fields);
+    } else {
+      context_.log.warning("upload_failed", fields);
+      context_.log.drain();
+      write_with_timeout(STDOUT_FILENO, format_evaluation_table(context_.run()));
+    }
+    upload_failure_ = outcome.links.empty() && !outcome.errors.empty()
+                          ? outcome.errors.begin()->second  // All failed, so omit the name.
+                          : outcome.first_error;
+  }
+  upload_errors_ = std::move(outcome.errors);
+  context_.call_run(&sgd::Run::set_links, std::move(outcome.links));
+}
+
+// ── Reports ──
+
+void RunResults::write_report(std::string_view state) {
+  if (!out_) return;
+  const auto write = [&](const char* name, std::string_view content) {
+    if (const auto written = write_file(*out_ / name, content); !written) {
+      context_.log.warning("report_failed", {{"reason", written.error()}});
+      if (context_.exit_code == kDone && state == "finished") context_.exit_code = kFailed;
+    }
+  };
+  if (state != "finished") {  // No model was exported, so write the statistics so far.
+    write("val_stats.csv", format_val_stats_csv(context_.run().history()));
+    write("train_stats.csv", format_train_stats_csv(context_.run().history()));
+  }
+  const NodeReport content = build_report(std::string(state), context_.run().links());
+  write("report.json", http::format_json(content) + '\n');
+  write("report.html", render_report_html(content));
+}
+
+void RunResults::print_result() {
+  if (std::exchange(is_printed_, true)) return;
+  const sgd::Run& run = context_.run();
+  const sgd::FinalRecord& record = *run.final_record();
+  const auto rows = static_cast<double>(run.spec()->trained_rows());
+  const sgd::Metrics& measures = record.result.measures;
+  const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
+  const double rmse = measures.rows > 0 ? measures.regression.rmse : sgd::kUnknown;
+  const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
+  context_.log.event(LogLevel::kMinimal, "result",
+                  {{metric_name, is_regression ? rmse : record.result.test_accuracy},
+                   {"test_loss", record.result.test_loss},
+                   {"objective", record.result.objective},
+                   {"diverged", has_diverged_},
+                   {"updates", record.updates},
+                   {"epochs", static_cast<double>(record.updates) / rows},
+                   {"seconds", record.result.elapsed_s},
+                   {"stop_reason", record.stop.reason},
+                   {"digest", sgd::hex(record.digest)},
+                   {"partial", !run.unreached().empty()},
+                   {"files", out_ ? out_->string() : std::string()}});
+  if (!std::isfinite(record.result.test_loss)) {
+    context_.log.event(LogLevel::kEvaluations, "advice",
+                    {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
+  }
+  if (has_diverged_ && !context_.options.log.has_viewer) {  // A viewer prints it with the result.
+    context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
+  } else if (const auto advice = final_advice(*run.spec(), record)) {
+    context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
+  }
+  if (measures.is_regression()) {
+    context_.log.event(LogLevel::kMinimal, "result_measures",
+                    {{"mae", measures.regression.mae},
+                     {"r2", measures.regression.r2},
+                     {"mean_rmse", measures.regression.mean_rmse}});
+  } else if (measures.rows > 0 && !measures.is_multilabel) {
+    std::vector<LogField> fields{{"majority_accuracy", measures.majority_accuracy()},
+                                 {"balanced_accuracy", measures.balanced_accuracy()},
+                                 {"macro_f1", measures.macro_f1()}};
+    // These two metrics are not defined for every model.
+    if (std::isfinite(measures.roc_auc)) fields.push_back({"roc_auc", measures.roc_auc});
+    if (std::isfinite(measures.log_loss)) fields.push_back({"log_loss", measures.log_loss});
+    context_.log.event(LogLevel::kMinimal, "result_measures", fields);
+  }
+  if (run.spec()->constants.labels.is_multilabel) {
+    context_.log.event(LogLevel::kMinimal, "result_labels",
+                    {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
+  }
+}
+
+void RunResults::print_links() {
+  const sgd::UploadLinks links = context_.run().links().value_or(sgd::UploadLinks());
+  // The leader had no --upload, or its upload failed.
+  if (links.empty() && !uploader_ && out_ && !context_.options.upload.empty()) {
+    context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", format_upload_command(context_.options)}});
+  }
+  for (const auto& [name, link] : links) {
+    context_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});
+  }
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,90 @@
+#pragma once
+
+// daemon/node/services/ performs the I/O and the computation that a training run needs. The run
+// (sgd::Run) is a pure state machine: it emits an event, Node passes the event to a service, and
+// the service reports back through NodeContext::call_run().
+//
+//   DataLoader    loads the rows from local files, or downloads them from peers (DownloadFile)
+//   Trainer       runs the worker threads, feeds them rows, and publishes their updates
+//   Checkpointer  saves snapshots of the run in --state
+//   RunResults    exports the model, writes the reports, and uploads them
+//   WaitMonitor   explains and logs why the node is not training yet
+//
+// In a typical run, DataLoader loads the rows, and the node creates or joins a run. Trainer works
+// until the run stops, while Checkpointer saves the state periodically. Finally, RunResults writes
+// the output, and the checkpoint is deleted.
+//
+// Call the services only on the network thread. They move slow work to other threads themselves.
+
+#include <cstdint>
+#include <memory>
+
+#include "daemon/os/wake_signal.hpp"
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/transport.hpp"
+#include "daemon/training/training_session.hpp"
+
+namespace hogwild::daemon {
+
+/// Runs this node's worker threads. It feeds them the rows that the run selects, and passes their
+/// accumulated updates to the run, which publishes them as deltas.
+///
+/// Thread safety: network thread only.
+class Trainer {
+ public:
+  Trainer(NodeContext& context, const Transport& transport);
+
+  /// Starts the workers on `rows`, which must outlive them. REQUIRES: the node has joined a run.
+  void start(const sgd::TrainingRows& rows);
+  /// Asks the workers to stop, without waiting. Their remaining updates are published on exit.
+  void stop();
+  /// Stops and joins the workers immediately. Their unpublished updates are lost.
+  void abort() {
+    session_.reset();
+    wake_.close();
+  }
+  /// Refills the workers' queue and publishes their updates when due, or advances the synchronous
+  /// round. Call it in every turn of the event loop.
+  void step(Instant now);
+  /// Returns the time at which step() is next due, or Instant::max() if no timer is needed.
+  [[nodiscard]] Instant next_deadline() const;
+
+  /// Returns the number of nonzero feature values that this process has trained on.
+  [[nodiscard]] std::uint64_t nonzeros() const;
+  /// Returns the number of rows that this process has trained on, counting repeats.
+  [[nodiscard]] std::uint64_t updates() const;
+  /// Returns the number of rows that the workers have trained on but not yet published.
+  [[nodiscard]] std::uint64_t pending_updates() const;
+  /// Returns the fraction of time, from 0 to 1, that the workers have recently spent waiting for
+  /// the network. It is an exponential moving average over about 3 s.
+  [[nodiscard]] double waiting_ratio() const { return waiting_ratio_; }
+
+ private:
+  /// Returns true if neither the socket nor congestion control is holding back deltas.
+  [[nodiscard]] bool can_publish() const;
+  /// Refills the workers' queue of rows.
+  void feed(Instant now);
+  /// Publishes the workers' pending updates if they are due, and refills the queue.
+  void flush(Instant now);
+  void step_round(Instant now);
+  void update_worker_control(Instant now);
+  void on_workers_exited();
+  void update_waiting_ratio(Instant now);
+
+  NodeContext& context_;
+  const Transport& transport_;
+  WakeSignal wake_;  ///< Raised when the workers need rows, and when the last worker exits.
+  std::shared_ptr<const sgd::UpdateRule> rule_;
+  std::unique_ptr<TrainingSession> session_;  ///< Null while no workers run.
+  Instant next_flush_{};
+  Instant next_feed_ = Instant::max();  ///< Set if the last feed() was rate-limited.
+  bool is_throttled_ = false;  ///< True if the limit on unacknowledged rows is reached.
+  std::uint64_t past_nonzeros_ = 0;  ///< The total of earlier sessions.
+  std::uint64_t past_updates_ = 0;  ///< The total of earlier sessions.
+  double waiting_ratio_ = 0;
+  bool is_waiting_ = false;  ///< True if the workers have waited for the network since stepped_at_.
+  Instant stepped_at_{};
+  bool has_logged_saturation_ = false;
+};
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,142 @@
+#include "daemon/node/services/wait_monitor.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/log/load_display.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/version.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using std::chrono::seconds;
+
+/// Waits that are shorter than this interval are not logged.
+constexpr seconds kPollInterval{1};
+constexpr seconds kWaitLogInterval{30};
+constexpr std::string_view kNodeWithData = "a node with training data, see --train";
+
+}  // namespace
+
+std::string describe_refusal(RefusalReason reason, std::uint8_t version) {
+  switch (reason) {
+    case RefusalReason::kOtherVersion:
+      return fmt::format("it speaks version {} of the protocol, this node version {}", version,
+                         protocol_version());
+    case RefusalReason::kOtherCluster:
+      return "it belongs to another cluster, so set --cluster to the name that hogwild status "
+             "shows there";
+    case RefusalReason::kNotEncrypted:
+      return "its cluster has a key and this node has none, see --key-file";
+    case RefusalReason::kEncrypted:
+      return "its cluster has no key and this node has one, see --key-file";
+    case RefusalReason::kUnknownKey:
+      return "it does not have the key that this node encrypts with, see --key-file";
+    default:
+      return fmt::format("it refuses messages from this node: {}", to_string(reason));
+  }
+}
+
+void WaitMonitor::start() {
+  started_at_ = NodeContext::Clock::now();
+  context_.schedule(kPollInterval, [this] { poll(); });
+}
+
+std::string WaitMonitor::describe_join_failure() const {
+  if (const auto& refused_by = context_.core->refused_by(); !refused_by.empty()) {
+    return describe_refusal(refused_by.back().reason, refused_by.back().version);
+  }
+  if (!seeds_.lookup_error().empty()) return seeds_.lookup_error();
+  if (context_.options.join.front().port != kDefaultHttpPort) return "no answer";
+  return fmt::format("no answer, but this is the usual port of HTTP, and --join takes {}",
+                     kDefaultGossipPort);
+}
+
+std::optional<WaitStatus> WaitMonitor::status() const {
+  using Reason = http::WaitReason;
+  const sgd::Run& run = context_.run();
+  const NodeOptions& options = context_.options;
+  if (context_.lacks_coordinator()) return WaitStatus{Reason::kPeers, "the members of the run"};
+  const auto has_train = [](const auto& peer) { return peer.second.heartbeat.has_train; };
+  const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
+  if (loader_.is_fetching() && !others_have_data) {
+    return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
+  }
+  if (run.spec() != nullptr) return std::nullopt;
+  if (loader_.is_loading()) {
+    const std::string percent = format_percent_loaded(loader_.progress());
+    return WaitStatus{Reason::kLoading,
+                      percent.empty() ? "its data" : "its data, of which " + percent + " % are read"};
+  }
+  if (is_joining()) {
+    const std::string error = options.join.front().text() + ": " + describe_join_failure();
+    return WaitStatus{
+        .reason = Reason::kJoin, .text = "a node that it can join; " + error, .join_error = error};
+  }
+  if (const std::uint32_t count = run.missing_member_count(); count > 0) {
+    return WaitStatus{Reason::kMoreNodes,
+                      format_count(count, "more node") + " of the saved run, see --expect"};
+  }
+  const std::size_t live = context_.members().counts().live();
+  if (live < options.expect) {
+    return WaitStatus{Reason::kMoreNodes,
+                      fmt::format("{} ({} of {}, see --expect)", format_count(options.expect - live, "more node"), live, options.expect)};
+  }
+  std::string loading_peer;
+  bool has_run = false;
+  for (const auto& [id, peer] : run.peers()) {
+    const bool is_scanning = peer.heartbeat.text_id != 0 && peer.heartbeat.summarized_share.count == 0;
+    if (!peer.heartbeat.is_loaded || is_scanning) loading_peer = context_.core->member_name(id);
+    has_run = has_run || peer.heartbeat.run != 0;
+  }
+  if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};
+  if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + ", which loads its data"};
+  if (others_have_data || (loader_.loaded() && !options.learn.train.empty()))
+    return WaitStatus{Reason::kPeers, "the others to begin"};
+  if (loader_.initial_model() != nullptr) {
+    return WaitStatus{.reason = Reason::kRun,
+                      .text = "a run; predictions come from " + options.learn.init.string(),
+                      .served_model = options.learn.init.filename().string()};
+  }
+  return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
+}
+
+void WaitMonitor::poll() {
+  const Instant now = NodeContext::Clock::now();
+  if (is_joining() && seeds_.is_first_node()) {
+    is_first_node_ = true;
+    context_.run().allow_solo_start(now);
+    return context_.schedule(kPollInterval, [this] { poll(); });
+  }
+  const auto wait = status();
+  const std::string waiting_for = wait ? wait->text : "";
+  // The loading percentage changes constantly, and DataLoader logs it separately.
+  const bool has_changed = waiting_for != logged_text_ && !loader_.is_loading();
+  const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
+                                now - started_at_ < context_.options.join_warning_delay;
+  if (!waiting_for.empty() && !is_in_grace_period &&
+      (has_changed || now - logged_at_ >= kWaitLogInterval)) {
+    logged_text_ = waiting_for;
+    logged_at_ = now;
+    if (is_joining()) {
+      const auto& refused_by = context_.core->refused_by();
+      context_.log.warning(
+          "join_fails",
+          {{"reason", describe_join_failure()},
+           {"seed", refused_by.empty() ? context_.options.join.front().text()
+                                       : membership::to_string(refused_by.back().at)}});
+    } else if (!loader_.is_loading()) {
+      context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", waiting_for}});
+    }
+  }
+  const auto& timeout = context_.options.join_timeout;
+  if (is_alone() && timeout && now - started_at_ >= *timeout)
+    return context_.leave(kRefused, "join timeout");
+  const Duration remaining = timeout && is_alone() ? *timeout - (now - started_at_) : Duration(kPollInterval);
+  context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval), [this] { poll(); });
+}
+
+}  // namespace hogwild::daemon

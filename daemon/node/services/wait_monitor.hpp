@@ -1,0 +1,60 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/context/seeds.hpp"
+#include "http/api/types.hpp"
+
+namespace hogwild::daemon {
+
+/// Describes why a node cannot train yet, both for programs and for users.
+struct WaitStatus {
+  /// The machine-readable reason.
+  http::WaitReason reason;
+  /// A phrase that completes "waits for", such as "2 more nodes (1 of 3, see --expect)".
+  std::string text;
+  /// The address and the cause of the failed join. Set only with WaitReason::kJoin.
+  std::optional<std::string> join_error{};
+  /// The file name of the model in --init. Set only with WaitReason::kRun.
+  std::optional<std::string> served_model{};
+};
+
+/// Determines why a node is not training yet, logs the reason, and enforces --join-timeout.
+///
+/// Thread safety: network thread only.
+class WaitMonitor {
+ public:
+  WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader)
+      : context_(context), seeds_(seeds), loader_(loader) {}
+
+  /// Starts to poll once per second. Logs the wait when it changes and every 30 s, and makes the
+  /// node leave if it has not joined a cluster within --join-timeout.
+  void start();
+  /// Returns the condition that the node is waiting for, or std::nullopt if it is not waiting.
+  [[nodiscard]] std::optional<WaitStatus> status() const;
+  /// Returns true if the node is still trying to reach a peer through --join.
+  [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_node_; }
+
+ private:
+  void poll();
+  /// Returns true if the node has --join but knows no other live member.
+  [[nodiscard]] bool is_alone() const { return !context_.options.join.empty() && context_.is_alone(); }
+  [[nodiscard]] std::string describe_join_failure() const;
+
+  NodeContext& context_;
+  const SeedJoiner& seeds_;
+  const DataLoader& loader_;
+  Instant started_at_{};
+  bool is_first_node_ = false;  ///< True if the seeds lead only to this node.
+  std::string logged_text_;
+  Instant logged_at_{};
+};
+
+/// Returns a human-readable explanation of why a peer rejects this node's messages.
+/// `version` is the peer's protocol version.
+[[nodiscard]] std::string describe_refusal(RefusalReason reason, std::uint8_t version);
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,33 @@
+#include "daemon/os/cgroups.hpp"
+
+#include <fstream>
+#include <string>
+
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+
+std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::path& root,
+                                                  std::string_view controller) {
+  const auto mounts = root / "sys/fs/cgroup";
+  std::vector<std::filesystem::path> groups;
+  std::ifstream file(root / "proc/self/cgroup");
+  bool has_unified = false;
+  // NUMBER:CONTROLLERS:/GROUP, or 0::/GROUP in the unified hierarchy.
+  for (std::string line; std::getline(file, line);) {
+    std::string_view group = line;
+    const bool is_unified = http::take_until(group, ':') == "0";
+    const std::string controllers(http::take_until(group, ':'));
+    if (!is_unified && !(',' + controllers + ',').contains(',' + std::string(controller) + ','))
+      continue;
+    has_unified |= is_unified;
+    groups.push_back(mounts / controllers);
+    for (const auto& component : std::filesystem::path(group).relative_path()) {
+      groups.push_back(groups.back() / component);
+    }
+  }
+  if (!has_unified) groups.push_back(mounts);
+  return groups;
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,177 @@
+#include "daemon/os/memory_limits.hpp"
+
+#include <fmt/format.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <condition_variable>
+#include <fstream>
+#include <limits>
+#include <mutex>
+#include <optional>
+#include <system_error>
+#include <utility>
+
+#include "daemon/os/cgroups.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "http/util/strings.hpp"
+#include "sgd/data/load.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+constexpr std::uint64_t kUnlimited = std::numeric_limits<std::uint64_t>::max();
+
+/// Returns MemAvailable from `meminfo` in bytes, or kUnlimited if it is missing.
+std::uint64_t read_mem_available(const std::filesystem::path& meminfo) {
+  std::ifstream file(meminfo);
+  std::string key;
+  std::uint64_t kibibytes = 0;
+  for (std::string unit; file >> key >> kibibytes; std::getline(file, unit)) {
+    if (key == "MemAvailable:" && kibibytes < kUnlimited / 1024) return kibibytes * 1024;
+  }
+  return kUnlimited;
+}
+
+std::optional<std::uint64_t> read_number(const std::filesystem::path& path) {
+  std::ifstream file(path);
+  std::uint64_t number = 0;
+  return file >> number ? std::optional(number) : std::nullopt;
+}
+
+/// Returns a cgroup's memory limit minus its usage. The page cache counts as free.
+std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
+  auto limit = read_number(group / "memory.max");  // Nullopt for "max".
+  auto used = read_number(group / "memory.current");
+  if (!used) {  // cgroup v1
+    limit = read_number(group / "memory.limit_in_bytes");
+    used = read_number(group / "memory.usage_in_bytes");
+  }
+  if (!limit) return kUnlimited;
+  std::uint64_t reclaimable = 0;
+  std::ifstream stat(group / "memory.stat");
+  std::uint64_t value = 0;
+  for (std::string key; stat >> key >> value;) {
+    if (key == "inactive_file" || key == "active_file") reclaimable += value;
+  }
+  const std::uint64_t in_use = used.value_or(0);
+  return *limit - std::min(*limit, in_use - std::min(in_use, reclaimable));
+}
+
+std::filesystem::path or_temp_directory(std::filesystem::path directory) {
+  if (!directory.empty()) return directory;
+  return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
+}
+
+/// Returns the resident memory of this process, excluding mapped files.
+std::uint64_t private_resident_bytes() {
+  std::uint64_t size = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t shared = 0;
+  std::ifstream("/proc/self/statm") >> size >> resident >> shared;
+  return (resident - std::min(resident, shared)) * static_cast<std::uint64_t>(::getpagesize());
+}
+
+/// Returns the free space in `directory`, or nullopt if unknown. A tmpfs is also limited by the
+/// available memory.
+std::optional<std::uint64_t> free_disk_bytes(const std::filesystem::path& directory) {
+  struct statfs system {};
+  if (::statfs(directory.c_str(), &system) != 0) return std::nullopt;
+  const std::uint64_t free = system.f_bavail * static_cast<std::uint64_t>(system.f_bsize);
+  return system.f_type == TMPFS_MAGIC ? std::min(free, available_memory_bytes()) : free;
+}
+
+}  // namespace
+
+std::uint64_t available_memory_bytes(const std::filesystem::path& root) {
+  std::uint64_t available = read_mem_available(root / "proc/meminfo");
+  for (const auto& group : cgroup_directories(root, "memory")) {
+    available = std::min(available, cgroup_available_bytes(group));
+  }
+  return available;
+}
+
+sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {
+  // The reserve and the remaining third are for input buffers, per-row metadata and the model.
+  constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
+  const std::uint64_t available = available_memory_bytes();
+  const auto new_file = [directory = or_temp_directory(std::move(directory))] {
+    const int file = open_anonymous_file(directory, 0600);
+    if (file >= 0) return file;
+    throw std::system_error(errno, std::generic_category(),
+                            "rows that do not fit into memory wait in " + directory.string());
+  };
+  return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2, .create_file = new_file};
+}
+
+std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSource& source,
+                                                       std::filesystem::path directory) {
+  directory = or_temp_directory(std::move(directory));
+  sgd::SpillPolicy policy = make_spill_policy(directory);
+  const std::uint64_t row_bytes = sgd::estimate_row_bytes(source, policy.memory_bytes);
+  policy.expected_bytes = row_bytes;
+  const std::uint64_t disk_bytes = 2 * row_bytes;  // The spill file, plus the final layout.
+  const std::uint64_t free = free_disk_bytes(directory).value_or(kUnlimited);
+  if (row_bytes <= policy.memory_bytes || disk_bytes <= free) return policy;
+  return std::unexpected(fmt::format(
+      "the rows of {} take about {} MiB, and {} MiB of memory are available for them; on disk they "
+      "take {} MiB for a while, and {} has {} MiB; expected more room, see TMPDIR",
+      source.text, row_bytes >> 20U, policy.memory_bytes >> 20U, disk_bytes >> 20U, directory.string(),
+      free >> 20U));
+}
+
+std::expected<void, std::string> validate_disk_space(const std::string& description, std::uint64_t needed_bytes) {
+  const std::filesystem::path directory = or_temp_directory({});
+  if (::access(directory.c_str(), W_OK | X_OK) != 0) {
+    return std::unexpected(fmt::format("{} is kept in {}, which cannot be written; see TMPDIR", description,
+                       directory.string()));
+  }
+  const std::uint64_t available = free_disk_bytes(directory).value_or(0);
+  if (needed_bytes <= available) return {};
+  return std::unexpected(fmt::format("{} takes {} MiB on disk, and {} has {} MiB; expected more room, see TMPDIR",
+                     description, (needed_bytes >> 20U) + 1, directory.string(), available >> 20U));
+}
+
+std::expected<void, std::string> validate_memory(const std::string& purpose, std::uint64_t needed_bytes,
+                             std::uint64_t available) {
+  if (needed_bytes <= available) return {};
+  constexpr double kMebibyte = 1 << 20;
+  return std::unexpected(fmt::format("{} needs {:.0f} MiB of memory, and {:.0f} MiB are available", purpose,
+                     static_cast<double>(needed_bytes) / kMebibyte,
+                     static_cast<double>(available) / kMebibyte));
+}
+
+std::jthread start_memory_watchdog() {
+  const std::uint64_t limit = private_resident_bytes() + std::min(available_memory_bytes(), kUnlimited / 2);
+  return std::jthread([limit](const std::stop_token& stop) {
+    constexpr std::uint64_t kMaxGrowthBytesPerMs = 8U << 20U;
+    const std::uint64_t reserve = (4U << 20U) + limit / 200;
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any sleeper;
+    while (!stop.stop_requested()) {
+      const std::uint64_t resident = private_resident_bytes();
+      std::uint64_t remaining = limit - std::min(limit, resident);
+      if (remaining < reserve) remaining = available_memory_bytes();  // Others may have freed some.
+      if (remaining < reserve) {
+        print_to(stderr,
+            "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
+            "MiB are available; expected more memory, or fewer features or threads\n",
+            resident >> 20U, remaining >> 20U);
+        ::_exit(kFailed);
+      }
+      // Sleep for as long as the remaining memory would last at the fastest plausible growth.
+      const std::chrono::microseconds pause(
+          std::min<std::uint64_t>(remaining / (kMaxGrowthBytesPerMs / 1000), 60'000'000));
+      sleeper.wait_for(lock, stop, pause, [] { return false; });
+    }
+  });
+}
+
+}  // namespace hogwild::daemon

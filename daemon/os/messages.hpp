@@ -1,0 +1,58 @@
+#pragma once
+
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdint>
+#include <cstdio>
+#include <cstring>
+#include <expected>
+#include <filesystem>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "daemon/log/log_line.hpp"
+
+namespace hogwild::daemon {
+
+/// Prints formatted text to `stream` and ignores write errors, where fmt::print would throw: a full
+/// disk or a closed pipe must not abort training. If a command's result goes to standard output,
+/// main() checks that stream at exit.
+template <typename... Arguments>
+void print_to(std::FILE* stream, fmt::format_string<Arguments...> format, Arguments&&... arguments) {
+  const std::string text = fmt::format(format, std::forward<Arguments>(arguments)...);
+  static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
+}
+
+/// Formats a count with its noun, adding an "s" for the plural: "1 node", "2 nodes".
+inline std::string format_count(std::uint64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+/// Returns the error "PATH: ACTION: REASON", where REASON is the message for the current errno.
+inline std::unexpected<std::string> file_error(const std::filesystem::path& path,
+                                                 std::string_view action) {
+  return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
+}
+
+/// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
+void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
+               std::initializer_list<LogField> fields);
+
+/// True if report_error() prints JSON (`--log-format json`). main() sets it before a command runs.
+inline bool use_json_errors = false;
+
+/// Prints an error of `hogwild COMMAND` on standard error, as a line of text or as a JSON object
+/// with the event `error`. Returns `exit_code`.
+int report_error(std::string_view command, std::string_view message, int exit_code);
+
+/// Terminates the process silently with SIGPIPE, as Unix filters do when their reader exits.
+inline void exit_on_broken_pipe() {
+  static_cast<void>(std::signal(SIGPIPE, SIG_DFL));
+  static_cast<void>(std::raise(SIGPIPE));
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,65 @@
+#include "daemon/os/process.hpp"
+
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstddef>
+#include <cstdio>
+#include <exception>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "http/util/format.hpp"
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+
+void exit_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGTERM); }
+
+pid_t start_child(const std::function<int()>& work) {
+  const pid_t parent = ::getpid();
+  std::fflush(nullptr);
+  const pid_t pid = ::fork();
+  if (pid != 0) return pid;
+  exit_with_parent();
+  if (::getppid() != parent) ::_exit(kTerminated);
+  ::setpgid(0, 0);  // Ctrl-C should reach only the parent, which stops its children.
+  int exit_code = kFailed;
+  try {
+    exit_code = work();
+  } catch (const std::exception& error) {
+    print_to(stderr, "hogwild: {}\n", error.what());
+  }
+  std::fflush(nullptr);
+  ::_exit(exit_code);
+}
+
+std::string host_name() {
+  char name[256] = {};
+  return ::gethostname(name, sizeof name - 1) == 0 ? name : "";
+}
+
+void notify_systemd(std::string_view lines) {
+  const std::string_view name = http::get_env("NOTIFY_SOCKET");
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (!name.starts_with('/') && !name.starts_with('@')) return;
+  if (name.copy(address.sun_path, sizeof address.sun_path) == sizeof address.sun_path) return;
+  if (name.starts_with('@')) address.sun_path[0] = '\0';  // An abstract socket address.
+  const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
+  static_cast<void>(::sendto(socket, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
+                             reinterpret_cast<const sockaddr*>(&address), length));
+  ::close(socket);
+}
+
+std::optional<std::chrono::microseconds> watchdog_interval() {
+  const auto limit = http::parse_integer<std::int64_t>(http::get_env("WATCHDOG_USEC"), 1, INT64_MAX);
+  const std::string_view watched = http::get_env("WATCHDOG_PID");
+  if (!limit || (!watched.empty() && watched != std::to_string(::getpid()))) return std::nullopt;
+  return std::chrono::microseconds(*limit / 2);
+}
+
+}  // namespace hogwild::daemon

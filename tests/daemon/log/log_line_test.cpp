@@ -1,0 +1,113 @@
+#include "daemon/log/log_line.hpp"
+
+#include <array>
+#include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
+#include <chrono>
+#include <limits>
+#include <random>
+#include <string>
+
+#include "daemon/log/load_display.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(log_line)
+
+using namespace std::chrono_literals;
+
+constexpr http::WallTime kTime =
+    std::chrono::sys_days(std::chrono::year(2026) / 11 / 23) + 4h + 13min + 123ms;
+
+std::string as_text(LogValue value) {
+  const std::string line = format_text_line({kTime, {}, "e", std::array{LogField{"k", value}}});
+  return line.substr(line.find("k=") + 2);
+}
+boost::json::value as_json(LogValue value) {
+  return boost::json::parse(format_json_line({kTime, {}, "e", std::array{LogField{"k", value}}})).at("k");
+}
+
+BOOST_AUTO_TEST_CASE(floats_have_six_significant_digits_and_integers_are_exact) {
+  BOOST_TEST(as_text(6413631.4) == "6413630");
+  BOOST_TEST(as_text(std::uint64_t{6413631}) == "6413631");
+}
+
+BOOST_AUTO_TEST_CASE(a_text_line_is_time_event_and_fields) {
+  const std::array fields{LogField{"name", "b"}, LogField{"incarnation", 3}};
+  const LogRecord record{
+      .time = kTime, .level = LogLevel::kMembership, .event = "member_suspect", .fields = fields};
+  BOOST_TEST(format_text_line(record) ==
+             "2026-11-23T04:13:00.123Z event=member_suspect name=b incarnation=3");
+  BOOST_TEST(
+      format_json_line(record) ==
+      R"({"time":"2026-11-23T04:13:00.123Z","level":2,"event":"member_suspect","name":"b","incarnation":3})");
+}
+
+BOOST_AUTO_TEST_CASE(values_keep_their_type) {
+  BOOST_TEST(as_text(-3) == "-3");
+  BOOST_TEST(as_text(18446744073709551615U) == "18446744073709551615");
+  BOOST_TEST(as_text(true) == "true");
+  BOOST_TEST(as_text(0.9451) == "0.9451");
+  BOOST_TEST(as_text(11943.640427573347) == "11943.6");
+  BOOST_TEST(as_json(11943.640427573347) == 11943.640427573347);
+  BOOST_TEST(as_json(-3).is_int64());
+  BOOST_TEST(as_json(true).is_bool());
+  BOOST_TEST(as_json(0.5).is_double());
+  BOOST_TEST(as_json(std::string("7")).is_string());
+  BOOST_TEST(as_json(std::numeric_limits<double>::quiet_NaN()).is_null());
+  BOOST_TEST(as_json(-std::numeric_limits<double>::infinity()).is_null());
+}
+
+BOOST_AUTO_TEST_CASE(ambiguous_values_are_quoted) {
+  BOOST_TEST(as_text("node-1.example:7420") == "node-1.example:7420");
+  BOOST_TEST(as_text("") == R"("")");
+  BOOST_TEST(as_text("a b") == R"("a b")");
+  BOOST_TEST(as_text("a=b") == R"("a=b")");
+  BOOST_TEST(as_text(R"(a"b)") == R"("a\"b")");
+  BOOST_TEST(as_text(R"(a\b)") == R"("a\\b")");
+}
+
+BOOST_AUTO_TEST_CASE(no_value_can_forge_a_line_or_move_a_cursor) {
+  BOOST_TEST(as_text("a\nevent=forged") == R"("a\nevent=forged")");
+  BOOST_TEST(as_text("\x1b[2J") == R"("\u001b[2J")");
+  BOOST_TEST(as_text("\xc2\x9b") == R"("\u009b")");
+  BOOST_TEST(as_text("\x7f") == R"("\u007f")");
+  BOOST_TEST(as_text(std::string_view("\0", 1)) == R"("\u0000")");
+}
+
+BOOST_AUTO_TEST_CASE(invalid_utf8_is_replaced_and_valid_utf8_is_kept) {
+  BOOST_TEST(as_text("zürich") == "zürich");
+  BOOST_TEST(as_text("a\xff") == "\"a\xef\xbf\xbd\"");
+  BOOST_TEST(as_json("zürich").as_string() == "zürich");
+  BOOST_TEST(as_json("a\xff").as_string() == "a\xef\xbf\xbd");
+}
+
+BOOST_AUTO_TEST_CASE(any_bytes_give_one_text_line_and_valid_json) {
+  std::mt19937_64 random(5);
+  for (int i = 0; i < 50'000; ++i) {
+    std::string bytes(random() % 9, ' ');
+    for (auto& byte : bytes) byte = static_cast<char>(random());
+    const auto text = as_text(bytes);
+    for (const char byte : text)
+      BOOST_TEST_REQUIRE((static_cast<unsigned char>(byte) >= 0x20 && byte != 0x7F));
+    BOOST_TEST_REQUIRE(as_json(bytes).is_string());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
+  BOOST_TEST(format_load_progress({1'240'000'000, 3'500'000'000, 4'100'000}, 0.5) ==
+             "loading: 1.24 of 3.50 GB (35 %), 4.1 million rows, 2.48 GB/s");
+  BOOST_TEST(format_load_progress({50'000'000, 0, 200'000}, 1) ==
+             "loading: 0.05 GB, 0.2 million rows, 0.05 GB/s");
+  BOOST_TEST(format_load_progress({}, 12.4) == "loading: 12 s");
+  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) == "mixing: 3.0 of 11.7 million rows");
+  BOOST_TEST(format_percent_loaded({999, 1000}) == "99");
+  BOOST_TEST(format_percent_loaded({2000, 1000}) == "100");
+  BOOST_TEST(format_percent_loaded({2000, 0}) == "");
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::daemon

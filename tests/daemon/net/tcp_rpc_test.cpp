@@ -1,0 +1,154 @@
+#include "daemon/net/tcp_rpc.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/test/unit_test.hpp>
+#include <chrono>
+#include <cstring>
+#include <fstream>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "tests/http/raw_sockets.hpp"
+
+namespace hogwild::daemon {
+
+BOOST_AUTO_TEST_SUITE(tcp_rpc)
+
+namespace {
+
+using namespace std::chrono_literals;
+using http::RawServer;
+using http::RawSocket;
+using membership::TcpFailure;
+
+const boost::asio::ip::tcp::endpoint kAnyPort(boost::asio::ip::address_v4::loopback(), 0);
+
+std::string framed(const std::string& message) {
+  const auto length = static_cast<std::uint32_t>(message.size());
+  std::string bytes(sizeof length, '\0');
+  std::memcpy(bytes.data(), &length, sizeof length);
+  return bytes + message;
+}
+
+struct RpcResult {
+  std::string response;
+  TcpFailure failure = TcpFailure::kRefused;
+  std::chrono::steady_clock::duration took{};
+};
+
+/// Sends "aaaa" to a local port, and waits for the result.
+RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout,
+          std::uint32_t max_response_bytes = 1U << 20U) {
+  boost::asio::io_context context;
+  TcpRpc rpc(context, kAnyPort);
+  RpcResult result;
+  const auto begin = std::chrono::steady_clock::now();
+  const TcpRpc::Bytes message(4, std::byte{'a'});
+  rpc.request(membership::Endpoint::v4({127, 0, 0, 1}, port), message, timeout, max_response_bytes,
+                  [&](const auto& response) {
+                    result.took = std::chrono::steady_clock::now() - begin;
+                    if (response) {
+                      for (const std::byte byte : *response) result.response += static_cast<char>(byte);
+                    } else {
+                      result.failure = response.error();
+                    }
+                  });
+  context.run();
+  return result;
+}
+
+std::size_t resident_bytes() {
+  std::ifstream file("/proc/self/statm");
+  std::size_t size = 0;
+  std::size_t resident = 0;
+  file >> size >> resident;
+  return resident * 4096;
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(large_response_arrives_complete) {
+  const std::string text(300'000, 'x');
+  RawServer server({[&](RawSocket& socket) {
+    socket.read(8);
+    socket.send(framed(text));
+    socket.read_rest();
+  }});
+  BOOST_TEST((send_request(server.port(), 10s).response == text));
+}
+
+BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_the_first_byte_timeout) {
+  RawServer server({[](RawSocket& socket) {
+    socket.read(8);
+    socket.read_rest();
+  }});
+  const RpcResult result = send_request(server.port(), 60s);
+  BOOST_CHECK(result.failure == TcpFailure::kTimeout);
+  BOOST_TEST((result.took > 8s && result.took < 18s));
+}
+
+BOOST_AUTO_TEST_CASE(response_with_an_oversized_length_fails_at_once) {
+  RawServer server({[](RawSocket& socket) {
+    socket.read(8);
+    socket.send(std::string("\x01\x00\x10\x00", 4));  // 1 MiB and a byte
+    socket.read_rest();
+  }});
+  const RpcResult result = send_request(server.port(), 60s);
+  BOOST_CHECK(result.failure == TcpFailure::kClosed);
+  BOOST_TEST((result.took < 5s));
+}
+
+/// A TcpRpc server that echoes requests, on its own thread.
+struct Echo {
+  boost::asio::io_context context;
+  TcpRpc rpc{context, kAnyPort};
+  std::jthread thread;
+
+  Echo() {
+    rpc.start([](const auto&, std::span<const std::byte> request) {
+      return TcpRpc::Bytes(request.begin(), request.end());
+    });
+    thread = std::jthread([this] { context.run(); });
+  }
+  ~Echo() { context.stop(); }
+};
+
+BOOST_AUTO_TEST_CASE(idle_connections_are_evicted_for_new_connections) {
+  Echo echo;
+  std::vector<RawSocket> silent;
+  for (int i = 0; i < 200; ++i) {
+    silent.push_back(RawSocket::connect(echo.rpc.port()));
+    if (i % 2 == 0) silent.back().send(std::string("\x10\x00\x00\x00xxx", 7));  // 3 of 16 bytes
+  }
+  const RpcResult result = send_request(echo.rpc.port(), 2s);
+  BOOST_TEST(result.response == "aaaa");
+  BOOST_TEST(silent.front().read_rest() == "");  // closed
+}
+
+BOOST_AUTO_TEST_CASE(request_with_an_oversized_length_is_closed_at_once) {
+  Echo echo;
+  auto client = RawSocket::connect(echo.rpc.port());
+  client.send(std::string("\x01\x00\x04\x00", 4) + "x");  // 256 KiB and a byte
+  const auto begin = std::chrono::steady_clock::now();
+  BOOST_TEST(client.read_rest() == "");
+  BOOST_TEST((std::chrono::steady_clock::now() - begin < 2s));
+}
+
+BOOST_AUTO_TEST_CASE(announced_length_allocates_no_memory_before_the_bytes_arrive) {
+  boost::asio::io_context context;
+  TcpRpc rpc(context, kAnyPort);
+  rpc.start([](const auto&, std::span<const std::byte>) { return TcpRpc::Bytes(); });
+  const std::size_t before = resident_bytes();
+  std::vector<RawSocket> clients;
+  for (int i = 0; i < 60; ++i) {
+    clients.push_back(RawSocket::connect(rpc.port()));
+    clients.back().send(std::string("\x00\x00\x04\x00", 4) + "x");  // 256 KiB
+  }
+  context.run_for(500ms);
+  BOOST_TEST(resident_bytes() < before + (std::size_t{2} << 20U));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::daemon

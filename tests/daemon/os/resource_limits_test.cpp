@@ -1,0 +1,105 @@
+#include <sched.h>
+
+#include <boost/test/unit_test.hpp>
+#include <map>
+#include <thread>
+#include <vector>
+
+#include "daemon/os/cpu_limits.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "tests/support/temporary_directory.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(resource_limits)
+
+/// Returns the number of CPUs in the calling thread's affinity mask, which bounds every result.
+unsigned affinity() {
+  cpu_set_t set;
+  CPU_ZERO(&set);
+  BOOST_TEST_REQUIRE(sched_getaffinity(0, sizeof set, &set) == 0);
+  return static_cast<unsigned>(CPU_COUNT(&set));
+}
+
+using GroupFiles = std::map<std::string, std::string>;
+
+/// Runs `query` on a fake root with the given cgroups and files, and 1000 kB of available memory.
+auto query_with_cgroups(auto query, const std::string& groups, const GroupFiles& files) {
+  const TemporaryDirectory root;
+  write_string_to_file(root.path() / "proc/meminfo",
+           "MemFree:  22000000 kB\nMemAvailable:  1000 kB\nHuge:  0\n");
+  if (!groups.empty()) write_string_to_file(root.path() / "proc/self/cgroup", groups);
+  for (const auto& [name, text] : files) write_string_to_file(root.path() / "sys/fs/cgroup" / name, text);
+  return query(root.path());
+}
+unsigned cpus_with(const std::string& groups, const GroupFiles& files) {
+  return query_with_cgroups(available_cpu_count, groups, files);
+}
+
+BOOST_AUTO_TEST_CASE(cpu_count_is_the_lowest_cgroup_quota_or_the_affinity) {
+  BOOST_TEST(cpus_with("", {}) == affinity());
+  for (const auto* const quota : {"100000 100000", "199999 100000", "1000 100000"}) {
+    BOOST_TEST(cpus_with("0::/a/b\n", {{"a/b/cpu.max", quota}}) == 1U, quota);
+  }
+  for (const auto* const text : {"max 100000", "99999999 100000", "", "x y", "-1 100000", "1 0"}) {
+    BOOST_TEST(cpus_with("0::/a\n", {{"a/cpu.max", text}}) == affinity(), text);
+  }
+  BOOST_TEST(cpus_with("1:name=systemd:/x\n0::/a/b\n",
+                       {{"a/cpu.max", "50000 100000\n"}, {"a/b/cpu.max", "max 100000\n"}}) == 1U);
+  BOOST_TEST(cpus_with("0::/\n", {{"cpu.max", "100000 100000\n"}}) == 1U);
+  for (const auto& [quota, cpus] : {std::pair("-1\n", affinity()), {"150000\n", 1}}) {  // cgroup v1
+    BOOST_TEST(cpus_with("9:name=systemd:/x\n3:cpu,cpuacct:/a/b\n0::/x\n",
+                         {{"cpu,cpuacct/a/cpu.cfs_quota_us", quota},
+                          {"cpu,cpuacct/a/cpu.cfs_period_us", "100000\n"}}) == cpus);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(workers_are_pinned_according_to_the_pinning_mode) {
+  const unsigned cpus = affinity();
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kOff, cpus).empty());
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kOn, 1).size() == cpus);
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus + 1).empty());
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, 1).empty());  // It could share a CPU.
+  BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus).size() == (cpus > 1 ? cpus : 0U));
+  const std::vector<unsigned> pinned = select_cpus_for_pinning(Pinning::kOn, cpus);
+  std::jthread([&] {
+    pin_to_cpu(pinned.back());
+    BOOST_TEST(sched_getcpu() == static_cast<int>(pinned.back()));
+    BOOST_TEST(affinity() == 1U);
+  }).join();
+  BOOST_TEST(affinity() == cpus);
+}
+
+BOOST_AUTO_TEST_CASE(available_memory_is_the_minimum_of_the_machine_and_its_cgroups) {
+  const TemporaryDirectory unknown;
+  BOOST_TEST(available_memory_bytes(unknown.path()) == UINT64_MAX);
+  write_string_to_file(unknown.path() / "proc/meminfo", "MemTotal: x\nnonsense\n");
+  BOOST_TEST(available_memory_bytes(unknown.path()) == UINT64_MAX);
+  GroupFiles files;
+  const auto with = [&](GroupFiles more) {
+    more.merge(files);
+    return query_with_cgroups(available_memory_bytes, "7:memory:/a\n0::/a/b\n", files = more);
+  };
+  BOOST_TEST(with({{"a/b/memory.max", "max\n"}}) == 1'024'000U);
+  BOOST_TEST(with({{"a/memory.max", "500000\n"}, {"a/memory.current", "100000\n"}}) == 400'000U);
+  // The page cache counts as free, because the kernel can reclaim it.
+  BOOST_TEST(with({{"a/memory.stat", "file 40000\ninactive_file 30000\nactive_file 10000\n"}}) ==
+             440'000U);
+  BOOST_TEST(with({{"memory/memory.limit_in_bytes", "9223372036854771712\n"},  // cgroup v1
+                   {"memory/a/memory.limit_in_bytes", "500000\n"},
+                   {"memory/a/memory.usage_in_bytes", "100000\n"},
+                   {"memory/a/memory.stat", "cache 1\ninactive_file 3000\n"}}) == 403'000U);
+  BOOST_TEST(with({{"a/b/memory.max", "70000\n"}, {"a/b/memory.current", "90000\n"}}) == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(memory_error_states_needed_and_available_sizes) {
+  BOOST_TEST(validate_memory("x", 10, 10).has_value());
+  BOOST_TEST(validate_memory("training", 3UL << 30U, 1UL << 20U).error() ==
+             "training needs 3072 MiB of memory, and 1 MiB are available");
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace hogwild::daemon
