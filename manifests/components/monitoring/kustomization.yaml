@@ -12,7 +12,7 @@ resources:
 configMapGenerator:
   - name: hogwild-dashboard
     files:
-      - hogwild.json
+      - grafana-dashboard.json
     options:
       disableNameSuffixHash: true
       labels:

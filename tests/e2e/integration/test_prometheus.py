@@ -14,7 +14,7 @@ from support import ENDLESS, IDLE, REPOSITORY, SwarmTest, free_port, needs_tool,
 
 MONITORING = REPOSITORY / "manifests" / "components" / "monitoring"
 RULES = textwrap.dedent((MONITORING / "rules.yaml").read_text().split("\nspec:\n")[1])
-PANELS = json.loads((MONITORING / "hogwild.json").read_text())["panels"]
+PANELS = json.loads((MONITORING / "grafana-dashboard.json").read_text())["panels"]
 # For each alert, the series of one pod that must raise it. The values are one per minute: `0+5x9` is 0, 5, ... 45.
 FAULTS = {
     "NodeFailed": ('hogwild_training_state{state="failed"}', "1x9"),
