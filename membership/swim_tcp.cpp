@@ -130,7 +130,7 @@ void Swim::on_tcp_response(TcpToken token,
   } else if (has_responder_id) {
     on_probe_response(pending, message->member, now, out);
   } else if (!response && response.error() == TcpFailure::kRefused) {
-    on_tcp_refused(pending, "TCP refused", now, out);
+    on_tcp_refused(pending, "TCP connection refused", now, out);
   } else {
     prober_.on_tcp_failed(token, now);
   }
@@ -140,7 +140,7 @@ void Swim::on_tcp_response(TcpToken token,
 void Swim::on_probe_response(const PendingTcpRequest& pending, std::uint64_t responder, Instant now,
                           Outbox& out) {
   if (responder != pending.target) {
-    on_tcp_refused(pending, "another process answers at its address", now, out);
+    on_tcp_refused(pending, "another process responds at its address", now, out);
     return;
   }
   view_.record_contact(responder, now);

@@ -89,7 +89,7 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
   if (in.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) return unreadable();
   text.resize(static_cast<std::size_t>(in.gcount()));
   if (text.size() <= kMaxKeyFileBytes) return text;
-  return std::unexpected("longer than 64 KiB, expected a few keys");
+  return std::unexpected("the file is larger than 64 KiB; expected a few keys, one per line");
 }
 
 }  // namespace
@@ -123,7 +123,7 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
     auto secret = decode_key(line);
     if (!secret) {
       return std::unexpected(
-          fmt::format("line {}: expected a key as `hogwild keygen` prints it: 44 letters of "
+          fmt::format("line {}: expected a key as `hogwild keygen` prints it: 44 characters of "
                       "base64, got {}",
                       number, line.size()));
     }
@@ -136,12 +136,12 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
     }
     if (ring.size() == kMaxKeys) {
       return std::unexpected(
-          fmt::format("line {}: expected at most {} keys: retire old ones", number, kMaxKeys));
+          fmt::format("line {}: expected at most {} keys; remove old keys with `hogwild keygen --retire-in`", number, kMaxKeys));
     }
     ring.push_back(key);
   }
   if (ring.empty())
-    return std::unexpected("no key found; expected one as `hogwild keygen` prints it");
+    return std::unexpected("no key found; create a key with `hogwild keygen`");
   return ring;
 }
 
@@ -184,8 +184,8 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
     entries.push_back(generate_key_file());
   } else if (keys_end - entries.begin() < 2) {
     return fail(step == RotationStep::kPromote
-                        ? "it has only one key, which encrypts already; add one first"
-                        : "it has only one key; without it, nothing would be encrypted");
+                        ? "the file has only one key, which already encrypts; add a key with --add-to first"
+                        : "the file has only one key, so there is no old key to retire");
   } else if (step == RotationStep::kPromote) {
     std::rotate(entries.begin(), keys_end - 1, keys_end);
   } else {

@@ -50,14 +50,14 @@ View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& co
       return apply_suspect(*member, update, context, format_accusations(update.accusations), out);
     case MemberState::kDead:
       return apply_dead_or_left(*member, update, context,
-                       update.declared_by == 0 ? "reported dead by others"
-                                              : "declared by " + member_name(update.declared_by),
+                       update.declared_by == 0 ? "reported dead by another member"
+                                              : "declared dead by " + member_name(update.declared_by),
                        out);
     case MemberState::kLeft:
       return apply_dead_or_left(*member, update, context,
                        member->state == MemberState::kAlive
-                           ? "said goodbye"
-                           : "said goodbye, or was removed by hand",
+                           ? "left the cluster"
+                           : "left the cluster, or was removed by hand",
                        out);
   }
   return ApplyResult::kIgnored;
@@ -68,7 +68,7 @@ View::ApplyResult View::apply_to_self(const MemberUpdate& update, const ApplyCon
   if (update.state == MemberState::kLeft) {
     if (!std::exchange(expelled_, true)) {
       out.events.push_back({MemberEventType::kExpelled, table_.self(),
-                            "the other members consider this node gone forever"});
+                            "the other members have marked this node as left"});
     }
     return ApplyResult::kAboutSelf;
   }
@@ -98,7 +98,7 @@ View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update, 
   member.profile = profile;
   set_member_state(member, MemberState::kAlive, update.incarnation, context.now);
   if (context.should_gossip) rumors_.enqueue(update);
-  const std::string evidence = "by its own incarnation " + std::to_string(update.incarnation);
+  const std::string evidence = "announced incarnation " + std::to_string(update.incarnation);
   if (before == MemberState::kSuspect) {
     ++counters_.refuted_total;
     out.events.push_back({MemberEventType::kRefuted, member, evidence});
@@ -237,7 +237,7 @@ std::string View::format_accusations(const std::vector<Accusation>& accusations)
   std::string text = "accused by";
   for (const Accusation& accusation : accusations) {
     text += ' ' + member_name(accusation.accuser);
-    if (accusation.refused) text += " (refused)";
+    if (accusation.refused) text += " (connection refused)";
   }
   return text;
 }

@@ -35,7 +35,7 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
   ++counters_.joined_total;
   if (context.should_gossip) rumors_.enqueue(update);
   out.events.push_back({MemberEventType::kJoined, member,
-                        context.is_first_hand ? "introduced itself" : "heard from others"});
+                        context.is_first_hand ? "announced itself" : "announced by another member"});
   return ApplyResult::kApplied;
 }
 
@@ -99,7 +99,7 @@ bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& co
     if (member.state == MemberState::kAlive) {
       return false;
     }
-    declare_dead(member.short_id(), "suspect, and a newer process has its name", context.now, out);
+    declare_dead(member.short_id(), "was suspect, and a newer process has its name", context.now, out);
   }
   return true;
 }

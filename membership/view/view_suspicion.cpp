@@ -112,9 +112,9 @@ void View::expire_suspicions(Instant now, Outbox& out) {
     const Duration silence = now - suspicion.start();
     declare_dead(
         id,
-        "silent for " +
+        "suspicion not refuted within " +
             std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(silence).count()) +
-            " ms of suspicion, " + format_accusations(member.suspected_by),
+            " ms, " + format_accusations(member.suspected_by),
         now, out);
   }
 }
@@ -148,7 +148,7 @@ void View::replace_with_tombstone(std::uint64_t short_id, Instant now, Outbox& o
                 .incarnation = member.incarnation,
                 .gossip = member.profile.gossip,
                 .since = now});
-  out.events.push_back({MemberEventType::kReaped, member, "no longer listed"});
+  out.events.push_back({MemberEventType::kReaped, member, "removed from the member list"});
   rumors_.remove(short_id);
   table_.remove(short_id);
 }

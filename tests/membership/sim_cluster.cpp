@@ -186,7 +186,7 @@ void SimCluster::deliver(NodeIndex from, NodeIndex to, const std::vector<std::by
   step(to, [this, to, source, sender, bytes](Swim& swim, Outbox& out) {
     const auto packet = decode_packet(bytes);
     if (packet) record_updates(to, sender, packet->updates);
-    if (!packet) fail(to, "received what it cannot decode");
+    if (!packet) fail(to, "received an undecodable packet");
     swim.on_packet(source, sender, bytes, local_time(to), out);
     trace_ = mix(trace_, bytes.size() + to * 4096);
   });
@@ -246,7 +246,7 @@ void SimCluster::arm_timer(NodeIndex index) {
     nodes_[index].timer = kNever;
     call(index, &Swim::on_tick);
     if (nodes_[index].swim->next_deadline() <= local_time(index))
-      fail(index, "a tick left something due");
+      fail(index, "a deadline is still due after on_tick()");
   });
 }
 
@@ -289,14 +289,14 @@ void SimCluster::check(NodeIndex index) {
     const std::uint64_t current = precedence(member.state, member.incarnation);
     std::uint64_t& before = node.last_precedence[id];
     const std::string about = " about " + member.profile.name;
-    if (current < before) fail(index, "belief fell" + about);
+    if (current < before) fail(index, "precedence decreased" + about);
     before = current;
     const auto seen = node.seen.find(id);
     if (seen != node.seen.end() && current < seen->second) {
-      fail(index, "a stronger claim was not believed" + about + ": " +
+      fail(index, "a newer update was not applied" + about + ": " +
                       std::to_string(current) + " < " + std::to_string(seen->second));
     }
-    if (member.is_self != (id == node.id)) fail(index, "self is somebody else");
+    if (member.is_self != (id == node.id)) fail(index, "is_self is set on the wrong member");
     const auto owner = process_with_id(id);
     if (owner && member.incarnation > nodes_[*owner].swim->members().self().incarnation) {
       fail(index, "an incarnation that its owner never had" + about);
@@ -306,7 +306,7 @@ void SimCluster::check(NodeIndex index) {
   const bool is_bounded = sizes.rumors <= table.size() + sizes.tombstones + 1 &&
                           sizes.tcp_requests <= 4 * table.size() + 64 &&
                           sizes.tombstones <= TombstoneSet::kMaxTombstones;
-  if (!is_bounded) fail(index, "more is kept than is allowed");
+  if (!is_bounded) fail(index, "a queue exceeds its bound");
 }
 
 bool SimCluster::can_reach(NodeIndex a, NodeIndex b) const {
@@ -329,7 +329,7 @@ void SimCluster::check_false_deaths() {
       }
       const Instant since = marked_dead_since.try_emplace(subject, now_).first->second;
       if (now_ - since > kMaxFalseDeathDuration) {
-        fail(observer, "holds a live process dead for too long: " + nodes_[subject].name);
+        fail(observer, "sees a reachable process as dead for too long: " + nodes_[subject].name);
       }
     }
   }

@@ -79,13 +79,13 @@ inline std::string find_broken_invariant(const Swim& swim, const Outbox& out) {
   MemberCounts counts;
   for (const Member& member : table.all()) {
     const bool is_suspect = member.state == MemberState::kSuspect;
-    if (is_suspect == member.suspected_by.empty()) return "accusers do not fit the state";
+    if (is_suspect == member.suspected_by.empty()) return "accusers do not match the state";
     if (member.suspected_by.size() > kMaxAccusations) return "too many accusers";
     counts.alive += member.state == MemberState::kAlive ? 1 : 0;
     counts.suspect += is_suspect ? 1 : 0;
   }
   const bool counts_match = counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
-  return counts_match ? "" : "counts do not fit rows";
+  return counts_match ? "" : "counts do not match the rows";
 }
 
 }  // namespace hogwild::membership

@@ -267,7 +267,7 @@ BOOST_AUTO_TEST_CASE(mutated_envelopes_and_metas_are_decoded_or_refused) {
     const auto hint = make_hint(message, RefusalReason::kOtherVersion);
     if (hint && encode(*hint).size() > message.size()) return "a hint is longer than its request";
     const auto read = decode_meta(message);
-    return !read || decode_meta(encode_meta(*read)) == read ? "" : "a meta is written as another";
+    return !read || decode_meta(encode_meta(*read)) == read ? "" : "a meta does not round-trip";
   });
 }
 
