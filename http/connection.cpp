@@ -61,7 +61,7 @@ std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::pa
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
   // Loading checks that key and certificate match only if they have the same type, such as RSA.
   if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
-    return std::unexpected("the key " + key.string() + " is not that of " + certificate.string());
+    return std::unexpected("the key " + key.string() + " does not match the certificate " + certificate.string());
   }
   return context;
 }
@@ -134,7 +134,7 @@ Connection::Operation Connection::shutdown_write() {
 }
 
 std::string describe_error(const Connection::Error& error) {
-  return error == beast::error::timeout ? "no answer in time" : error.message();
+  return error == beast::error::timeout ? "timed out" : error.message();
 }
 
 std::expected<BodyReader, std::string> BodyReader::open(Body body) {

@@ -91,7 +91,7 @@ asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::millisecond
   auto interval = kMinPollInterval;
   for (auto waited = interval; !lookup->is_done.load(std::memory_order_acquire); waited += interval) {
     if (waited > timeout)
-      co_return std::unexpected("cannot resolve " + server.host + ": no answer in time");
+      co_return std::unexpected("cannot resolve " + server.host + ": timed out");
     timer.expires_after(interval);
     co_await timer.async_wait(kAwait);
     interval = std::min(interval * 2, kMaxPollInterval);

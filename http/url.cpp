@@ -263,7 +263,7 @@ std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url) {
   auto proxy = parse_proxy(UrlParts(value));
   if (proxy) return std::move(*proxy);
   return std::unexpected(
-      fmt::format("the proxy of {} in the environment cannot be used: {}", name, proxy.error()));
+      fmt::format("the proxy in the environment variable {} is invalid: {}", name, proxy.error()));
 }
 
 }  // namespace hogwild::http

@@ -19,7 +19,7 @@ namespace beast = boost::beast;
 constexpr std::size_t kMaxTargetBytes = 4 * 1024;
 
 Response make_too_large_response(const Request& request) {
-  return make_error_response(413, fmt::format("the body may have {} bytes at most", max_body_bytes(request)));
+  return make_error_response(413, fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes(request)));
 }
 
 /// Returns the quality value in parameters such as "; q=0.5": 1 if absent, 0 if not a number.
@@ -56,10 +56,10 @@ Response make_parse_error_response(const boost::system::error_code& error, const
   if (error == beast::http::error::body_limit) return make_too_large_response(request);
   if (error == beast::http::error::header_limit) {
     return request.target().empty() ? make_error_response(414, "the request line is too long")
-                                    : make_error_response(431, "the header is too large");
+                                    : make_error_response(431, "the request headers are too large");
   }
   if (error == beast::http::error::buffer_overflow) {
-    return make_error_response(400, "the head of a chunk, or a trailer, is too long");
+    return make_error_response(400, "a chunk header or the trailer is too long");
   }
   return make_error_response(400, "this is not an HTTP/1.1 request: " + error.message());
 }
@@ -68,7 +68,7 @@ std::optional<Response> check_header(const Request& request, std::uint64_t conte
   const auto differs = [&](std::string_view name, std::string_view supported) {
     return request.count(name) > 0 && !ascii_iequal(request[name], supported);
   };
-  if (request.target().size() > kMaxTargetBytes) return make_error_response(414, "the target is too long");
+  if (request.target().size() > kMaxTargetBytes) return make_error_response(414, "the path and query are too long");
   // With any other coding, it is unclear where the next request begins (RFC 9112, 6.1).
   if (differs("Transfer-Encoding", "chunked")) {
     return make_error_response(501, "only the transfer coding chunked is supported");

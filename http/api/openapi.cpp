@@ -24,12 +24,12 @@ constexpr std::string_view kDocumentTemplate = R"({
   "components": {
     "securitySchemes": {"token": {
       "type": "http", "scheme": "bearer",
-      "description": "From --http-token-file, or from the file that /v1/config names."
+      "description": "The token in --http-token-file, or in the generated file that /v1/config names."
     }},
     "schemas": {
       "Config": {
         "type": "object", "required": ["settings", "sources"], "properties": {
-          "settings": {"type": "object", "description": "By option name."},
+          "settings": {"type": "object", "description": "The effective settings, by option name."},
           "sources": {"type": "object", "additionalProperties": {
             "enum": ["default", "flag", "environment", "file", "cluster"]
           }}
@@ -37,9 +37,9 @@ constexpr std::string_view kDocumentTemplate = R"({
       },
       "Problem": {
         "type": "object", "required": ["type", "title", "status", "detail"],
-        "description": "An error, RFC 9457.", "properties": {
+        "description": "An error in the format of RFC 9457.", "properties": {
           "type": {"type": "string"}, "title": {"type": "string"}, "status": {"type": "integer"},
-          "detail": {"type": "string", "description": "What was wrong, and what was expected."}
+          "detail": {"type": "string", "description": "A message that says what is wrong and how to fix it."}
         }
       }
     }
@@ -50,79 +50,79 @@ constexpr std::string_view kDocumentTemplate = R"({
 constexpr std::string_view kParameterSchemas = R"({
   "address": {"type": "string", "description": "HOST:PORT, with IPv6 addresses in brackets."},
   "format": {"enum": ["json", "text", "csv"],
-    "description": "Has priority over the Accept header. Only the history has csv."},
+    "description": "The response format. It overrides the Accept header. Only the history supports csv."},
   "from": {"enum": ["csv", "text"],
-    "description": "The rows are raw data, like those that the model was trained on."},
+    "description": "The format of the rows, if the model was trained on CSV or text. The default is svmlight."},
   "level": {"type": "integer", "minimum": 0, "maximum": 3,
     "description": "0: results. 1: also evaluations. 2: also members. 3: also every send and receive."},
   "limit": {"type": "integer", "minimum": 1, "maximum": 10000,
     "description": "The maximum number of lines; 100 by default."},
   "probabilities": {"enum": ["", "1", "true"],
-    "description": "One line \"label label:probability …\" per row. 400 if the model has no probabilities."},
+    "description": "Returns one line \"label label:probability …\" per row, or 400 if the model has no probabilities."},
   "reason": {"type": "string", "maxLength": 200,
-    "description": "The stop_reason of the run."},
-  "since": {"type": "integer", "minimum": 0, "description": "Only lines with a greater sequence, or rows with more updates."},
-  "state": {"enum": ["alive", "suspect", "dead", "left"], "description": "Only these members."},
-  "verbose": {"enum": ["", "1", "true"], "description": "List the checks."}
+    "description": "The text to report as the stop_reason of the run."},
+  "since": {"type": "integer", "minimum": 0, "description": "Returns only log lines with a greater sequence number, or history rows with more updates."},
+  "state": {"enum": ["alive", "suspect", "dead", "left"], "description": "Returns only members in this state."},
+  "verbose": {"enum": ["", "1", "true"], "description": "Lists the individual checks."}
 })";
 
 /// Descriptions of the JSON fields whose names are not self-explanatory, by field name.
 constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"age_seconds", "Time since the last checkpoint."},
     {"balanced_accuracy", "The mean of the recalls of all classes."},
-    {"blocks", "Blocks of rows in each epoch."},
+    {"blocks", "The number of blocks of rows per epoch."},
     {"change",
      "The last change that this node saw: joined, suspect, refuted, failed, returned or left."},
     {"checkpoint", "The saved state of the run; null without --state."},
-    {"complete", "Whether all files of the run are written."},
-    {"contributors", "Members whose work counts in the last round."},
-    {"coordinator", "Of a synchronous run; null in an asynchronous one."},
-    {"digest", "Equal on nodes that know the same members in the same states."},
-    {"divergence", "Datagrams that a live member has and this node has not applied."},
+    {"complete", "True if all output files of the run have been written."},
+    {"contributors", "The number of members whose work the last round included."},
+    {"coordinator", "The member that coordinates the rounds; null in asynchronous runs."},
+    {"digest", "A checksum that is equal on nodes that know the same members in the same states."},
+    {"divergence", "The number of deltas that a live member has and this node has not applied yet."},
     {"epoch", "Passes of the whole cluster over the training rows."},
-    {"epochs", "Finished epochs."},
-    {"evaluator", "The member that measures and ends the run."},
-    {"evidence", "The reason for its state."},
-    {"f1", "With two classes, that of the positive one, else null."},
-    {"upload", "Null without --upload, and until the model is written."},
+    {"epochs", "The number of finished epochs."},
+    {"evaluator", "The leader: the member that evaluates the model and ends the run."},
+    {"evidence", "The reason for the member's state."},
+    {"f1", "The F1 score of the positive class; null unless there are two classes."},
+    {"upload", "The state of the upload; null without --upload, and until the model is written."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
     {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},
     {"served_model", "The file name of the model in --init, if wait_reason is run."},
-    {"gossip", "HOST:PORT for other nodes."},
-    {"keys", "Ids of its keys. It encrypts with the first one."},
+    {"gossip", "The HOST:PORT at which other nodes reach the node."},
+    {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
     {"lambda", "With several values, the best one so far."},
-    {"log_loss", "Null if the model has no probabilities."},
-    {"mae", "Mean absolute error with numbers to predict, else null."},
+    {"log_loss", "The log loss on the test data; null if the model has no probabilities."},
+    {"mae", "The mean absolute error on the test data; null except for regression."},
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},
     {"mean_rmse", "Test RMSE of always predicting the mean."},
-    {"advice", "What is wrong with the model, and what may give a better one."},
+    {"advice", "A warning about the model, with a suggested fix."},
     {"diverged", "True if training diverged: the model is unusable, and the run has failed."},
     {"missed_blocks", "Blocks that no node trained on."},
     {"node_updates_total", "Rows processed by this node."},
-    {"nonzero_weights", "Null for very wide models."},
-    {"partial", "Whether some members did not confirm the final state."},
+    {"nonzero_weights", "The number of nonzero weights; null for very large models."},
+    {"partial", "True if some members did not confirm the final state."},
     {"pending_updates", "Rows that this node has processed and not yet published."},
     {"positive", "The class that f1 describes; null without f1."},
-    {"published_seq", "Number of publications of this node."},
-    {"refused_by", "Nodes that refuse messages from this one."},
+    {"published_seq", "The sequence number of the last delta that this node published."},
+    {"refused_by", "Nodes that report that they reject this node's messages."},
     {"repeated_blocks", "Blocks that were trained on more than once."},
-    {"result", "Null until the run has ended on this node."},
-    {"resumed_from", "The run of the checkpoint that it continued."},
-    {"roc_auc", "With two classes, else null. Ties count half."},
-    {"roles", "Its tasks in the run besides training."},
-    {"rounds", "Of a synchronous run; null in an asynchronous one."},
+    {"result", "The outcome of the run; null until the run has ended on this node."},
+    {"resumed_from", "The id of the run whose checkpoint this run resumed."},
+    {"roc_auc", "The area under the ROC curve, with ties counted as half; null unless there are two classes."},
+    {"roles", "The member's roles in the run: coordinator, evaluator."},
+    {"rounds", "The state of the synchronous rounds; null in asynchronous runs."},
     {"rows_missing", "With --shard: rows whose nodes are gone or not ready."},
-    {"run", "Null until this node has created or joined a run."},
-    {"sampling", "How finished epochs were sampled; null with --shard."},
+    {"run", "The settings of the run; its fields are null until this node has created or joined a run."},
+    {"sampling", "How evenly the finished epochs covered the training data; null with --shard."},
     {"waiting_ratio",
-     "Share of time in which workers wait for the network. Above 0.2, more nodes will not help."},
-    {"staleness_seconds", "Time since the last datagram."},
-    {"state_digest", "Equal on finished nodes of one run."},
-    {"started_at", "Time 0 of t_seconds in the history."},
+     "The fraction of time in which workers wait for the network. Above 0.2, more nodes will not help."},
+    {"staleness_seconds", "Time since the peer's last datagram."},
+    {"state_digest", "A checksum of the replica. It is equal on all finished nodes of a run."},
+    {"started_at", "The start of the run, from which t_seconds in the history is measured."},
     {"stragglers_total", "Contributions that arrived after their round."},
-    {"suspected_by", "Names of the members that suspect it."},
-    {"updates_per_second", "Of the cluster, or in a row of members, of that member."},
+    {"suspected_by", "Names of the members that suspect this member."},
+    {"updates_per_second", "Rows processed per second by the cluster, or by the member in /v1/members."},
     {"updates_total", "Rows processed by the cluster."},
 };
 
@@ -219,7 +219,7 @@ json::object describe_operation(const Route& route) {
   if (route.method != "GET" && route.method != "DELETE") {
     const auto type = route.is_mutating() ? kJsonType : "text/plain";
     operation["requestBody"] = {
-        {"description", route.is_mutating() ? "The parameters, instead of the query." : "Rows"},
+        {"description", route.is_mutating() ? "The parameters as a JSON object, as an alternative to the query." : "The rows to predict."},
         {"content", {{type, json::object()}}}};
   }
   return operation;

@@ -98,7 +98,7 @@ void add_process_metrics(MetricsWriter& out) {
 
   out.counter("process_cpu_seconds_total", "User and system CPU time spent.")
       .sample(seconds(field(14) + field(15)));
-  out.gauge("process_start_time_seconds", "Start of the process, Unix time.")
+  out.gauge("process_start_time_seconds", "Start time of the process, as Unix time.")
       .sample(static_cast<double>(boot_time) + seconds(field(22)));
   out.gauge("process_resident_memory_bytes", "Resident memory.")
       .sample(field(24) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)));

@@ -115,7 +115,7 @@ HandlerResult get_members(const ApiCall& call) {
 
 HandlerResult get_history(const ApiCall& call) {
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
-  if (!since) return make_parameter_error("since", "the updates of a row");
+  if (!since) return make_parameter_error("since", "a number of updates, as in a row of the history");
   History history = call.backend.history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
@@ -186,7 +186,7 @@ HandlerResult post_predict(const ApiCall& call) {
 
 Response serve_asset(const Request& request, std::string_view name) {
   const auto asset = std::ranges::find(embedded_files(), name, &EmbeddedFile::name);
-  if (asset == embedded_files().end()) return make_error_response(404, "the page has no such part");
+  if (asset == embedded_files().end()) return make_error_response(404, "there is no such asset");
   const bool use_gzip = accepts_gzip(request["Accept-Encoding"]);
   Response response(200, asset->type, std::string(use_gzip ? asset->compressed : asset->uncompressed));
   response.set("Vary", "Accept, Accept-Encoding");
@@ -238,45 +238,45 @@ HandlerResult get_openapi(const ApiCall& call);
 
 // clang-format off
 constexpr Route kRoutes[] = {
-    {"GET", "/", "this text; for a browser, a page", {}, get_index, "text/*"},
-    {"GET", "/assets/{file}", "parts of the page", {}, get_asset, "*/*"},
-    {"GET", "/livez", "200 while the process works; ?verbose",
+    {"GET", "/", "this text, or a web page for browsers", {}, get_index, "text/*"},
+    {"GET", "/assets/{file}", "assets of the web page", {}, get_asset, "*/*"},
+    {"GET", "/livez", "200 while the process is healthy; ?verbose",
      {"verbose"}, get_health<&Health::live>, "text/plain"},
-    {"GET", "/readyz", "200 while the node takes part; ?verbose",
+    {"GET", "/readyz", "200 while the node participates; ?verbose",
      {"verbose"}, get_health<&Health::ready>, "text/plain"},
-    {"GET", "/startupz", "200 once it has started; ?verbose",
+    {"GET", "/startupz", "200 once the node has started; ?verbose",
      {"verbose"}, get_health<&Health::startup>, "text/plain"},
-    {"GET", "/metrics", "for Prometheus", {}, get_metrics, "text/plain"},
+    {"GET", "/metrics", "metrics for Prometheus", {}, get_metrics, "text/plain"},
     {"GET", "/v1/status", "node, cluster, training, network; ?format=text",
      {"format"}, get<&Backend::status>, "Status"},
-    {"GET", "/v1/members", "?state=alive|suspect|dead|left",
+    {"GET", "/v1/members", "cluster members; ?state=alive|suspect|dead|left",
      {"format", "state"}, get_members, "Members"},
     {"GET", "/v1/training/history", "evaluations; ?format=csv&since=",
      {"format", "since"}, get_history, "History"},
     {"GET", "/v1/deltas", "delta traffic by peer", {"format"}, get<&Backend::deltas>, "Deltas"},
     {"GET", "/v1/model", "digest, size and norm of the current model",
      {"format"}, get<&Backend::model_summary>, "Model"},
-    {"GET", "/v1/model.liblinear", "the model as LIBLINEAR writes it",
+    {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",
      {}, get_model<ModelFormat::kLiblinear>, "text/plain"},
-    {"GET", "/v1/model.csv", "id,weight", {}, get_model<ModelFormat::kCsv>, "text/csv"},
-    {"GET", "/v1/model.bin", "the model in binary",
+    {"GET", "/v1/model.csv", "the model as CSV: id,weight", {}, get_model<ModelFormat::kCsv>, "text/csv"},
+    {"GET", "/v1/model.bin", "the model in binary format",
      {}, get_model<ModelFormat::kBinary>, kBinaryType},
     {"GET", "/v1/logs", "latest log lines; ?level=&limit=&since=",
      {"format", "level", "limit", "since"}, get_logs, "Logs"},
-    {"GET", "/v1/events", "what happens, as Server-Sent Events",
+    {"GET", "/v1/events", "live events, as Server-Sent Events",
      {}, get_events, "text/event-stream"},
-    {"GET", "/v1/report", "the files of the run and their links",
+    {"GET", "/v1/report", "the output files of the run and their links",
      {"format"}, get<&Backend::report>, "Report"},
-    {"GET", "/v1/report/{file}", "one of these files", {}, get_report_file, "*/*"},
+    {"GET", "/v1/report/{file}", "download an output file", {}, get_report_file, "*/*"},
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
     {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType},
     {"POST", "/v1/predict", "svmlight lines in, \"label score\" out; ?from=csv|text, ?probabilities",
      {"from", "probabilities"}, post_predict, "text/plain"},
     {"POST", "/v1/stop", "end the run; ?reason=", {"reason"}, post_stop},
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
-    {"POST", "/v1/join", "?address=HOST:PORT", {"address"}, post_join},
-    {"PUT", "/v1/log-level", "?level=0|1|2|3", {"level"}, put_log_level},
-    {"DELETE", "/v1/members/{id}", "declare that a suspect or dead member has left", {}, delete_member},
+    {"POST", "/v1/join", "join a cluster; ?address=HOST:PORT", {"address"}, post_join},
+    {"PUT", "/v1/log-level", "set the log level; ?level=0|1|2|3", {"level"}, put_log_level},
+    {"DELETE", "/v1/members/{id}", "mark a suspect or dead member as left", {}, delete_member},
 };
 // clang-format on
 
@@ -318,10 +318,10 @@ std::optional<std::string_view> match_pattern(std::string_view pattern, std::str
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
                                    const AccessPolicy& access) {
   for (const std::string header : {"Host", "Origin", "Authorization"}) {
-    if (request.count(header) > 1) return make_error_response(400, "the field " + header + " appears twice");
+    if (request.count(header) > 1) return make_error_response(400, "the " + header + " header appears more than once");
   }
   if (request.count("Host") == 0 && request.version() > 10) {
-    return make_error_response(400, "the field Host is missing");
+    return make_error_response(400, "the Host header is missing");
   }
   if (!host) return std::nullopt;
   if (auto named = parse_host_port(*host, 0)) {
@@ -330,7 +330,7 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
     if (named->is_address() || matches_host("localhost")) return std::nullopt;
     if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
   }
-  return make_error_response(421, "this node is not called " + to_printable(*host) + "; --http-host adds a name");
+  return make_error_response(421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
 }
 
 /// Checks the Origin header and the bearer token of a mutating request. Requests from localhost
@@ -341,7 +341,7 @@ std::optional<Response> check_authorization(const Request& request, std::string_
   const bool is_same_origin =
       !origin.scheme.empty() && ascii_iequal(origin.authority, host) && origin.rest.empty();
   if (request.count("Origin") > 0 && !is_same_origin) {
-    return make_error_response(403, "the Origin is another site's");
+    return make_error_response(403, "the Origin header names another site; cross-origin changes are not allowed");
   }
   if (!access.token) {
     return make_error_response(
@@ -384,7 +384,7 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const json::value body = parse_json(text);
   if (!body.is_object()) return make_error_response(400, "the body must be empty or a JSON object");
   for (const auto& [name, value] : body.get_object()) {
-    if (!is_known(name)) return make_error_response(400, "unknown member in the body: " + to_printable(name));
+    if (!is_known(name)) return make_error_response(400, "unknown field in the JSON body: " + to_printable(name));
     if (!value.is_string() && !value.is_number()) return make_parameter_error(name, "a string or a number");
     if (call.target.find(name)) return make_parameter_error(name, "given once");
     query.emplace_back(name,
@@ -397,7 +397,7 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
 
 RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend) {
   const auto target = parse_target(request.target());
-  if (!target) return {"other", make_error_response(400, "the target must be a correctly encoded path")};
+  if (!target) return {"other", make_error_response(400, "the request target must be a path with valid percent-encoding")};
   std::optional<std::string_view> host = target->authority;  // RFC 9112, 3.2.2
   if (!host && request.count("Host") > 0) host = request["Host"];
   if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
@@ -406,12 +406,12 @@ RouteResult route_request(const Request& request, const AccessPolicy& access, Ba
   const auto found = std::ranges::find_if(
       kRoutes, [&](const Route& each) { return match_pattern(each.pattern, target->path).has_value(); });
   if (found == std::end(kRoutes)) {
-    return {"other", make_error_response(404, "there is no such path; / lists them")};
+    return {"other", make_error_response(404, "there is no such path; GET / lists all paths")};
   }
   const std::string_view method = request.method_string();
   if (found->method != (method == "HEAD" ? "GET" : method)) {
     const std::string allowed(found->method == "GET" ? "GET, HEAD" : found->method);
-    return {found->pattern, make_error_response(405, "this path allows " + allowed).with_header("Allow", allowed)};
+    return {found->pattern, make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed)};
   }
   ApiCall call{request, *target, *match_pattern(found->pattern, target->path), backend};
   auto error = found->is_mutating() ? check_authorization(request, host.value_or(""), access) : std::nullopt;

@@ -120,14 +120,14 @@ void add_cluster(SummaryBuilder& summary, const ClusterInfo& cluster,
                           format_if_nonzero("{} dead", members.dead), format_if_nonzero("{} left", members.left),
                           cluster.evaluator ? cluster.evaluator->name + " evaluates" : ""});
   if (const auto& leader = cluster.coordinator) {
-    summary.add_row("leads", {leader->name, format_display("term {}", leader->term),
+    summary.add_row("led by", {leader->name, format_display("term {}", leader->term),
                           format_if_known("since {}", leader->since), leader->reason});
   }
   if (!rounds) return;
-  summary.add_row("rounds", {format_display("{} contribute", rounds->contributors),
+  summary.add_row("rounds", {format_display("{} contributors", rounds->contributors),
                          format_fixed(rounds->round_seconds * 1e3, 1, " ms each"),
                          format_display("{} stragglers", rounds->stragglers_total),
-                         format_if_known("waits: {}", rounds->waiting)});
+                         format_if_known("waiting: {}", rounds->waiting)});
 }
 
 void add_training(SummaryBuilder& summary, const RunOverview& run, const TrainingInfo& training) {
@@ -169,7 +169,7 @@ void add_state(SummaryBuilder& summary, const NodeStatus& status) {
   summary.add_row("state", {to_display(status.replica.state_digest),
                         format_display("{} updates to publish", status.replica.pending_updates),
                         format_display("{} datagrams behind", status.replica.divergence)});
-  summary.add_row("missing", {format_if_nonzero("{} rows of parts whose nodes are gone",
+  summary.add_row("missing", {format_if_nonzero("{} rows of shards whose nodes are gone",
                                      status.run.rows_missing.value_or(0))});
   if (const auto& saved = status.checkpoint) {
     summary.add_row("saved", {saved->age_seconds ? format_display("{} updates", saved->updates) : "nothing yet",
@@ -181,19 +181,19 @@ void add_state(SummaryBuilder& summary, const NodeStatus& status) {
 void add_result(SummaryBuilder& summary, const ResultInfo& result,
                 const std::optional<std::string>& reason) {
   if (result.rmse) {
-    summary.add_row("measures", {format_display("RMSE {}", result.rmse), format_display("MAE {}", result.mae),
+    summary.add_row("metrics", {format_display("RMSE {}", result.rmse), format_display("MAE {}", result.mae),
                              "R2 " + format_fixed(result.r2, 4),
                              format_display("always predicting the mean: RMSE {}", result.mean_rmse)});
   }
   if (result.balanced_accuracy) {
-    summary.add_row("measures",
+    summary.add_row("metrics",
                 {"majority " + format_percent(result.majority_accuracy),
                  "balanced " + format_percent(result.balanced_accuracy),
                  result.f1 ? format_display("F1 {} of {}", format_fixed(result.f1, 4), result.positive) : "",
                  result.roc_auc ? "ROC AUC " + format_fixed(result.roc_auc, 4) : "",
                  result.log_loss ? "log loss " + format_fixed(result.log_loss, 4) : ""});
   }
-  summary.add_row("advice", {result.advice.value_or("")});
+  summary.add_row("warning", {result.advice.value_or("")});
   if (!reason) return;
   summary.add_row("stopped", {*reason, result.partial ? "without " + join_with_commas(result.unreached) : ""});
 }
@@ -262,7 +262,7 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
   const NodeInfo& node = status.node;
   summary.add_row("node", {node.name, to_display(node.state), "up " + format_elapsed(node.uptime_seconds),
                        format_display("{}://{}", scheme, node.http), "hogwild " + node.version});
-  summary.add_row("waits", {format_if_known("for {}", node.waiting_for)});
+  summary.add_row("waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
   if (status.run.id) {
     add_training(summary, status.run, status.training);

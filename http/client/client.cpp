@@ -93,7 +93,7 @@ FetchResult fetch(const ClientRequest& request, const ClientLimits& limits, cons
   asio::co_spawn(context, send_request(request, limits, on_chunk),
                  [&](const std::exception_ptr& thrown, FetchResult outcome) {
                    result =
-                       thrown ? std::unexpected(FetchError{"no answer"}) : std::move(outcome);
+                       thrown ? std::unexpected(FetchError{"no response"}) : std::move(outcome);
                  });
   context.run();
   return result;

@@ -160,7 +160,7 @@ class Uploader::UploadTask {
     }
     // A server may reject the file and close early. Its response says more than the write error.
     const AttemptResult response = co_await read_response(upload.name);
-    if (error && response.kind == AttemptResult::kRetryable) co_return make_retryable_error("broke off the upload", error);
+    if (error && response.kind == AttemptResult::kRetryable) co_return make_retryable_error("interrupted the upload", error);
     co_return response;
   }
 
@@ -196,18 +196,18 @@ class Uploader::UploadTask {
     parser.skip(true);
     auto error = co_await connection_.write(head);
     if (!error) error = co_await connection_.read_some(parser);
-    if (error) co_return make_retryable_error("opened no tunnel", error);
+    if (error) co_return make_retryable_error("did not open a tunnel", error);
     const unsigned status = parser.get().result_int();
     if (status / 100 == 2) co_return std::nullopt;
     co_return AttemptResult{is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kFatal,
-                      describe_server() + ": the proxy answered " + format_status(parser)};
+                      describe_server() + ": the proxy responded with " + format_status(parser)};
   }
 
   asio::awaitable<std::optional<AttemptResult>> handshake() {
     connection_.set_timeout(options_.handshake_timeout);
     const auto error = co_await connection_.handshake(*tls_, options_.url.server.host);
     if (!error) co_return std::nullopt;
-    AttemptResult failed = make_retryable_error("broke off the TLS handshake", error);
+    AttemptResult failed = make_retryable_error("failed the TLS handshake", error);
     if (error.category() != asio::error::get_ssl_category()) co_return failed;
     if (const auto reason = connection_.certificate_error(); !reason.empty()) {
       failed.text = fmt::format("{} has a certificate that is not trusted: {}",
@@ -224,7 +224,7 @@ class Uploader::UploadTask {
       parser.eager(true);
       Connection::Error error;
       while (!error && !parser.is_done()) error = co_await connection_.read_some(parser);
-      if (!parser.is_header_done()) co_return make_retryable_error("did not answer", error);
+      if (!parser.is_header_done()) co_return make_retryable_error("did not respond", error);
       if (parser.get().result_int() / 100 != 1) co_return classify_response(parser, name);
     }
   }
@@ -243,14 +243,14 @@ class Uploader::UploadTask {
                          (is_html && (body.contains('<') || !is_readable));
     if (status / 100 == 2 && status != 201 && is_page) {
       return {AttemptResult::kRejected,
-              describe_server() + " answered with a page instead of a link, so the file may not be stored"};
+              describe_server() + " responded with a web page instead of a link, so the file may not be stored"};
     }
     if (status / 100 == 2) {
       const bool has_link = parser.is_done() && is_link(body);
       return {AttemptResult::kStored, has_link ? std::string(body) : options_.url.link(name)};
     }
-    std::string text = options_.url.authority() + " answered " + format_status(parser);
-    if (status / 100 == 3) text += ", a redirection to '" + to_printable(response["Location"]) + '\'';
+    std::string text = options_.url.authority() + " responded with " + format_status(parser);
+    if (status / 100 == 3) text += ", a redirect to '" + to_printable(response["Location"]) + '\'';
     return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text};
   }
 

@@ -121,7 +121,7 @@ function formatHeadline({node, training}) {
     return `Finished${isKnown(training.test_rmse) ? `: RMSE ${formatNumber(training.test_rmse)}`
                       : isKnown(training.test_accuracy) ? `: ${formatPercent(training.test_accuracy)} accuracy` : ""}`;
   }
-  if (node.state === "finishing") return "Finishing: the nodes agree on the final model";
+  if (node.state === "finishing") return "Finishing: the nodes are agreeing on the final model";
   if (node.state === "following") return `Following: the other nodes are in epoch ${formatIfKnown(training.epoch, (x) => x.toFixed(1))}`;
   if (node.state !== "training") return {starting: "Starting", loading: "Loading data", waiting: "Waiting", failed: "This node has failed"}[node.state];
   return `Training: epoch ${formatIfKnown(training.epoch, (x) => x.toFixed(1))}${isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""}`;
@@ -140,7 +140,7 @@ function findProblems({node, run, training, result}, {members, refused_by: refus
   if (node.join_error && refusals.length === 0) list.push(`${node.join_error}.`);
   for (const each of refusals) list.push(`${each.gossip} refused this node at ${formatTime(each.last)}: ${each.detail}.`);
   if (run.rows_missing) list.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
-  if (training.waiting_ratio > 0.2) list.push("The workers wait for the network. More nodes will not help.");
+  if (training.waiting_ratio > 0.2) list.push("The workers are waiting for the network. More nodes will not help.");
   if (result?.partial) list.push(`These nodes did not confirm the final model: ${result.unreached.join(", ")}.`);
   if (result?.advice) list.push(`Note: ${result.advice}.`);
   return list;
@@ -222,7 +222,7 @@ function renderStatus(status, points, isEncrypted) {
 }
 
 const kStates = ["dead", "suspect", "alive", "left"];
-const kChanges = {joined: "joined", returned: "came back", failed: "died", left: "left"};
+const kChanges = {joined: "joined", returned: "returned", failed: "died", left: "left"};
 
 /// Returns the IP:PORT of a member's HTTP server. Returns undefined if the member gave a host name,
 /// which could point anywhere.
@@ -303,8 +303,8 @@ async function refresh() {
     }
   } catch (error) {
     document.body.classList.add("stale");
-    setText("headline", document.title = "No answer");
-    renderProblems([lastResponseMs ? `This node has not answered since ${formatTime(lastResponseMs)}. You see its last state.` : "This node does not answer."]);
+    setText("headline", document.title = "No response");
+    renderProblems([lastResponseMs ? `This node has not responded since ${formatTime(lastResponseMs)}. The page shows its last known state.` : "This node is not responding."]);
     console.debug(String(error));
     if (++failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
   }

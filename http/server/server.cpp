@@ -36,7 +36,7 @@ std::string_view method_label(std::string_view method) {
   return "other";
 }
 
-Response make_busy_response() { return make_error_response(503, "too many large requests and answers at once"); }
+Response make_busy_response() { return make_error_response(503, "too many large requests and responses at once; try again"); }
 
 Connection::Error bind_and_listen(tcp::acceptor& acceptor, const tcp::endpoint& at) {
   Connection::Error error;
@@ -150,7 +150,7 @@ class Server::Session {
   // GCC 12 can miscompile a co_await in a condition if the coroutine has no variable before it.
   static asio::awaitable<void> reject(std::unique_ptr<Session> session) {
     const bool is_sent =
-        co_await session->send(make_error_response(503, "all connections of this node are in use"));
+        co_await session->send(make_error_response(503, "this node has too many open connections; try again"));
     if (is_sent) co_await session->linger();
   }
 
@@ -276,7 +276,7 @@ class Server::Session {
     co_await pending->timer.async_wait(kAwait);
     slot_.is_awaiting_handler = false;
     if (pending->response) co_return std::move(*pending->response);
-    co_return make_error_response(503, "the answer took too long");
+    co_return make_error_response(503, "the request timed out on the server; try again");
   }
 
   // ── Responses. A result of false means that the client disconnected or timed out. ──
@@ -288,7 +288,7 @@ class Server::Session {
 
   asio::awaitable<bool> send(Response response, bool keep_alive = false, bool is_head = false) {
     auto body = BodyReader::open(std::move(response.body));
-    if (!body) co_return co_await send(make_error_response(404, "the file is gone"), keep_alive, is_head);
+    if (!body) co_return co_await send(make_error_response(404, "the file no longer exists or cannot be read"), keep_alive, is_head);
     if (response.result_int() != 304) response.set("Content-Length", std::to_string(body->size()));
     std::string head = format_response_head(response, keep_alive, server_->clocks.wall());
     if (is_head) co_return co_await write(head);
@@ -354,14 +354,14 @@ void ServerMetrics::write_to(MetricsWriter& out) const {
     out.sample(count, {{"method", method}, {"route", route}, {"code", std::to_string(code)}});
   }
   out.histogram("hogwild_http_request_duration_seconds",
-                "Time from the last byte of a request to the last byte of its answer.",
+                "Time from the last byte of a request to the last byte of its response.",
                 request_duration_seconds);
   out.gauge("hogwild_http_connections", "Open HTTP connections.").sample(connections);
   out.counter("hogwild_http_connections_refused_total",
               "HTTP connections refused, because too many were open.")
       .sample(connections_refused_total);
   out.counter("hogwild_http_connections_closed_for_room_total",
-              "Silent HTTP connections closed to make room for new ones.")
+              "Inactive HTTP connections closed to admit new connections.")
       .sample(connections_evicted_total);
 }
 
@@ -415,7 +415,7 @@ std::expected<void, std::string> Server::load_certificate() {
   std::error_code error;
   if (shared_->tls && (is_fifo(options.certificate, error) || is_fifo(options.key, error))) {
     // Reading a pipe again could block the network thread.
-    return std::unexpected("pipes are read at the start alone");
+    return std::unexpected("a certificate or key from a pipe cannot be reloaded; use regular files");
   }
   auto tls = make_server_tls(options.certificate, options.key);
   if (!tls) return std::unexpected(tls.error());

@@ -228,10 +228,10 @@ t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
 
 === sync: on a terminal
 node      a, training, up 13 s, http://h:2, hogwild 0.1.0
-waits     for rain
+waiting   for rain
 cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, c evaluates
-leads     b, term 7, since 1970-01-01T00:00:00.000Z, won term 7
-rounds    3 contribute, 20.0 ms each, 6 stragglers, waits: coordinator
+led by    b, term 7, since 1970-01-01T00:00:00.000Z, won term 7
+rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
 run       hinge, lambda 0.0001, 200000 rows, 47236 features,
           seed 18446744073709551615
 progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M/s,
@@ -241,12 +241,12 @@ sampling  2 epochs of 782 blocks, 3 missed, 4 trained again
 limit     25.00 % of the time workers wait for the network; more nodes will not help
 network   1 B sent, 2 B received, 3 lost, 4 repaired, 5 rejected
 state     d16e57, 100 updates to publish, 2 datagrams behind
-missing   3000 rows of parts whose nodes are gone
+missing   3000 rows of shards whose nodes are gone
 saved     300000 updates, 1.5 s ago, 1 failed
-measures  RMSE 12.5, MAE 9, R2 0.7500, always predicting the mean: RMSE 25
-measures  majority 90.00 %, balanced 80.00 %, F1 0.7000 of yes, ROC AUC 0.6000,
+metrics   RMSE 12.5, MAE 9, R2 0.7500, always predicting the mean: RMSE 25
+metrics   majority 90.00 %, balanced 80.00 %, F1 0.7000 of yes, ROC AUC 0.6000,
           log loss 0.5000
-advice    wait
+warning   wait
 stopped   epochs, without d,e
 
 === odd: /v1/status?format=json
@@ -373,7 +373,7 @@ t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
 === odd: on a terminal
 node      ?[2J"\??�?é, failed, up -, http://?[2J"\??�?é,
           hogwild ?[2J"\??�?é
-waits     for ?[2J"\??�?é
+waiting   for ?[2J"\??�?é
 cluster   ?[2J"\??�?é, 0 alive
 run       -, lambda 1e-09, 18446744073709551615 rows, - features, seed -
 progress  epoch 1000000000000000, - updates (- here), 123 k/s, 11 d 13 h left

@@ -181,7 +181,7 @@ class Endings(SwarmTest):
         node.signal(SIGTERM)
         node.assert_ends(143, "event=left exit_code=143")
         self.assertLess(time.monotonic() - started, scaled(AT_ONCE))
-        self.assertIn("no answer in time", client.communicate(timeout=5 + scaled(AT_ONCE))[1])  # its own limit
+        self.assertIn("timed out", client.communicate(timeout=5 + scaled(AT_ONCE))[1])  # its own limit
         self.assertEqual(client.returncode, 1)
 
 

@@ -126,7 +126,7 @@ class ThePage(SwarmTest):
             f"location.host === '{nodes[2].http}' && document.querySelector('#headline').innerText.startsWith('Training: epoch')"
         )
         nodes[2].signal(SIGKILL)
-        page.wait("document.querySelector('#problems').innerText.startsWith('This node has not answered since')")
+        page.wait("document.querySelector('#problems').innerText.startsWith('This node has not responded since')")
         self.picture(page, "gone")
 
     def test_a_node_that_serves_a_model_says_how_to_use_it(self):
