@@ -43,7 +43,7 @@ std::expected<void, std::string> parse_setting(std::string_view key, std::string
   if (key == "topic" && !is_synthetic) {
     source.topic = value;
     if (!value.empty()) return {};
-    return std::unexpected("topic must be the name of one, such as CCAT; without it every topic is a label");
+    return std::unexpected("topic must be a name such as CCAT; omit it to use all topics as labels");
   }
   return std::unexpected(fmt::format("\"{}\" is unknown; expected {} or part", key,
                      is_synthetic ? "n, seed" : "topic"));
@@ -103,7 +103,7 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
     return std::unexpected(fmt::format("\"{}\": {}", text, reason));
   };
   if (text.empty()) return fail(kSourceSyntax);
-  if (text.contains('\0')) return fail("a path has no zero byte");
+  if (text.contains('\0')) return fail("a path cannot contain a zero byte");
   const bool is_synthetic = text.starts_with("synth:");
   if (!is_synthetic && !text.starts_with("lyrl2004:")) return file_source(std::string(text), format);
   DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,

@@ -89,7 +89,7 @@ class SourceLoader {
     for (const auto& entry : std::filesystem::directory_iterator(source_.path, error)) {
       if (options_.recipe_context == nullptr || !entry.is_directory(error)) continue;
       return options_.recipe_context->notes.push_back(
-          fmt::format("subdirectories such as {} are not read; a pattern can name their files",
+          fmt::format("subdirectories such as {} are not read; use a glob pattern to include their files",
                       entry.path().string()));
     }
   }
@@ -248,7 +248,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
     return file_error(
         source.name(),
         fmt::format(
-            "{} of {} rows would be held out; expected more rows, another share, or --test DATA",
+            "{} of {} rows would be held out; use more rows, a different fraction, or --test DATA",
             splitter.test_rows(), splitter.train_rows() + splitter.test_rows()));
   }
   auto set = loader.finish(train);

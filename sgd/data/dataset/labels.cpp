@@ -25,7 +25,7 @@ std::unexpected<DataError> row_error(const Dataset& dataset, std::uint64_t row, 
 
 std::unexpected<DataError> too_many_labels_error(const Dataset& dataset, ExtraLabel last) {
   return row_error(dataset, last.row,
-                 fmt::format("label {} is one more than {} different ones; expected classes{}",
+                 fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
                              format_label(last.label), kMaxOutputs, kRegressionHint));
 }
 
@@ -130,8 +130,8 @@ RowLabels encode_outputs(const Dataset& dataset, const LabelEncoding& encoding) 
 
 Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEncoding& encoding) {
   const char* const expected = encoding.is_regression()  ? "a number"
-                          : encoding.is_binary() ? "one of two classes, as the training data has"
-                                                 : "one class, as the training data has";
+                          : encoding.is_binary() ? "one of the two classes of the training data"
+                                                 : "exactly one class, as in the training data";
   const Result<void> checked = encoding.is_multilabel ? Result<void>() : validate_single_labels(dataset, expected);
   if (!checked) return std::unexpected(checked.error());
   if (encoding.is_regression()) return RowLabels(dataset.label);
@@ -141,8 +141,8 @@ Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEnco
   if (!rows.unseen().empty() && rows.unseen_count() == rows.all_positives().size()) {
     const auto [row, label] = *find_label(dataset, [](float) { return true; });
     return row_error(dataset, row,
-                   fmt::format("label {}, and no row has a label that the training data has; "
-                               "expected some of its {} from {} to {}{}",
+                   fmt::format("label {} is not in the training data, nor is any other label here; "
+                               "expected some of its {} labels from {} to {}{}",
                                format_label(label), known.size(), format_label(known.front()),
                                format_label(known.back()), kRegressionHint));
   }
@@ -246,13 +246,13 @@ Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& enc
     if (weight < 0.0F || !std::isfinite(weight)) {
       return row_error(dataset, row,
                      "the row has the weight " + format_number(weight) +
-                         "; expected a finite number, not below 0");
+                         "; expected a finite, non-negative number");
     }
     ++row;
   }
   rows->set_weights(dataset.weight);
   if (rows->mean_weight() > 0.0) return rows;
-  return file_error(dataset.name, "all rows have the weight 0; expected some above it");
+  return file_error(dataset.name, "all rows have the weight 0; expected at least one positive weight");
 }
 
 Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
@@ -297,7 +297,7 @@ std::expected<void, std::string> validate_model_size(std::uint64_t features, std
   if (outputs <= kMaxOutputs && (features == 0 || outputs <= kMaxCells / features)) return {};
   const double cells = static_cast<double>(features) * static_cast<double>(outputs);
   return std::unexpected(fmt::format(
-      "{} features for each of {} labels, which is {:.0f} GiB in four arrays of 4 bytes a weight; "
+      "{} features for each of {} labels, which would take {:.0f} GiB at 16 bytes per weight; "
       "expected at most {} weights and {} labels",
       features, outputs, std::ceil(16 * cells / 0x1p30), kMaxCells, kMaxOutputs));
 }

@@ -111,7 +111,7 @@ void SpillBuffer::load_into_memory() {
     if (got <= 0) {
       close(file);
       throw std::system_error(got < 0 ? errno : EIO, std::generic_category(),
-                              "rows that wait on disk cannot be read");
+                              "cannot read rows back from a temporary file");
     }
     resident_ += static_cast<std::size_t>(got);
   }

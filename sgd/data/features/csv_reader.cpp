@@ -54,7 +54,7 @@ void CsvReader::read_quoted(std::string& field) {
   ++at_;
   for (;;) {
     if (at_ == text_.size()) {
-      return fail(opening, "a quote that is never closed; expected another one behind the field");
+      return fail(opening, "unterminated quoted field; expected a closing quote");
     }
     if (is_at_line_end()) {
       const std::size_t first = at_;
@@ -71,7 +71,7 @@ void CsvReader::read_quoted(std::string& field) {
   }
   skip_blanks();
   if (at_ == text_.size() || text_[at_] == delimiter_ || is_at_line_end()) return;
-  fail(position(), "text behind the closing quote; expected the delimiter or the line's end");
+  fail(position(), "text after the closing quote; expected a delimiter or the end of the line");
 }
 
 void CsvReader::skip_blanks() {

@@ -71,7 +71,7 @@ std::string make_column_note(const RecipeColumn& column, const ColumnStats& stat
     return "has codes with leading zeros; " + option("numeric") + " reads them as numbers";
   if (column.kind == ColumnKind::kDate) {
     if (!stats.has_ambiguous_date_order()) return {};
-    return fmt::format("has dates such as {}, read as {}; the form 2026-12-31 is always clear",
+    return fmt::format("has dates such as {}, read as {}; the format 2026-12-31 is unambiguous",
                        quote_value(numbers.first_invalid->value),
                        column.date_order == DateOrder::kDayFirst ? "day/month" : "month/day");
   }
@@ -83,14 +83,14 @@ std::string make_column_note(const RecipeColumn& column, const ColumnStats& stat
   const bool are_dates = dates.count > numbers.count;
   if (const NumberStats& majority = are_dates ? dates : numbers;
       majority.first_invalid && majority.count > stats.count() / 2) {
-    return fmt::format("{}: line {} has {}, {} of {} values are {}; {} takes the others as missing",
-                       are_dates ? "has not only dates" : "is not numeric", majority.first_invalid->position.line,
+    return fmt::format("{}: line {} has {}, {} of {} values are {}; {} treats the others as missing",
+                       are_dates ? "has values that are not dates" : "is not numeric", majority.first_invalid->position.line,
                        quote_value(majority.first_invalid->value), majority.count, stats.count(),
                        are_dates ? "dates" : "numbers", option(are_dates ? "date" : "numeric"));
   }
   if (column.kind != ColumnKind::kCategorical || !stats.has_rare_values()) return {};
   return fmt::format(
-      "has many different values, such as {}, and the model learns each by itself; {} leaves it "
+      "has many different values, such as {}, and the model learns a separate weight for each; {} leaves it "
       "out",
       quote_value(numbers.first_invalid->value), option("ignored"));
 }
@@ -244,7 +244,7 @@ class RecipeFitter {
     if (const auto& first_invalid = numbers.first_invalid) {  // the user has chosen the kind
       if (numbers.count == 0) return fail(first_invalid->position, "{}", format_invalid_value(first_invalid->value, column));
       column_notes_.push_back(
-          fmt::format(R"(column "{}": what is no {} is missing, {} in line {} first)", name,
+          fmt::format(R"(column "{}": values that are not {}s count as missing, such as {} in line {})", name,
                       is_date ? "date" : "number", quote_value(first_invalid->value), first_invalid->position.line));
     }
     column.mean = numbers.mean;
@@ -253,7 +253,7 @@ class RecipeFitter {
     if (std::isfinite(column.mean) && std::isfinite(column.deviation)) return {};
     return fail(
         {},
-        R"(column "{}" has numbers too large to scale; expected it categorical, text or ignored)",
+        R"(column "{}" has numbers too large to scale; use --columns to make it categorical, text or ignored)",
         name);
   }
 
@@ -310,7 +310,7 @@ class RecipeFitter {
     for (const std::string& name : recipe_.classes) spellings[to_lower(name)].push_back(name);
     for (const auto& [lower, names] : spellings) {
       if (names.size() < 2) continue;
-      note("{} are {} classes; if they are one, spell them alike", format_list(names), names.size());
+      note("{} are {} classes; if they mean the same, use one spelling", format_list(names), names.size());
     }
     // If labels are required, feed_table() skips these rows and adds its own note.
     if (unlabelled == 0 || label_ == kNoField || options_.needs_labels) return {};
@@ -323,14 +323,14 @@ class RecipeFitter {
     if (label_ >= stats_.size()) return;
     const NumberStats& numbers = stats_[label_].numbers(recipe_.decimal_separator);
     if (options_.is_regression && numbers.has_extreme()) {
-      note(R"(column "{}" has an extreme value in line {}, which can spoil the model; if it is a )"
+      note(R"(column "{}" has an extreme value in line {}, which can distort the model; if it is a )"
            "total or a mistake, delete that row",
            recipe_.label_column, numbers.extreme_line);
     }
     // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
     if (recipe_.classes.size() > kManyClasses && numbers.count > stats_[label_].count() / 2) {
       note(
-          R"(column "{}" has {} different numbers, each taken for a class; --loss squared predicts numbers)",
+          R"(column "{}" has {} different numbers, each treated as a class; --loss squared predicts numbers)",
           recipe_.label_column, recipe_.classes.size());
     }
   }

@@ -57,7 +57,7 @@ class RecipeReader {
   Result<Recipe> read(std::string_view text, const std::string& name) && {
     std::uint64_t number = text.empty() ? 0 : 1;
     const auto fail = [&](std::string_view reason) {
-      return error_at(name, {number, 1}, fmt::format("no recipe: {}", reason));
+      return error_at(name, {number, 1}, fmt::format("invalid recipe: {}", reason));
     };
     if (take_until(text, '\n') != kFirstLine)
       return fail(fmt::format("expected \"{}\"", kFirstLine));
@@ -68,12 +68,12 @@ class RecipeReader {
       if (!take_setting(take_word()) || !line_.empty()) return fail("expected " + expected_);
     }
     if (recipe_.document_count == 0)
-      return fail("ends without \"texts\"; expected the number of those fitted");
+      return fail("ends without \"texts\"; expected the number of fitted records");
     if (!recipe_.document_frequency.empty() && recipe_.document_frequency.back().first >> recipe_.hash_bits != 0) {
-      return fail("has features that are not under 2^hash");
+      return fail("a feature is not below 2^hash");
     }
     if (names_.contains(recipe_.label_column))
-      return fail("has the label's column among the others");
+      return fail("the label column is also listed as a feature column");
     return std::move(recipe_);
   }
 
@@ -99,7 +99,7 @@ class RecipeReader {
       return take_word() == ",";
     }
     if (key != "class") return false;
-    expected_ = "names of classes that ascend";
+    expected_ = "class names in ascending order";
     const std::string before = recipe_.classes.empty() ? "" : recipe_.classes.back();
     return take_name(recipe_.classes.emplace_back()) && before < recipe_.classes.back() &&
            recipe_.classes.size() <= kMaxOutputs;
@@ -147,7 +147,7 @@ class RecipeReader {
   }
 
   bool take_frequency() {
-    expected_ = "features that ascend, under 2^hash, and in how many texts each is";
+    expected_ = "ascending features below 2^hash, each with its document frequency";
     const std::uint32_t min_feature = recipe_.document_frequency.empty() ? 0 : recipe_.document_frequency.back().first + 1;
     auto& [feature, count] = recipe_.document_frequency.emplace_back();
     return take(feature) && take(count) && count > 0 && count <= recipe_.document_count &&

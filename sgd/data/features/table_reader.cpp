@@ -52,7 +52,7 @@ void TableReader::read_header() {
   for (std::size_t i = 0; i < header_.size(); ++i) {
     if (header_[i].empty() || find_field(header_[i]) == i) continue;
     return reader_.fail(header.positions[i],
-                        "a column \"" + header_[i] + "\" a second time; expected each once");
+                        "duplicate column \"" + header_[i] + "\"; column names must be unique");
   }
 }
 
@@ -63,7 +63,7 @@ bool TableReader::next(TableRecord& record) {
     return status().has_value();
   }
   if (has_records_) return false;
-  reader_.fail(kWholeFile, is_csv_ ? "no rows; expected records behind the header"
+  reader_.fail(kWholeFile, is_csv_ ? "no rows; expected records after the header"
                                    : "no rows; expected lines of LABEL<TAB>TEXT, or of TEXT");
   return false;
 }
@@ -140,7 +140,7 @@ std::vector<FoundColumn> TableReader::columns() const {
 
 std::string format_invalid_value(std::string_view value, const RecipeColumn& column) {
   const bool is_date = column.kind == ColumnKind::kDate;
-  return fmt::format(R"(found {} in the {} column "{}"; expected a {}, or nothing)", quote_value(value),
+  return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)", quote_value(value),
                      is_date ? "date" : "numeric", column.name, is_date ? "date" : "number");
 }
 

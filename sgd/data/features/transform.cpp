@@ -106,7 +106,7 @@ class BatchTransformer {
     if (!number || std::abs(*number) > std::numeric_limits<float>::max()) {
       return error_at(plan_.name, record.positions[plan_.label],
                        "found the label " + quote_value(text) +
-                           "; expected a number, as the labels are that the recipe was fitted on");
+                           "; expected a number, because the recipe was fitted on numeric labels");
     }
     label = static_cast<float>(*number);
     return {};

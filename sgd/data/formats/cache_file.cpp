@@ -23,7 +23,7 @@ namespace {
 // ── Reading ──
 
 std::unexpected<DataError> corrupt_cache_error(const std::string& path, const std::string& reason) {
-  return file_error(path, reason + "; expected a whole cache: make it again with data convert");
+  return file_error(path, reason + "; recreate the cache with data convert");
 }
 
 /// Works like std::ranges::all_of, but has no early exit, so that the compiler can vectorize it.
@@ -67,27 +67,27 @@ bool has_valid_counts(const CacheHeader& header) {
 
 Result<CacheHeader> read_header(const std::string& path, std::string_view file) {
   CacheHeader header;
-  if (!looks_like_cache(file)) return file_error(path, "no cache (.hwd)");
+  if (!looks_like_cache(file)) return file_error(path, "not a cache file (.hwd)");
   if (!file.starts_with(kCacheMagic)) {
-    return corrupt_cache_error(path, "a cache that was changed on its way, or cut short");
+    return corrupt_cache_error(path, "the cache was truncated or altered in transfer");
   }
-  if (file.size() < sizeof header) return corrupt_cache_error(path, "ends within its header");
+  if (file.size() < sizeof header) return corrupt_cache_error(path, "the file ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.byte_order == std::byteswap(kCacheByteOrder)) {
-    return corrupt_cache_error(path, "a cache of a machine of the other byte order");
+    return corrupt_cache_error(path, "the cache was written on a machine with a different byte order");
   }
   if (header.byte_order == kCacheByteOrder && header.version != kCacheVersion) {
     return file_error(
         path,
-        fmt::format("a cache of version {}; expected version {}: make it again with data convert",
+        fmt::format("a cache of version {}; expected version {}; recreate the cache with data convert",
                     header.version, kCacheVersion));
   }
   if (header.byte_order != kCacheByteOrder || header.header_hash != hash_header(header)) {
-    return corrupt_cache_error(path, "damaged in its header");
+    return corrupt_cache_error(path, "the header is damaged");
   }
   const auto layout = CacheLayout::from_header(header);
   if (!layout || layout->file_bytes != header.file_bytes || !has_valid_counts(header)) {
-    return corrupt_cache_error(path, "damaged: its counts do not fit together");
+    return corrupt_cache_error(path, "damaged: the counts in the header are inconsistent");
   }
   return header;
 }
@@ -299,13 +299,13 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
     return corrupt_cache_error(path, fmt::format("damaged between bytes {} and {}", offset + 1, offset + size));
   }
   const auto invalid_contents =
-      file_error(path, "whole, but its contents cannot be: it was not written by this program");
+      file_error(path, "the checksums match, but the contents are invalid; hogwild did not write this file");
   if (!is_valid_offset_array(cache.rows().starts(), header->nonzeros) || !cache.has_valid_features() ||
       !cache.has_valid_labels()) {
     return invalid_contents;
   }
   const auto block_error = [path](std::uint64_t index) {
-    return corrupt_cache_error(path, fmt::format("damaged in the {} rows behind row {}", kChecksumBlockRows,
+    return corrupt_cache_error(path, fmt::format("damaged in the {} rows after row {}", kChecksumBlockRows,
                                      index * kChecksumBlockRows));
   };
   const auto verifier =

@@ -48,7 +48,7 @@ struct CsrArrays {
       if (feature >= kMaxFeatures)
         return std::unexpected(fmt::format("feature {}; expected less than {}", feature, kMaxFeatures));
       if (feature < min_feature) {
-        return std::unexpected(fmt::format("feature {} after {}; expected ascending features, each once", feature,
+        return std::unexpected(fmt::format("feature {} after {}; expected strictly ascending features", feature,
                            min_feature - 1));
       }
       if (!std::isfinite(values[i])) {
@@ -91,11 +91,11 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
         path,
         "not a file of compressed sparse rows; expected the first bytes 89 48 57 52 0d 0a 1a 0a");
   }
-  if (file.size() < sizeof header) return file_error(path, "ends within its header");
+  if (file.size() < sizeof header) return file_error(path, "the file ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.has_weights > 1) {
     return file_error(path,
-                    fmt::format("its fourth number is {}; expected 1 for rows with weights, else 0",
+                    fmt::format("the weights flag in the header is {}; expected 1 for rows with weights, else 0",
                                 header.has_weights));
   }
   // If is_possible holds, both counts are below the file size, so the products cannot overflow.
@@ -103,7 +103,7 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
   const std::uint64_t four_byte_items = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
   if (!is_possible || rest != 8 * (header.rows + 1) + 4 * four_byte_items) {
-    return file_error(path, fmt::format("has {} bytes, which do not fit {} rows of {} values in all",
+    return file_error(path, fmt::format("has {} bytes, which does not match {} rows with {} nonzeros",
                                       file.size(), header.rows, header.nonzeros));
   }
   if (header.rows == 0) return file_error(path, "no rows; expected at least one");

@@ -118,7 +118,7 @@ Result<Dataset> assign_topics(Dataset rows, const Topics& topics, const std::str
         std::ranges::equal_range(topics.judgements, document, {}, &Topics::Judgement::document);
     if (judgements.empty()) {
       return error_at(rows.name, {rows.lines.line_number(row), 1},
-                       fmt::format("document {} has no topic in {}; expected every document there",
+                       fmt::format("document {} has no topic in {}; expected at least one topic for every document",
                                    document, kQrels));
     }
     if (!wanted.empty()) {

@@ -77,7 +77,7 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
     fail("cannot be opened: " + std::generic_category().message(errno));
   } else if (S_ISDIR(file.st_mode)) {
-    fail("a directory; expected a file, or for DATA a directory with files in it");
+    fail("is a directory; expected a file, or for DATA a directory that contains files");
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
     if (progress_ != nullptr) progress_->total_bytes += size;

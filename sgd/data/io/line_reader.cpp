@@ -73,7 +73,7 @@ LineReader::Decompressor begin_bzip2() {
     if (result == BZ_MEM_ERROR) throw std::bad_alloc();
     step.has_ended_member = result == BZ_STREAM_END;
     if (result == BZ_OK || result == BZ_STREAM_END) return step;
-    return std::unexpected(result == BZ_DATA_ERROR ? "a checksum differs" : "");
+    return std::unexpected(result == BZ_DATA_ERROR ? "checksum mismatch" : "");
   };
 }
 
@@ -117,11 +117,11 @@ std::string describe_unsupported_format(std::string_view prefix) {
   if (has("PK\x03\x04") || has("\xd0\xcf\x11\xe0")) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }
-  if (has("\xfd\x37zX")) return "the file is packed with xz; unpack it: xz -dk FILE";
-  if (has("\x04\x22\x4d\x18")) return "the file is packed with lz4; unpack it: lz4 -d FILE";
+  if (has("\xfd\x37zX")) return "the file is compressed with xz; decompress it: xz -dk FILE";
+  if (has("\x04\x22\x4d\x18")) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
   if (has("PAR1\x15")) return "the file is Parquet; write the table as CSV";
   if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
-    return "the file is a tar archive; unpack it: tar -xf FILE";
+    return "the file is a tar archive; extract it: tar -xf FILE";
   }
   if (has("\xff\xfe\0\0"sv) || has("\0\0\xfe\xff"sv)) return suggest_iconv("UTF-32");
   if (has("\xff\xfe") || has("\xfe\xff")) return suggest_iconv("UTF-16");
@@ -132,13 +132,13 @@ std::string describe_unsupported_format(std::string_view prefix) {
 }
 
 std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
-  if (looks_compressed(prefix)) return std::unexpected("the text is still packed; unpack it first");
+  if (looks_compressed(prefix)) return std::unexpected("the text is still compressed; decompress it first");
   if (!looks_like_cache(prefix) && !looks_like_csr(prefix)) {
     std::string reason = describe_unsupported_format(prefix);
     if (reason.empty()) return {};
     return std::unexpected(std::move(reason));
   }
-  return std::unexpected(fmt::format("{}, not text; such rows must be the only DATA, in a regular, unpacked file",
+  return std::unexpected(fmt::format("{}, not text; such rows must be the only DATA, in a regular, uncompressed file",
                      looks_like_csr(prefix) ? "rows as CSR (.csr)" : "a cache (.hwd)"));
 }
 
@@ -192,13 +192,13 @@ std::size_t LineReader::decompress_into(std::span<char> buffer) {
     const std::string_view bytes = input_.peek(1);
     const auto step = decompressor_(bytes, buffer);
     if (!step) {
-      fail("are corrupt" + (step.error().empty() ? "" : " (" + step.error() + ")"));
+      fail("is corrupt" + (step.error().empty() ? "" : " (" + step.error() + ")"));
       break;
     }
     input_.consume(step->consumed);
     if (step->has_ended_member) decompressor_ = nullptr;
     if (step->produced > 0) return step->produced;
-    if (decompressor_ && step->consumed == 0) fail(bytes.empty() ? "end early" : "are corrupt");
+    if (decompressor_ && step->consumed == 0) fail(bytes.empty() ? "is truncated" : "is corrupt");
   }
   return 0;
 }
@@ -212,7 +212,7 @@ bool LineReader::begin_member() {
   while (input_.peek(1).starts_with('\0')) input_.consume(1);
   if (input_.peek(1).empty()) return false;
   input_.fail(
-      fmt::format("byte {} follows the last of the {} and is no beginning of another one; expected "
+      fmt::format("byte {} follows the last of the {} but does not start another one; expected "
                   "the end of the file",
                   input_.offset() + 1, compression_->members));
   return false;
@@ -220,7 +220,7 @@ bool LineReader::begin_member() {
 
 void LineReader::fail(const std::string& what) {
   input_.fail(
-      fmt::format("the {} data {}, {} bytes of text after the beginning; expected complete {}",
+      fmt::format("the {} data {} after {} bytes of text; expected complete {}",
                   compression_->name, what, text_bytes_, compression_->members));
 }
 

@@ -71,7 +71,7 @@ std::expected<void, std::string> apply_schema(const DeclaredSchema& schema, Trai
     for (const float label : find_present_labels(set)) {
       if (std::ranges::binary_search(schema.labels, label)) continue;
       return std::unexpected(
-          fmt::format("label {}; expected one of {}, as --labels or the model of --init has them",
+          fmt::format("label {}; expected one of {}, the labels of --labels or of the --init model",
                       format_label(label), schema.format_labels()));
     }
   }

@@ -175,6 +175,6 @@ class Reading(SwarmTest):
         self.assertEqual(*(hogwild("predict", "--model", model, "--data", data).stdout for data in (text, binary)))
         self.assertEqual(*(hogwild("data", "info", data).stdout.split("\n")[1:] for data in (text, binary)))
         self.assertIn(
-            b"must be the only DATA, in a regular, unpacked file",
+            b"must be the only DATA, in a regular, uncompressed file",
             hogwild("train", "-", input=content, text=False, code=3).stderr,
         )

@@ -134,7 +134,7 @@ BOOST_AUTO_TEST_CASE(truncated_compressed_data_is_reported) {
       // A cut exactly between the two members leaves a valid file.
       BOOST_TEST(text.has_value() == (size == first.size()), compressor.kind << " " << size);
       if (text || (size > first.size() && size < first.size() + kMagicBytes)) continue;
-      const std::string expected = "f: the " + std::string(compressor.kind) + " data end early, ";
+      const std::string expected = "f: the " + std::string(compressor.kind) + " data is truncated after ";
       BOOST_TEST(text.error().message().starts_with(expected), text.error().message());
     }
   }
@@ -190,10 +190,10 @@ BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
   for (const char* first : {"", "x\n"}) {  // with and without a real syntax error
     std::string compressed = gzip(first + text);
     BOOST_TEST(error_message(parse_in_chunks(*this, compressed.substr(0, compressed.size() - 9), 200, 3))
-                   .starts_with("train.svm: the gzip data end early"));
+                   .starts_with("train.svm: the gzip data is truncated"));
     compressed[compressed.size() - 6] ^= 1;  // corrupts the checksum
     BOOST_TEST(error_message(parse_in_chunks(*this, compressed, 200, 3))
-                   .starts_with("train.svm: the gzip data are corrupt"));
+                   .starts_with("train.svm: the gzip data is corrupt"));
   }
 }
 

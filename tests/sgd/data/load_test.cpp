@@ -59,7 +59,7 @@ BOOST_AUTO_TEST_CASE(settings_are_optional_and_in_any_order) {
   for (const auto& [text, name] : names) {
     BOOST_TEST(parse_data_source(text, {}, DataSplit::kTest).value().name() == name);
   }
-  BOOST_TEST(parse_data_source(std::string_view("a\0b", 3)).error().ends_with("no zero byte"));
+  BOOST_TEST(parse_data_source(std::string_view("a\0b", 3)).error().ends_with("a zero byte"));
 }
 
 BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
@@ -174,15 +174,15 @@ BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
     BOOST_TEST(load_error(original.substr(0, size)) != "accepted");
   }
   BOOST_TEST(load_error(to_csr_bytes({.rows = CsrMatrix(0, 0)})) == "no rows; expected at least one");
-  BOOST_TEST(load_error(original + "x") == "has 97 bytes, which do not fit 2 rows of 4 values in all");
+  BOOST_TEST(load_error(original + "x") == "has 97 bytes, which does not match 2 rows with 4 nonzeros");
   BOOST_TEST(with(8, ~std::uint64_t{0})
-                 .ends_with("do not fit 18446744073709551615 rows of 4 values in all"));
+                 .ends_with("does not match 18446744073709551615 rows with 4 nonzeros"));
   BOOST_TEST(with(24, std::uint64_t{7}) ==
-             "its fourth number is 7; expected 1 for rows with weights, else 0");
+             "the weights flag in the header is 7; expected 1 for rows with weights, else 0");
   BOOST_TEST(with(kHeaderBytes + 8, std::uint64_t{5}) ==
              "its row offsets do not ascend from 0 to 4");
   BOOST_TEST(with(kFeatures + 4, std::uint32_t{0}) ==
-             "row 0, counted from 0: feature 0 after 0; expected ascending features, each once");
+             "row 0, counted from 0: feature 0 after 0; expected strictly ascending features");
   BOOST_TEST(with(kFeatures + 12, std::uint32_t{0x7fffffff}) ==
              "row 1, counted from 0: feature 2147483647; expected less than 2147483647");
   BOOST_TEST(with(kValues + 8, kNan) ==
