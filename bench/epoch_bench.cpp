@@ -76,7 +76,7 @@ int main(int argc, char** argv) {
   };
   const auto instruction_set = argc > 5 ? sgd::parse_instruction_set(argv[5]) : sgd::best_instruction_set();
   if (!instruction_set || !sgd::is_available(*instruction_set)) {
-    fmt::print(stderr, "epoch_bench: instruction path '{}'; expected one of this CPU\n", argv[5]);
+    fmt::print(stderr, "epoch_bench: instruction set '{}' is not available; try portable\n", argv[5]);
     return 2;
   }
   return hogwild::daemon::measure(argc > 1 ? argv[1] : "synth:rcv1", number(2, 2), number(3, 3),

@@ -187,24 +187,24 @@ bool is_binary_model(std::string_view bytes) {
 
 Result<LinearModel> parse_binary(std::string_view bytes, const std::string& name) {
   const auto reject = [&](const std::string& reason) {
-    return file_error(name, "not a whole model of this program: " + reason);
+    return file_error(name, "not a valid hogwild model: " + reason);
   };
   BinaryHeader header{.magic = 0};
   std::uint64_t sum = 0;
   bytes.copy(reinterpret_cast<char*>(&header), sizeof header);
-  if (header.magic != kMagic) return reject("the first bytes are others");
-  if (bytes.size() < sizeof header + sizeof sum) return reject("the file ends early");
+  if (header.magic != kMagic) return reject("the magic number is wrong");
+  if (bytes.size() < sizeof header + sizeof sum) return reject("the file is truncated");
   if (header.version != kVersion || header.byte_order != kByteOrder) {
     return reject(
-        fmt::format("version {} of the form; expected version {}", header.version, kVersion));
+        fmt::format("it has format version {}; expected version {}", header.version, kVersion));
   }
   const std::string_view content = bytes.substr(0, bytes.size() - sizeof sum);
   std::memcpy(&sum, bytes.data() + content.size(), sizeof sum);
   if (sum != checksum(content)) {
-    return reject("the checksum is wrong: the file was cut short or changed");
+    return reject("the checksum does not match, so the file was truncated or modified");
   }
   auto model = decode<LinearModel>(std::as_bytes(std::span(content)));
-  if (!model) return reject("the checksum is right, but the contents are impossible");
+  if (!model) return reject("the checksum matches, but the contents are invalid");
   return std::move(*model);
 }
 

@@ -200,8 +200,8 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
   };
   if (std::ranges::any_of(effects, is_word)) return text;
   return text + fmt::format(
-                    "column \"{0}\" alone gives nearly every answer; if it is not known in time, "
-                    "leave it out with --columns '{0}=ignored'\n",
+                    "column \"{0}\" alone predicts nearly every label; if it is not available at "
+                    "prediction time, leave it out with --columns '{0}=ignored'\n",
                     name);
 }
 

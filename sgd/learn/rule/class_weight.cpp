@@ -40,7 +40,7 @@ std::string ClassWeightSetting::to_string() const {
 std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) {
   ClassWeightSetting updated = *this;
   if (text == kBalanced) {
-    if (!by_label.empty()) return std::unexpected("expected either balanced or weights by label");
+    if (!by_label.empty()) return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     is_balanced = true;
     return {};
   }
@@ -58,15 +58,15 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
           "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at "
           "most 1e6");
     }
-    if (is_balanced) return std::unexpected("expected either balanced or weights by label");
+    if (is_balanced) return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     std::string label(item.substr(0, equals));
     if (parse_finite_float(label, number)) label = format_label(number);
     if (!updated.by_label.emplace(label, weight).second) {
-      return std::unexpected("label " + label + " has a weight already");
+      return std::unexpected("label " + label + " has more than one weight; list each label once");
     }
   }
   if (updated.to_string().size() > kMaxTextBytes) {
-    return std::unexpected("expected fewer labels: 4096 bytes of LABEL=WEIGHT at most");
+    return std::unexpected("the list of weights is longer than 4096 bytes; list fewer labels");
   }
   *this = std::move(updated);
   return {};
@@ -98,7 +98,7 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
   for (const auto& [label, weight] : setting.by_label) {
     if (known.contains(label)) continue;
     std::string text =
-        "--class-weight has the label " + label + ", which the training rows have not; expected ";
+        "--class-weight names the label " + label + ", which no training row has; expected one of ";
     constexpr std::size_t kMaxListedLabels = 8;
     for (std::size_t i = 0; i < std::min(kMaxListedLabels, labels.labels.size()); ++i) {
       text += (i > 0 ? ", " : "") + format_label(labels.labels[i], names);
