@@ -177,7 +177,7 @@ void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
     return refuse(valid.error(), out);
   }
   if (const auto& checkpoint = bootstrap_.checkpoint(); checkpoint && checkpoint->spec.id != snapshot.spec.id) {
-    return refuse("the checkpoint in --state is of run " + hex(checkpoint->spec.id) +
+    return refuse("the checkpoint in --state belongs to run " + hex(checkpoint->spec.id) +
                       ", but the cluster trains run " + hex(snapshot.spec.id),
                   out);
   }

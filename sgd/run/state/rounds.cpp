@@ -475,7 +475,7 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
   const PeerId first = next.coordinator();
   if (first != self_) ++next.term;
   if (!broadcast_commit(std::move(next), now, out)) return;
-  if (first != self_) set_coordinator(first, "the last one handed over", now, out);
+  if (first != self_) set_coordinator(first, "the previous coordinator handed over", now, out);
 }
 
 bool Rounds::broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out) {

@@ -50,7 +50,7 @@ std::expected<void, std::string> SettingsMerger::add_member_settings(Seniority m
   for (const auto& [name, value] : by_member_.at(self_)) {
     const auto other = texts.find(name);
     if (other == texts.end() || other->second == value) continue;
-    return std::unexpected(format_difference(name, value, other->second) + " on a node that started before");
+    return std::unexpected(format_difference(name, value, other->second) + " on a node that started earlier");
   }
   return {};
 }

@@ -209,7 +209,7 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   // origin.
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.events.push_back(
-        {RunEventType::kWorkLost, 0, std::to_string(lost) + " datagrams that no node has kept"});
+        {RunEventType::kWorkLost, 0, std::to_string(lost) + " deltas that no node can retransmit"});
     replica.switch_origin(OriginId(run_.local.generate_id()));
   }
   if (run_.rounds) run_.rounds->follow(*state.commit, now);

@@ -101,9 +101,9 @@ namespace {
 std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
                                 const std::string& other_name) {
   if (local != 0 && other != 0)
-    return "the files of --train differ from those of " + other_name + " in number or size";
-  return (local == 0 ? other_name + " splits text, and this node"
-                   : "this node splits text, and " + other_name) +
+    return "the number or sizes of the --train files differ between this node and " + other_name;
+  return (local == 0 ? other_name + " reads text with --split, and this node"
+                   : "this node reads text with --split, and " + other_name) +
          " does not; expected the same --split, --train, --test, --init, --class-weight and "
          "--probabilities on all nodes";
 }
@@ -112,7 +112,7 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   const LocalData& data = *local.data;
   const RunConstants& constants = spec.constants;
   if (data.has_train && spec.settings.is_sharded) {
-    return std::unexpected("the run has private parts; expected --shard here, too");
+    return std::unexpected("the run trains on private shards; expected --shard here, too");
   }
   if (data.has_train && data.text_id != constants.text_id) {
     return std::unexpected(format_text_mismatch(data.text_id, constants.text_id, "the run"));
@@ -129,7 +129,7 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   }
   if (spec.settings.init != local.options.settings.init &&
       data.constants->preconditioner.size() != constants.preconditioner.size()) {
-    return std::unexpected("the run starts from a model; expected --init with the same one here");
+    return std::unexpected("the run starts from a model; expected --init with the same model here");
   }
   if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
       data.constants->labels != constants.labels) {
@@ -142,7 +142,7 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   }
   if (data.constants->rows != constants.rows ||
       data.constants->feature_ids != constants.feature_ids) {
-    return std::unexpected("the rows and features of the run differ from those of the data here");
+    return std::unexpected("the training data here has other rows or features than the run; expected the same --train here");
   }
   const bool has_columns = data.standardized && data.standardized->feature_scale == constants.feature_scale &&
                            data.standardized->feature_mean == constants.feature_mean;
@@ -233,7 +233,7 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   for (const auto& [id, peer] : local_.peers) {
     if (!has_different_text(peer) || compute_rank(local_.id) < compute_rank(id)) continue;
     return std::unexpected(
-        format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id, "a node that started before"));
+        format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id, "a node that started earlier"));
   }
   auto merged = merge_settings();
   if (!merged) return std::nullopt;

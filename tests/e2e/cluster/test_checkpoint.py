@@ -150,7 +150,7 @@ class Checkpoint(SwarmTest):
         )
         other = self.start("other", *SLOW)  # the cluster trains another run meanwhile
         other.await_training()
-        assert_refused(4, "the checkpoint in --state is of run", "--join", other.gossip)
+        assert_refused(4, "the checkpoint in --state belongs to run", "--join", other.gossip)
         whole = (self.directory / "state-node/checkpoint").read_bytes()
         self.write("state-node/checkpoint", whole[:-1] + bytes([whole[-1] ^ 1]))
         assert_refused(3, "remove it to begin anew", *SLOW)

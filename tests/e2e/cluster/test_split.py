@@ -90,7 +90,7 @@ class Split(SwarmTest):
         (first,) = self.split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
         first.await_training()
         for rows, code, reason in [
-            (ROWS[:1999], 4, "differ from those of the run"),
+            (ROWS[:1999], 4, "files differ between this node and the run"),
             (ROWS[1999::-1], 3, "are not those of the run"),
         ]:
             other = self.launch(

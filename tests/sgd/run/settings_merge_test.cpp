@@ -46,7 +46,7 @@ BOOST_AUTO_TEST_CASE(a_younger_member_gets_an_error_for_a_conflicting_setting) {
   SettingsMerger settings(kSelf, {}, {{"epochs", "5"}, {"train", "a.svm"}});
   BOOST_TEST(settings.add_member_settings(kLast, {{"epochs", "20"}}).has_value());
   const std::string reason = settings.add_member_settings(kFirst, {{"epochs", "20"}, {"train", "b.svm"}}).error();
-  BOOST_TEST(reason == "--epochs is 5 here and 20 on a node that started before");
+  BOOST_TEST(reason == "--epochs is 5 here and 20 on a node that started earlier");
   BOOST_TEST(format_difference("max-time", "1.5", "0") == "--max-time is 1.5s here and not set");
   BOOST_TEST(format_difference("l1", "0.1", "0") == "--l1 is 0.1 here and 0");
 }
