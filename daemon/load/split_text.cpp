@@ -231,8 +231,8 @@ struct SegmentReader {
                                             const sgd::CancelCheck& is_cancelled) const {
     const sgd::TextSegment& segment = segments[index];
     const auto mismatch = sgd::file_error(
-        segment.file, fmt::format("the rows from byte {} on are not those of the run; expected the "
-                                  "same, unchanged files on all nodes",
+        segment.file, fmt::format("the rows from byte {} on differ from the run's data; all nodes need the "
+                                  "same files, and the files must not change",
                                   segment.first));
     sgd::DatasetBuilder builder(spill);
     if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
@@ -292,7 +292,7 @@ std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments
   if (variance_of_shares > (mean_square - mean * mean) / 16) {
     return "the files are sorted by label, so the model may be much worse than it could be";
   }
-  return largest > 1.5 ? "the files are too few to give all nodes equal shares" : "";
+  return largest > 1.5 ? "there are too few files to give all nodes equal shares" : "";
 }
 
 std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments) {
@@ -356,7 +356,7 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
                                       const sgd::RunConstants& constants, std::size_t members,
                                       sgd::LoadProgress* progress) {
   if (listed.segments.size() != constants.segments.size()) {
-    return bad_data({.file = learn.train, .reason = "the files are not those of the run"});
+    return bad_data({.file = learn.train, .reason = "the files differ from the run's data; all nodes need the same files"});
   }
   auto data = learn.test.empty() ? TrainingData{} : load_test_data(learn, constants, progress);
   if (!data) return data;

@@ -129,7 +129,7 @@ std::vector<double> replace_by_mean(const std::vector<double>& values) {
 
 std::unexpected<DataFailure> mismatched_data(std::string_view what) {
   return data_failure(kBadData,
-                      fmt::format("the {} that came from other members is not the run's", what));
+                      fmt::format("the {} downloaded from other members do not match the run", what));
 }
 
 sgd::SpillPolicy standardization_spill_policy() {
@@ -193,12 +193,12 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
   }
   if (const std::size_t count = standardization.ill_scaled.size(); count > 0) {
     data.feature_warning = fmt::format(
-        "feature {}{} is far from zero or of another size than the rest, so the model may be poor; "
+        "feature {}{} is far from zero or on a different scale than the rest, so the model may be poor; "
         "centre and scale it yourself, since {}",
         train.feature_index.to_feature(standardization.ill_scaled.front()) + 1,
         count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
-        settings.l1 > 0 ? "--l1 is one strength for all weights"
-                        : "no member of --shard knows the columns of the others");
+        settings.l1 > 0 ? "--l1 applies the same penalty to all weights"
+                        : "with --shard, no node sees the other nodes' rows");
   }
   return {};
 }
@@ -235,7 +235,7 @@ DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& t
       fmt::format("training on {} with {} features and {} threads", what, features, learn.threads),
       sgd::estimate_learner_bytes(features, outputs, learn.threads), available_memory_bytes());
   if (valid) return {};
-  return data_failure(kFailed, valid.error() + "; expected fewer threads or features");
+  return data_failure(kFailed, valid.error() + "; use fewer threads or features");
 }
 
 sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
@@ -331,8 +331,8 @@ DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
   const std::vector<float> labels = sgd::find_present_labels(*data->train);
   if (labels.size() > 1) return data;
   return data_failure(kBadData,
-                      fmt::format("{}: all {} rows have the label {}; expected two classes, or the "
-                                  "missing ones named by --labels",
+                      fmt::format("{}: all {} rows have the label {}; add rows of another class, or "
+                                  "list all classes with --labels",
                                   learn.train, data->train->rows.row_count(),
                                   sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
 }
@@ -464,7 +464,7 @@ std::expected<void, std::string> validate_calibration_rows(const LearnOptions& l
   const bool wants = learn.probabilities && learn.loss != sgd::Loss::kLogistic;
   if (!wants || sgd::calibration_row_count(learn.loss, true, rows) > 0) return {};
   return std::unexpected("--probabilities: " + std::to_string(rows) +
-         " rows are too few to keep a tenth back; expected 10 or more, or --loss logistic");
+         " rows are too few to reserve a tenth for calibration; use 10 or more, or --loss logistic");
 }
 
 }  // namespace hogwild::daemon

@@ -294,15 +294,15 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
   if (!learn.train.empty() && model->is_regression() != sgd::is_regression(learn.loss)) {
     return init_failure(kBadData, path,
-                   model->is_regression() ? "it predicts numbers; expected --loss squared or huber"
-                                       : "it predicts classes; expected a --loss for classes");
+                   model->is_regression() ? "it predicts numbers; use --loss squared or --loss huber"
+                                       : "it predicts classes; use a classification --loss, such as hinge");
   }
   if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (!model->recipe.empty()) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
       return init_failure(kUsage, path,
-                     fmt::format("it was trained with another {0}; expected no {0}", option));
+                     fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
     learn.recipe_text = model->recipe;
   }
@@ -334,12 +334,12 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   const OutputMap map(model, constants.labels);
   if (map.source.empty()) {
     return init_failure(kBadData, initial.path,
-                   fmt::format("its labels are {} and those of the training rows {}; expected the "
-                               "same ones",
+                   fmt::format("the model has the labels {}, but the training rows have {}; they "
+                               "must be the same",
                                format_labels(model.labels), format_labels(constants.labels.labels)));
   }
   if (!model.intercept.empty() && !settings.bias) {
-    return init_failure(kUsage, initial.path, "it has an intercept; expected --bias too");
+    return init_failure(kUsage, initial.path, "it has an intercept; add --bias");
   }
 
   const std::size_t outputs = map.source.size();
@@ -368,7 +368,7 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   if (!sgd::make_initial_sums(start, spec.rule())) {
     return init_failure(
         kBadData, initial.path,
-        "its weights are too large to continue training; expected a model of similar rows");
+        "its weights are too large to continue training; use a model that was trained on similar rows");
   }
   data.initial = std::make_shared<const sgd::InitialWeights>(std::move(start));
   return {};

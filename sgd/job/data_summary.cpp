@@ -190,7 +190,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
       if (constants.test_fingerprint != 0 && constants.test_fingerprint != summary->test_fingerprint) {
         return std::unexpected("members have different test data, with fingerprints " +
                                hex(constants.test_fingerprint) + " and " +
-                               hex(summary->test_fingerprint) + "; expected the same, or none");
+                               hex(summary->test_fingerprint) + "; give all members the same --test, or none");
       }
       constants.test_fingerprint = summary->test_fingerprint;
     }
@@ -206,19 +206,19 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     }
     if (labels.size() == 1) {
       return std::unexpected(
-          "all rows have one label; expected two classes, or the missing ones named by --labels");
+          "all rows have the same label; add rows of another class, or list all classes with --labels");
     }
   }
   const bool is_regression = labels.empty();
   if (!is_regression && !is_multilabel &&
       std::ranges::any_of(summaries, [](const DataSummary* summary) { return summary->labels.empty(); })) {
-    return std::unexpected("the labels of one part are numbers, and of another one classes");
+    return std::unexpected("some shards have regression targets and others have classes; use the same --loss on all nodes");
   }
   if (!shape.labels.empty() && labels.size() > shape.labels.size()) {
-    return std::unexpected("a part has a label beside those of --labels " + shape.format_labels());
+    return std::unexpected("a shard has a label that is not in --labels " + shape.format_labels());
   }
   if (shape.features > 0 && sums.size() > shape.features) {
-    return std::unexpected("a part has features beyond --features " +
+    return std::unexpected("a shard has features beyond --features " +
                            std::to_string(shape.features));
   }
   constants.labels = is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
@@ -232,7 +232,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   if (constants.rows == 0 || constants.rows > kMaxRunRows || constants.preconditioner.empty() ||
       constants.segments.size() > kMaxTextSegments ||
       !std::ranges::all_of(constants.preconditioner, is_valid_entry)) {
-    return std::unexpected("the members report numbers of rows or values that no data can have");
+    return std::unexpected("the data summaries of the members have impossible row counts or values");
   }
   constants.positives.assign(constants.labels.output_count(), 0);  // not in the summaries
   return constants;
@@ -244,11 +244,11 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   if (shard.labels.is_regression() != run.labels.is_regression()) {
     return std::unexpected(std::string("the run predicts ") +
                            (run.labels.is_regression() ? "numbers" : "classes") +
-                           "; expected its --loss here, too");
+                           "; start this node with the run's --loss");
   }
   const std::string remedy =
-      " that no part had when the run began; expected --expect to count all parts, or --features "
-      "and --labels to name what later ones have";
+      " did not occur in any shard when the run began; set --expect to the number of shards, or "
+      "declare all features and labels with --features and --labels";
   TrainingSet set{.feature_index = FeatureIndex::from_features(run.feature_ids),
                   .labels = run.labels,
                   .scale = shard.scale,
@@ -257,8 +257,8 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
   if (shift > 0) {
     return std::unexpected(
-        "rows are longer than those of the parts with which the run began; "
-        "expected --expect to count all parts");
+        "the rows have larger norms than those of the shards with which the run began; "
+        "set --expect to the number of shards");
   }
   for (const float label : find_present_labels(shard)) {
     if (run.labels.find_output(label) == LabelEncoding::kNoOutput) {
@@ -266,7 +266,7 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
     }
   }
   if (shard.labels.is_multilabel && !run.labels.is_multilabel) {
-    return std::unexpected("rows of several labels," + remedy);
+    return std::unexpected("rows with several labels" + remedy);
   }
   std::vector<std::uint32_t> index_in_run;
   index_in_run.reserve(shard.feature_index.size());

@@ -105,10 +105,10 @@ bool is_valid_duration(double seconds) { return seconds >= 0 && seconds < kMaxRu
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.text_id != 0) {
-    return std::unexpected("--split does not fit the data of the run");
+    return std::unexpected("the --split setting does not match the run's data");
   }
   if (spec.settings.is_split && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
-    return std::unexpected("--split: " + std::to_string(spec.constants.rows) + " rows; expected 17 billion at most");
+    return std::unexpected("--split: " + std::to_string(spec.constants.rows) + " rows are too many; the limit is 17 billion");
   }
   const LabelEncoding& labels = spec.constants.labels;
   const auto valid = validate_model_size(spec.constants.preconditioner.size(), labels.output_count());

@@ -59,13 +59,13 @@ std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
   const std::string& text = *read;
   const auto corrupt = [&](std::string_view what) {
     return std::unexpected(fmt::format(
-        "{}: {}; remove it to begin anew, or to join members that go on", path.string(), what));
+        "{}: {}; remove it to start a new run, or to join a running one", path.string(), what));
   };
   if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
-    return corrupt("a checkpoint in the form of another version of this program");
+    return corrupt("the checkpoint was written by another version of this program");
   }
-  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its beginning is damaged");
-  if (text.size() < kHeaderBytes) return corrupt("cut short");
+  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its header is damaged");
+  if (text.size() < kHeaderBytes) return corrupt("the checkpoint is truncated");
   const std::uint64_t name_bytes = read_word(text, kChecksumStart);
   if (read_word(text, kMagic.size()) != compute_checksum(text) || name_bytes > text.size() - kHeaderBytes) {
     return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));

@@ -153,7 +153,7 @@ class Checkpoint(SwarmTest):
         assert_refused(4, "the checkpoint in --state belongs to run", "--join", other.gossip)
         whole = (self.directory / "state-node/checkpoint").read_bytes()
         self.write("state-node/checkpoint", whole[:-1] + bytes([whole[-1] ^ 1]))
-        assert_refused(3, "remove it to begin anew", *SLOW)
+        assert_refused(3, "remove it to start a new run", *SLOW)
 
     def test_a_full_disk_is_told_and_the_run_goes_on(self):
         node = self.begin("node", *SLOW)

@@ -105,7 +105,7 @@ class Shard(SwarmTest):
             "--join",
             first.gossip,
         )
-        strange.assert_ends(3, "feature 999999 that no part had when the run began")
+        strange.assert_ends(3, "feature 999999 did not occur in any shard when the run began")
         self.launch("whole", "--train", self.write("whole.svm", ROWS), "--join", first.gossip).assert_ends(
             4, "expected --shard here, too"
         )
@@ -190,4 +190,4 @@ class Shard(SwarmTest):
         later = self.launch(
             "later", "--shard", "--train", self.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip
         )
-        later.assert_ends(3, "the run predicts numbers; expected its --loss here, too")
+        later.assert_ends(3, "the run predicts numbers; start this node with the run's --loss")

@@ -91,7 +91,7 @@ class Split(SwarmTest):
         first.await_training()
         for rows, code, reason in [
             (ROWS[:1999], 4, "files differ between this node and the run"),
-            (ROWS[1999::-1], 3, "are not those of the run"),
+            (ROWS[1999::-1], 3, "differ from the run's data"),
         ]:
             other = self.launch(
                 f"other-{code}", "--split", "--train", self.write("other.svm", rows), "--join", first.gossip

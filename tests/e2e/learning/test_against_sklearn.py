@@ -125,7 +125,7 @@ class Ordinary(SwarmTest):
     def test_columns_that_stay_as_they_are_get_a_warning(self):
         for name, is_reported in [("places", True), ("alike", False)]:
             said = run("train", self.split(name, 0)[0], "--l1", "1e-4", "--epochs", 1).stderr
-            self.assertEqual("is far from zero or of another size" in said, is_reported, said)
+            self.assertEqual("is far from zero or on a different scale" in said, is_reported, said)
 
     @pytest.mark.slow
     def test_four_nodes(self):

@@ -116,10 +116,10 @@ BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the
     return remapped ? std::string() : remapped.error();
   };
   BOOST_TEST(error_for("+1 3:1\n").empty());
-  BOOST_TEST(error_for(kSecond).starts_with("feature 2 that no part had"));
-  BOOST_TEST(error_for("5 3:1\n-1 3:1\n").starts_with("label 5 that no part had"));
-  BOOST_TEST(error_for("+1,-1 3:1\n").starts_with("rows of several labels"));
-  BOOST_TEST(error_for("+1 3:8\n").starts_with("rows are longer"));
+  BOOST_TEST(error_for(kSecond).starts_with("feature 2 did not occur in any shard"));
+  BOOST_TEST(error_for("5 3:1\n-1 3:1\n").starts_with("label 5 did not occur in any shard"));
+  BOOST_TEST(error_for("+1,-1 3:1\n").starts_with("rows with several labels"));
+  BOOST_TEST(error_for("+1 3:8\n").starts_with("the rows have larger norms"));
 }
 
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
@@ -161,9 +161,9 @@ BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
   BOOST_TEST(!remap_shard(set_of("7 13:0.5\n"), constants));
   BOOST_TEST(!remap_shard(set_of("8 1:0.5\n"), constants));
   BOOST_TEST(merge_summaries(summaries, {.features = 8}).error() ==
-             "a part has features beyond --features 8");
+             "a shard has features beyond --features 8");
   BOOST_TEST(merge_summaries(summaries, {.labels = {1, 7}}).error() ==
-             "a part has a label beside those of --labels 1,7");
+             "a shard has a label that is not in --labels 1,7");
 }
 
 BOOST_AUTO_TEST_CASE(text_summaries_with_impossible_totals_are_rejected) {
