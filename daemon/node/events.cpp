@@ -47,10 +47,10 @@ void Node::on_member_event(const membership::MemberEvent& event) {
         "name_in_use",
         {{"name", context_.options.name},
          {"holder", membership::to_string(event.member.profile.gossip)},
-         {"hint", "give this node another --name, or end that one with hogwild leave"}});
+         {"hint", "give this node another --name, or stop the other node with hogwild leave"}});
     context_.leave(kRefused, "name in use");
   } else if (event.type == Type::kExpelled) {
-    context_.fail("the other members consider this process gone; start it again");
+    context_.fail("the other members have removed this node from the cluster; start it again");
   }
 }
 
@@ -94,7 +94,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
           "data_missing",
           {{"reason", event.detail.empty() ? "no member has training data"
                                            : "no member has the data of run " + event.detail},
-           {"hint", "start a member that has them, with --train and --join"}});
+           {"hint", "start a member that has the data, with --train and --join"}});
       break;
     case Type::kShardLost:
       log.warning("part_gone", {{"name", peer}, {"rows", event.detail}});
@@ -135,11 +135,11 @@ void Node::on_run_event(sgd::RunEvent& event) {
       // The reason may quote class names from --class-weight, which are user data.
       log.log_sensitive(
           LogLevel::kMinimal, "refused_by_run", "reason",
-          event.detail + "; start it with what the run has, or with another --cluster or --state");
+          event.detail + "; start this node with the settings and data of the run, or with another --cluster or --state");
       context_.leave(kRefused, "refused");
       break;
     case Type::kSwitchedRun:
-      log.warning("run_given_up", {{"for", event.detail}, {"reason", "two separate runs met"}});
+      log.warning("run_given_up", {{"for", event.detail}, {"reason", "two separate runs met, and the other run continues"}});
       break;
     case Type::kFellBehind:
       log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
@@ -153,7 +153,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
           "nominee_passed_over",
           {{"node", peer},
            {"reason",
-            "it showed no work on the run's evaluation, end or upload, so this node does it"}});
+            "the leader made no progress on evaluating, finishing or uploading; this node takes over"}});
       break;
     case Type::kWorkLost:
       log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});
@@ -161,7 +161,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kDigestMismatch:
       log.warning("digest_mismatch",
                   {{"with", peer},
-                   {"hint", "equal datagrams gave different sums: a bug or a broken machine"}});
+                   {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
       break;
     case Type::kRoundCommitted: {
       const sgd::RoundSummary& round = run.round_driver().last_round();

@@ -110,7 +110,7 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
                         measures.mae));
   } else if (left_early) {
     text +=
-        render_card("Test accuracy", format_percent(test.back()[kAccuracy]), "when it was measured last");
+        render_card("Test accuracy", format_percent(test.back()[kAccuracy]), "at the last evaluation");
   } else {
     text += render_card("Test accuracy", format_percent(result.test_accuracy),
                  measures.majority_accuracy ? "always predicting the largest class: " +
@@ -137,7 +137,7 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
                report.nodes.empty()
                    ? "-"
                    : format_display("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
-               left_early ? "this one left before the end" : "");
+               left_early ? "this node left before the end" : "");
   return text + "</div>\n";
 }
 
@@ -181,7 +181,7 @@ std::string render_charts(const NodeReport& report, const StatsRows& test, Stats
           : render_svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
                 render_svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
                            false, events});
-  if (text.empty()) return "<p class=\"soft\">There are too few evaluations for curves.</p>\n";
+  if (text.empty()) return "<p class=\"soft\">There are too few evaluations to draw charts.</p>\n";
   return "<div class=\"charts\">\n" + text + "</div>\n";
 }
 
@@ -213,7 +213,7 @@ std::string render_struct_table(const std::vector<Row>& items, std::string_view 
   const std::size_t omitted = items.size() - rows.size();
   return render_table(head, rows) +
          (omitted == 0 ? ""
-                    : fmt::format("<p class=\"soft\">{} more are in report.json.</p>\n", omitted));
+                    : fmt::format("<p class=\"soft\">{} more rows are in report.json.</p>\n", omitted));
 }
 
 /// Renders the scalar fields of a JSON object as a table of names and values.
@@ -230,7 +230,7 @@ std::string render_key_values(std::string_view title, const json::value& object)
 std::string render_label_metrics(const MetricsReport& measures) {
   if (!measures.labels || measures.labels->empty()) return {};
   const std::vector<LabelReport>& labels = *measures.labels;
-  const std::string text = "<h2>Test rows by label</h2>\n" + render_struct_table(labels);
+  const std::string text = "<h2>Test metrics by label</h2>\n" + render_struct_table(labels);
   if (!measures.confusion || measures.confusion->size() != labels.size()) return text;
   std::string head = render_header_cell("col", "true \\ predicted");
   std::vector<std::string> rows;
@@ -247,9 +247,9 @@ std::string render_details(const NodeReport& report) {
   std::string text = "<details><summary>Details</summary>\n";
   if (result.measures) text += render_label_metrics(*result.measures);
   return text + render_key_values("Result", http::to_json(result)) +
-         render_key_values("Measures", http::to_json(result.measures)) +
+         render_key_values("Metrics", http::to_json(result.measures)) +
          render_key_values("Sampling", http::to_json(result.sampling)) + render_key_values("Settings", report.settings) +
-         "<h2>Changes of the nodes</h2>\n" + render_struct_table(report.members, "t_seconds") + "</details>\n";
+         "<h2>Membership changes</h2>\n" + render_struct_table(report.members, "t_seconds") + "</details>\n";
 }
 
 /// Renders links to the other output files, and to their uploaded copies.
@@ -265,7 +265,7 @@ std::string render_file_list(const NodeReport& report, std::span<const http::Rep
   }
   return text +
          "</ul>\n<p class=\"soft\">weights.csv lists the columns and words that matter most. "
-         "It has values of your data; this report has none.</p>\n";
+         "It contains values from your data; this report does not.</p>\n";
 }
 
 }  // namespace

@@ -57,7 +57,7 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
   }
   if (!error) return {};
   return std::unexpected(directory.string() +
-                         ": files of an earlier run stay there: " + error.message());
+                         ": cannot move the files of an earlier run: " + error.message());
 }
 
 UploadPlan plan_upload(const std::filesystem::path& directory, std::string_view log_suffix,

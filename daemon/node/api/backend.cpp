@@ -259,7 +259,7 @@ http::ApiResult<void> NodeBackend::request_leave() {
 
 http::ApiResult<void> NodeBackend::request_join(const HostPort& peer) {
   if (seeds_.add(peer)) return {};
-  return api_error(ApiError::kConflict, "too many addresses to join are waiting already");
+  return api_error(ApiError::kConflict, "this node already has the maximum number of addresses to join");
 }
 
 http::ApiResult<void> NodeBackend::set_log_level(int level) {
@@ -282,7 +282,7 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
                    fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
   if (std::ranges::count_if(members, matches_id) > 1) {
-    return api_error(ApiError::kConflict, "several ids begin like this; give more digits");
+    return api_error(ApiError::kConflict, "several member ids have this prefix; give more digits");
   }
   if (!context_.core->remove(member->short_id(), NodeContext::Clock::now(), context_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;

@@ -32,7 +32,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
                 {{bounds.begin(), bounds.end()},
                  {swim.rtt.buckets.begin(), swim.rtt.buckets.end()},
                  swim.rtt.sum_seconds});
-  out.gauge("hogwild_local_health_score", "How slow this node finds itself; 0 is healthy.")
+  out.gauge("hogwild_local_health_score", "Lifeguard health score, which stretches timeouts; 0 is healthy.")
       .sample(swim.health_score);
   out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
       .sample(swim.bytes_sent_total);
@@ -46,7 +46,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
               "Requests of this node that other nodes did not accept, by reason.")
       .samples("reason", label_by_reason<RefusalReason>(traffic.hints_total));
   out.counter("hogwild_messages_unsealable_total",
-              "Messages not sent, because all message numbers are used.")
+              "Messages not sent because the encryption nonces are exhausted.")
       .sample(traffic.encrypt_failures_total);
 }
 
@@ -57,9 +57,9 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
       .sample(rounds && rounds->is_coordinator() && !context_.lacks_coordinator());
-  out.gauge("hogwild_coordinator_term", "Latest term of a coordinator.")
+  out.gauge("hogwild_coordinator_term", "Term number of the latest coordinator.")
       .sample(rounds ? rounds->last_commit().term : 0);
-  out.counter("hogwild_elections_total", "Elections seen.").sample(counters.elections_total);
+  out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.").sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
       .samples("outcome", {{"complete", rounds ? run.round_driver().complete_total() : 0},
                            {"partial", rounds ? run.round_driver().partial_total() : 0}});
@@ -73,7 +73,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
   const sgd::Replica* replica = run.replica();
   const http::TrainingInfo info = training();
-  out.gauge("hogwild_training_state", "1 for the current state.");
+  out.gauge("hogwild_training_state", "1 for the current state of the node, 0 for the others.");
   for (const std::string_view name : http::kNodeStates) {
     out.sample(name == enum_name(state()), {{"state", name}});
   }
@@ -87,7 +87,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
       .sample(trainer_.nonzeros());
   out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
       .sample(info.epoch);
-  out.gauge("hogwild_rows_missing", "Rows of private parts whose nodes are gone.")
+  out.gauge("hogwild_rows_missing", "Training rows in shards whose nodes are gone.")
       .sample(run.joined() == nullptr ? std::nullopt : run.joined()->rows_missing());
   out.gauge("hogwild_sampling_blocks", "Blocks of rows that finished epochs missed or repeated.");
   if (info.sampling) {
@@ -97,23 +97,23 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_loss", "Latest mean loss, without regularization.")
       .sample(info.train_loss, {{"set", "train"}})
       .sample(info.test_loss, {{"set", "test"}});
-  out.gauge("hogwild_accuracy_ratio", "Latest share of correct predictions.")
+  out.gauge("hogwild_accuracy_ratio", "Latest fraction of correct predictions.")
       .sample(info.test_accuracy, {{"set", "test"}});
-  out.gauge("hogwild_rmse", "Latest root mean squared error, with numbers to predict.")
+  out.gauge("hogwild_rmse", "Latest root mean squared error of a regression.")
       .sample(info.test_rmse, {{"set", "test"}});
-  out.gauge("hogwild_r2", "Latest share of explained variance, with numbers to predict.")
+  out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
       .sample(info.test_r2, {{"set", "test"}});
-  out.gauge("hogwild_mae", "Mean absolute error of the final model, with numbers to predict.")
+  out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
       .sample(status().result.value_or(http::ResultInfo{}).mae, {{"set", "test"}});
   out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
                 evaluation_duration_);
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(trainer_.pending_updates());
-  out.gauge("hogwild_lookahead_ratio", "Work of the cluster per unit of this node's work.")
+  out.gauge("hogwild_lookahead_ratio", "Updates of the cluster per update of this node.")
       .sample(context_.core->lookahead(NodeContext::Clock::now()));
   out.gauge("hogwild_replica_divergence",
-            "Datagrams that a live member has and this node has not applied.")
+            "Deltas that a live member has but this node has not yet applied.")
       .sample(run.joined()->divergence());
 }
 
@@ -128,29 +128,29 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
                              {"received", traffic.delta_bytes_received_total}});
   const sgd::Replica* replica = run.replica();
   const auto counters = replica ? replica->counters() : sgd::ReplicaCounters();
-  out.counter("hogwild_delta_lost_total", "Delta datagrams found missing.")
+  out.counter("hogwild_delta_lost_total", "Delta datagrams detected as lost.")
       .sample(counters.lost_total);
   out.counter("hogwild_delta_repaired_total", "Missing delta datagrams that were received later.")
       .sample(counters.repaired_total);
   out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
       .sample(counters.duplicate_total);
-  out.gauge("hogwild_retained_bytes", "Own datagrams kept for repair.")
+  out.gauge("hogwild_retained_bytes", "Bytes of deltas from all origins kept for retransmission.")
       .sample(replica ? replica->delta_log().bytes() : 0);
-  out.counter("hogwild_delta_rejected_total", "Delta datagrams dropped as unusable, by reason.")
+  out.counter("hogwild_delta_rejected_total", "Delta datagrams rejected as invalid, by reason.")
       .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {
-    out.gauge("hogwild_delta_staleness_seconds", "Longest time since a live member was heard.")
+    out.gauge("hogwild_delta_staleness_seconds", "Longest time since the last datagram from a live member.")
         .sample(max_staleness_s());
   }
   out.counter("hogwild_udp_receive_drops_total",
-              "Datagrams that the kernel dropped, because this process was slow.")
+              "Datagrams that the kernel dropped because a receive buffer was full.")
       .sample(transport_.gossip_socket().counters().receive_drops_total +
               transport_.data_socket().counters().receive_drops_total);
   out.counter("hogwild_udp_send_failures_total", "Datagrams that the kernel did not send.")
       .sample(transport_.gossip_socket().counters().send_failures_total +
               transport_.data_socket().counters().send_failures_total);
   out.gauge("hogwild_send_rate_limit_bytes",
-            "Bytes per second that this node sends at most, as measured.")
+            "Send rate limit set by congestion control, in bytes per second.")
       .sample(context_.core->congestion_control().bytes_per_second());
   const sgd::SnapshotCounters& snapshots = run.snapshots();
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
@@ -186,7 +186,7 @@ void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
       &http::DeltaPeer::datagrams_sent_total, &http::DeltaPeer::datagrams_received_total);
   add("hogwild_peer_delta_bytes_total", "Bytes of delta datagrams, by peer.",
       &http::DeltaPeer::bytes_sent_total, &http::DeltaPeer::bytes_received_total);
-  out.counter("hogwild_peer_delta_lost_total", "Delta datagrams found missing, by origin.");
+  out.counter("hogwild_peer_delta_lost_total", "Delta datagrams detected as lost, by origin.");
   add_one(&http::DeltaPeer::lost_total);
   out.counter("hogwild_peer_delta_repaired_total",
               "Missing delta datagrams that were received later, by origin.");
@@ -198,7 +198,7 @@ void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
 void NodeBackend::metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
       .sample(1, {{"version", version()}});
-  out.gauge("hogwild_start_time_seconds", "Start of the node, Unix time.")
+  out.gauge("hogwild_start_time_seconds", "Start time of the node, in seconds since the Unix epoch.")
       .sample(static_cast<double>(context_.members().self().profile.start_time_unix_ms) / 1000.0);
   http::add_process_metrics(out);
   add_membership_metrics(out);

@@ -21,7 +21,7 @@ std::unexpected<http::ApiError> bad_request(std::string reason) {
 http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return bad_request("the body is a form, as curl -F sends it; use curl --data-binary @FILE");
+    return bad_request("the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
   if (const auto valid = sgd::validate_text_prefix(rows); !valid) {
     return bad_request("body: " + valid.error());
@@ -32,7 +32,7 @@ http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* rec
   if (!dataset) {
     std::string reason = dataset.error().message();
     if (!rows.contains('\n')) {
-      reason += "; the body is one line, as curl -d makes of a file: use curl --data-binary";
+      reason += "; the body has no line breaks, which curl -d removes: use curl --data-binary";
     }
     return bad_request(std::move(reason));
   }
@@ -59,7 +59,7 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
   const bool uses_recipe = query.from != http::RowFormat::kSvmlight;
   if (uses_recipe) {
     if (model->recipe.empty()) {
-      return bad_request("the model was not trained on raw data; expected svmlight lines");
+      return bad_request("the model was not trained on CSV or text; expected svmlight lines");
     }
     if (!recipe) {
       auto parsed = sgd::parse_recipe(model->recipe, "recipe");
@@ -68,7 +68,7 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
     }
     const bool is_csv = recipe->format == sgd::InputFormat::kCsv;
     if (is_csv != (query.from == http::RowFormat::kCsv)) {
-      return bad_request(std::string("the model was trained on other data; expected ?from=") +
+      return bad_request(std::string("the model was trained on another input format; expected ?from=") +
                     (is_csv ? "csv" : "text"));
     }
   }

@@ -419,11 +419,11 @@ http::Health NodeBackend::health() const {
     return peer.second.heartbeat.run != 0;
   });
   const bool is_alone = !run.spec() && !context_.options.join.empty() && context_.is_alone();
-  return {.live = {{"not_failed", context_.has_failed ? "this node found itself faulty" : ""}},
+  return {.live = {{"not_failed", context_.has_failed ? "this node has had a fatal error" : ""}},
           // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
                     {"joined", is_alone    ? "no other member was found"
-                               : awaits_run ? "the state of the run has not come yet"
+                               : awaits_run ? "the state of the run has not arrived yet"
                                            : ""},
                     {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
           .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};

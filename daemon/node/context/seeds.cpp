@@ -135,7 +135,7 @@ void SeedJoiner::save_members() {
   is_saving_ = true;
   context_.run_in_background(
       [lines = std::move(lines), path = context_.options.state / "peers"] {
-        return write_file(path, "# members to ask when this node starts again\n" + lines);
+        return write_file(path, "# members to contact when this node starts again\n" + lines);
       },
       [this](const std::expected<void, std::string>& written) {
         is_saving_ = false;

@@ -154,7 +154,7 @@ void Transport::reload_keys() {
   // Reading a pipe could block the network thread.
   const auto keys =
       is_fifo(file, error)
-          ? std::unexpected("--key-file is a pipe now, which is read at the start alone")
+          ? std::unexpected("--key-file is a pipe, which can only be read at startup")
           : read_key_file(file);
   if (!keys) return context_.log.warning("keys_kept", {{"reason", keys.error()}});
   context_.log.event(

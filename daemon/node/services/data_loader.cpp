@@ -31,7 +31,7 @@ void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
                         TrainingData& data) {
   if (learn.holdout_fraction()) {
     data.notes.emplace_back(
-        "--split: each node reads all rows to hold some out; name a file in --test to avoid this");
+        "--split: each node reads all rows to hold out a test set; name a file in --test to avoid this");
   } else if (!sgd::is_cache_file(learn.train)) {
     data.notes.push_back("--split: each node reads all rows, because " + obstacle +
                          "; train on a cache to avoid this, see hogwild data convert");
@@ -56,8 +56,8 @@ void DataLoader::load(const sgd::RunSettings& settings) {
     if (settings.is_sharded && !data->train->rows.weights().empty()) {
       return std::unexpected(DataFailure{
           kBadData, learn.train +
-                        " has weights of rows, which no member of --shard can compare with those "
-                        "of the others; expected rows without weights, or no --shard"});
+                        " has row weights, which --shard cannot compare between nodes; "
+                        "expected rows without weights, or no --shard"});
     }
     if (settings.is_sharded) {
       data->summary = std::make_shared<const sgd::DataSummary>(
@@ -317,7 +317,7 @@ bool DataLoader::retry_download() {
   if (std::ranges::any_of(downloads_, is_downloaded)) {
     if (++bad_downloads_ == kMaxBadDownloads) return false;
     context_.log.warning("fetched_data_unusable",
-                      {{"hint", "it is fetched again, from others first"}});
+                      {{"hint", "the data are downloaded again, from another node if possible"}});
     for (const sgd::DataSplit split : kSplits) context_.run().report_corrupt_data(split, NodeContext::Clock::now());
   } else if (std::ranges::any_of(downloads_, is_stored)) {
     context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});

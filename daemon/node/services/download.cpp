@@ -19,7 +19,7 @@ std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
   if (name.empty()) {
     file.native_handle(open_anonymous_file(directory, 0600));
     if (file.is_open()) return download;
-    return file_error(directory, "cannot make a file for the run's data");
+    return file_error(directory, "cannot create a file for the run's data");
   }
   download->final_path = directory / name;
   const std::string partial = download->final_path + ".partial";
@@ -37,7 +37,7 @@ std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
 
 std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chunk) {
   if (chunk.is_restart && ::ftruncate(file.native_handle(), 0) != 0) {
-    return file_error(path(), "cannot empty it");
+    return file_error(path(), "cannot truncate the file");
   }
   boost::system::error_code error;
   file.seek(chunk.offset, error);
@@ -46,7 +46,7 @@ std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chu
   if (!chunk.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
                         std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
-  if (!is_renamed) return file_error(final_path, "cannot complete it");
+  if (!is_renamed) return file_error(final_path, "cannot sync and rename the download");
   return {};
 }
 

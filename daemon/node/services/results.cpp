@@ -189,7 +189,7 @@ std::optional<http::UploadStatus> RunResults::upload_status() const {
   if (!upload_failure_.empty()) {
     status.error = upload_failure_;
   } else if (is_reported_ && context_.run().links().value_or(sgd::UploadLinks()).empty()) {
-    status.error = "the node that ended the run sent no file";
+    status.error = "the node that finished the run uploaded no files";
   }
   return status;
 }

@@ -146,7 +146,7 @@ void Trainer::on_workers_exited() {
   context_.call_run(&sgd::Run::on_workers_stopped, &session->pending);
   // After an overflow, nothing more is published and the node leaves.
   if (has_overflowed) {
-    context_.fail("training left the range of its numbers: values of the rows are too large");
+    context_.fail("numeric overflow in training: the feature values are too large; scale them down");
   }
 }
 

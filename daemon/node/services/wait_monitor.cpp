@@ -51,7 +51,7 @@ std::string WaitMonitor::describe_join_failure() const {
   }
   if (!seeds_.lookup_error().empty()) return seeds_.lookup_error();
   if (context_.options.join.front().port != kDefaultHttpPort) return "no answer";
-  return fmt::format("no answer, but this is the usual port of HTTP, and --join takes {}",
+  return fmt::format("no answer; this is the default HTTP port, but --join needs the gossip port, usually {}",
                      kDefaultGossipPort);
 }
 
@@ -69,7 +69,7 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   if (loader_.is_loading()) {
     const std::string percent = format_percent_loaded(loader_.progress());
     return WaitStatus{Reason::kLoading,
-                      percent.empty() ? "its data" : "its data, of which " + percent + " % are read"};
+                      percent.empty() ? "its data" : "its data (" + percent + " % read)"};
   }
   if (is_joining()) {
     const std::string error = options.join.front().text() + ": " + describe_join_failure();
@@ -93,7 +93,7 @@ std::optional<WaitStatus> WaitMonitor::status() const {
     has_run = has_run || peer.heartbeat.run != 0;
   }
   if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};
-  if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + ", which loads its data"};
+  if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + " to load its data"};
   if (others_have_data || (loader_.loaded() && !options.learn.train.empty()))
     return WaitStatus{Reason::kPeers, "the others to begin"};
   if (loader_.initial_model() != nullptr) {

@@ -11,7 +11,7 @@ spec:
           expr: hogwild_training_state{state="failed"} == 1
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.instance }} found itself faulty and left the run'
+            summary: '{{ $labels.instance }} had a fatal error and left the run'
             description: 'Its log has the reason behind event=failed.'
         - alert: HogwildMembersDead
           expr: max without (instance, pod) (hogwild_members{state="dead"}) > 0

@@ -65,7 +65,7 @@ BOOST_AUTO_TEST_CASE(page_has_metrics_and_a_warning_if_the_report_has_them) {
   report.result.measures = make_metrics_report(kMetrics, std::vector{-1.0F, 1.0F});
   report.result.partial = true;
   check_page(report, {"always predicting the largest class: 97.00 %",
-                      "<th scope=\"row\">roc_auc</th><td>0.875</td>", "Test rows by label",
+                      "<th scope=\"row\">roc_auc</th><td>0.875</td>", "Test metrics by label",
                       "<th scope=\"row\">1</th><td>2</td><td>1</td>", "Partial"});
 }
 
@@ -86,8 +86,8 @@ BOOST_AUTO_TEST_CASE(node_that_left_early_shows_its_last_evaluation) {
   report.node.state = "left";
   report.result = {};
   check_page(report,
-             {"Not finished", "87.50 %", "0.25000", "when it was measured last", "rows in 2.0 s",
-              "this one left before the end"},
+             {"Not finished", "87.50 %", "0.25000", "at the last evaluation", "rows in 2.0 s",
+              "this node left before the end"},
              {}, "t_seconds,updates,loss,accuracy\n0.5,100,0.5,0.7\n2,500,0.25,0.875\n");
 }
 
