@@ -41,10 +41,10 @@ std::string format_entry(std::string_view head, std::string_view text) {
 
 /// The option groups in --help: the name of each group's first option, and the group's heading.
 constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
-    {"train", "Data"},           {"from", "Raw data"},
-    {"loss", "Learning"},        {"epochs", "End of training"},
+    {"train", "Data"},           {"from", "CSV and text input"},
+    {"loss", "Learning"},        {"epochs", "Stopping"},
     {"name", "Cluster"},         {"on-finish", "Results"},
-    {"http-token-file", "HTTP"}, {"log-level", "Log"},
+    {"http-token-file", "HTTP"}, {"log-level", "Logging"},
     {"fault", "Other"}};
 /// A command with at most this many options lists them without group headings.
 constexpr int kMaxUngroupedOptions = 15;
@@ -79,12 +79,12 @@ std::string format_general_help() {
     text += format_entry(format_usage_line(command).substr(8), command.summary);
   }
   text +=
-      "\n  hogwild COMMAND --help    the options of a command\n"
+      "\n  hogwild COMMAND --help    list the options of a command\n"
       "  hogwild --version\n\n"
       "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or in a TOML file\n"
-      "(--config). The command line wins over the environment, and the environment over the file.\n"
-      "Exit codes: 0 done, 1 failed or the model diverged, 2 wrong usage, 3 unusable data,\n"
-      "4 refused by the cluster, 130 interrupted, 143 terminated before the work was done.\n";
+      "(--config). Flags override the environment, which overrides the file.\n"
+      "Exit codes: 0 success, 1 failure or diverged model, 2 usage error, 3 invalid data,\n"
+      "4 rejected by the cluster, 130 interrupted, 143 terminated before completion.\n";
   return text;
 }
 
@@ -96,7 +96,7 @@ std::string format_command_help(const CommandSpec& command) {
   if (!command.examples.empty()) text += '\n';
   for (const auto& positional : command.positionals) text += format_entry(positional.value.placeholder, positional.help);
   if (!command.data_option.empty()) {
-    text += format_entry("DATA", fmt::format("The same as --{} DATA.", command.data_option));
+    text += format_entry("DATA", fmt::format("Shorthand for --{} DATA.", command.data_option));
   }
   const auto count = std::ranges::count_if(
       option_table(), [&](const auto& option) { return option.belongs_to(command.command); });

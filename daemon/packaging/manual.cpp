@@ -35,7 +35,7 @@ std::string escape_roff(std::string_view text) {
 std::string render_man_page() {
   std::string page = fmt::format(
       ".TH HOGWILD 1 \"\" \"hogwild {}\" \"User Commands\"\n.SH NAME\n"
-      "hogwild \\- trains linear models on sparse data with a swarm of daemons\n.SH SYNOPSIS\n",
+      "hogwild \\- train linear models on sparse data, on one machine or a cluster\n.SH SYNOPSIS\n",
       version());
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".B hogwild {}\n", command.name);
@@ -48,12 +48,12 @@ std::string render_man_page() {
   }
   page +=
       ".SH DESCRIPTION\n"
-      "Daemons that know one another train a support vector machine or a logistic regression\n"
-      "together. Nobody is in charge; members join, leave and are killed at any moment, and when\n"
-      "the run ends every node holds the same model, bit for bit.\n"
-      ".PP\nEach option can also be given as HOGWILD_OPTION in the environment "
-      "(HOGWILD_MAX_TIME), or\nin the TOML file of \\-\\-config, without the "
-      "dashes: flag over environment over file.\n";
+      "hogwild trains support vector machines, logistic regression and linear regression on one\n"
+      "machine or on a peer\\-to\\-peer cluster. Nodes can join, leave or crash at any time. When\n"
+      "a run ends, every node holds a bit\\-identical model.\n"
+      ".PP\nYou can also set each option in the environment (HOGWILD_MAX_TIME for\n"
+      "\\-\\-max\\-time), or in the TOML file given to \\-\\-config, without the leading dashes.\n"
+      "Flags override the environment, which overrides the file.\n";
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".SH HOGWILD {}\n{}\n", command.name, escape_roff(command.summary));
     for (const OptionSpec& positional : command.positionals) {
@@ -66,14 +66,13 @@ std::string render_man_page() {
   }
   page +=
       ".SH EXIT STATUS\n"
-      "0 done; 1 failed while running, or the model diverged; 2 wrong usage; 3 unusable data or\n"
-      "model; 4 refused by the cluster; 130 interrupted; 143 terminated before the work was done.\n"
+      "0 success; 1 runtime failure or diverged model; 2 usage error; 3 invalid data or model;\n"
+      "4 rejected by the cluster; 130 interrupted; 143 terminated before completion.\n"
       ".SH SIGNALS\n"
-      "TERM and INT make a node leave its cluster and end. HUP makes it read its key file and open "
-      "its\n"
-      "log file again; if its terminal is gone, the node leaves.\n"
+      "SIGTERM and SIGINT make a node leave its cluster and exit. SIGHUP makes it reload its key\n"
+      "file and reopen its log file, or leave if its terminal has been closed.\n"
       ".SH FILES\n"
-      "/etc/hogwild/hogwild.toml: options of the service. /var/lib/hogwild: what it writes.\n";
+      "/etc/hogwild/hogwild.toml: configuration of the service. /var/lib/hogwild: its output.\n";
   return page;
 }
 
@@ -149,7 +148,7 @@ std::string escape_zsh(std::string_view text) {
 }
 
 std::string render_zsh_completion() {
-  std::string commands = "    'data:look at, convert or make data sets'\n";
+  std::string commands = "    'data:inspect, convert or generate data sets'\n";
   std::string data_commands;  // The subcommands of `data`.
   std::string cases;
   for (const CommandSpec& command : command_table()) {

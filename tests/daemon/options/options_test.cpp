@@ -94,9 +94,9 @@ BOOST_AUTO_TEST_CASE(help_shows_options_below_the_heading_of_their_group) {
   const auto& train = *std::ranges::find(command_table(), kTrainCommand, &CommandSpec::command);
   const auto help = format_command_help(train);
   const auto at = [&](std::string_view text) { return help.find(text); };
-  BOOST_TEST(at("\n\nData\n  --train") < at("\n\nRaw data\n  --from"));
+  BOOST_TEST(at("\n\nData\n  --train") < at("\n\nCSV and text input\n  --from"));
   BOOST_TEST(at("  --recipe") < at("\n\nLearning\n  --loss"));
-  BOOST_TEST(at("  --lambda") < at("\n\nEnd of training\n  --epochs"));
+  BOOST_TEST(at("  --lambda") < at("\n\nStopping\n  --epochs"));
   BOOST_TEST(at("\n\n\n") == std::string::npos);
 }
 
