@@ -74,7 +74,7 @@ struct NodeClient {
     const json::value value = http::parse_json(*body);
     if (value.is_object()) return http::from_json<Value>(value);
     return std::unexpected(
-        CommandError{options.nodes[0].text() + " answers, but not as a hogwild node"});
+        CommandError{options.nodes[0].text() + " responded, but is not a hogwild node"});
   }
 };
 
@@ -133,9 +133,9 @@ int request_stop_or_leave(const NodeClient& node) {
   if (options.format == OutputFormat::kJson) {
     print_line(*response);
   } else if (is_stop) {
-    print_line("the run ends: its nodes write the result, and exit unless they serve it");
+    print_line("stopping the run: its nodes write the result, then exit unless --on-finish is serve");
   } else {
-    print_line(options.nodes[0].text() + " leaves its cluster and exits");
+    print_line(options.nodes[0].text() + " is leaving its cluster and will exit");
   }
   return kDone;
 }

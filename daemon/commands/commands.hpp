@@ -45,8 +45,8 @@ int watch_local_nodes(Options options, std::vector<HostPort> nodes);
 
 /// The hint appended to a client command's error if no node is listening at the address.
 inline constexpr const char* kNoNodeHint =
-    "; no node answers there (give the address of its --http, which it prints at its start, with "
-    "https:// if it has a certificate)";
+    "; no node is listening there (use the --http address that the node prints at startup, with "
+    "https:// if it uses TLS)";
 
 /// Probes the default HTTP ports on 127.0.0.1 and returns the endpoint for a client command that
 /// was given no address. Prefers a node with an active run, then a node that is waiting for a run,

@@ -30,7 +30,7 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
   const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
   if (text.path() == "-") {
     if (!dataset.weight.empty()) {
-      print_to(stderr, "the rows' weights are not written; name a file to have them beside it\n");
+      print_to(stderr, "row weights are omitted on standard output; write to a file to keep them\n");
     }
     return text.commit();
   }
@@ -38,7 +38,7 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
     const auto committed = text.commit();
     if (!committed || !sgd::has_weight_file(text.path()) || ::unlink(path.c_str()) == 0)
       return committed;
-    return file_error(path, "cannot remove the weights of the old rows");
+    return file_error(path, "cannot remove the stale weight file");
   }
   const auto weights = OutputFile::open(path);
   if (!weights) return std::unexpected(weights.error());
@@ -110,7 +110,7 @@ void print_classes(const sgd::Recipe& recipe) {
     print_to(stderr, "class {} is {}\n", i + 1, recipe.classes[i]);
   }
   if (count < recipe.classes.size()) {
-    print_to(stderr, "and {} more, which the recipe names\n", recipe.classes.size() - count);
+    print_to(stderr, "and {} more, listed in the recipe\n", recipe.classes.size() - count);
   }
 }
 
@@ -120,8 +120,8 @@ std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, Out
   for (const std::string& note : raw.notes) print_to(stderr, "{}\n", note);
   if (raw.recipe && sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
     print_to(stderr,
-        "most rows have a class of their own; expected plain numbers, such as 1234.50, if they are "
-        "to be predicted\n");
+        "most rows have a unique label; for regression, the labels must be plain numbers such as "
+        "1234.50\n");
   }
   if (fit == nullptr) return {};
   if (auto written = fit->write(sgd::format_recipe(*raw.recipe)); !written) return written;
@@ -148,8 +148,8 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
   if (!set->scale.is_exact) {
     return report_error("data convert",
                     source.text +
-                        ": its values differ so much in size that a cache, which holds "
-                        "them scaled, cannot hold the smallest; use the text",
+                        ": the values span too wide a range for a cache, which stores "
+                        "them scaled; train on the text file instead",
                     kBadData);
   }
   auto written = write_recipe(raw, fit);

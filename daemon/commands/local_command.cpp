@@ -244,7 +244,7 @@ class LocalCluster {
     children_.start([&] { return load_rows(train, test, recipe); });
     const auto exited = children_.wait();
     if (!exited) return kFailed;
-    if (exited->exit_code > 128) return report_error("local", "reading the data was killed", kFailed);
+    if (exited->exit_code > 128) return report_error("local", "the process that loads the data was killed", kFailed);
     if (exited->exit_code != kDone) return exited->exit_code;
     LearnOptions& learn = options_.learn;
     std::string recipe_path;
@@ -328,7 +328,7 @@ class LocalCluster {
           ::close(pipe[0]);
           return run_node(make_node_options(i, pipe[1]));
         });
-        if (nodes_[i].pid < 0) return report_error("local", "cannot start so many processes", kFailed);
+        if (nodes_[i].pid < 0) return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
       ::close(pipe[1]);  // The reader gets EOF once every node has written or exited.
       for (pollfd readable{pipe[0], POLLIN, 0};;) {

@@ -48,7 +48,7 @@ void handle_sigbus(int signal, siginfo_t* info, void*) {
     const bool is_range = std::sscanf(line.c_str(), "%zx-%zx", &begin, &end) == 2;
     const auto path = line.find('/');
     if (!is_range || address < begin || address >= end || path == std::string::npos) continue;
-    print_to(stderr, "hogwild: {}: became shorter while it was in use, or its disk failed\n",
+    print_to(stderr, "hogwild: {}: the file was truncated while in use, or its disk failed\n",
         line.substr(path));
     ::_exit(kBadData);
   }

@@ -59,7 +59,7 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(
     return std::unexpected(DataFailure{
         kBadData,
         path.string() +
-            ": not a state that this version of the program can read; remove it to begin anew"});
+            ": this version of hogwild cannot read the checkpoint; remove it to start over"});
   }
   return checkpoint;
 }
@@ -121,7 +121,7 @@ class TerminalView {
     print_to(stdout, "\r\x1b[K");  // Erase the live line.
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
     if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
-    print_to(stdout, "{} left before the run was over; other nodes, if any, go on\n", name_);
+    print_to(stdout, "{} left before the run was over; any other nodes continue\n", name_);
     print_to(stdout, "files      {}\n", directory_.string());
   }
 
@@ -134,8 +134,8 @@ class TerminalView {
       return;
     }
     print_to(stdout,
-        "Port {} is taken, perhaps by a node of an earlier run: --join localhost leads to that "
-        "one\n",
+        "Port {} is in use, perhaps by a node from an earlier run; --join localhost would join "
+        "that node\n",
         kDefaultGossipPort);
   }
 

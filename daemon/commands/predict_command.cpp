@@ -119,7 +119,7 @@ int run_predict(const Options& options) {
   const std::string& label = options.learn.raw.label_column;
   if (!label.empty()) {
     if (!raw.recipe || raw.recipe->format != sgd::InputFormat::kCsv) {
-      return report_error("predict", "--label: the model was not trained on a table", kUsage);
+      return report_error("predict", "--label: the model was not trained on CSV", kUsage);
     }
     raw.recipe->label_column = label;
   }
@@ -146,7 +146,7 @@ int run_predict(const Options& options) {
   } else if (source->format) {
     return report_error("predict",
                     options.model.string() +
-                        ": the model was not trained on raw data; expected svmlight text, or a "
+                        ": the model was not trained on CSV or text; use svmlight input, or a "
                         "model trained on CSV, on text or with --recipe",
                     kBadData);
   }

@@ -43,7 +43,7 @@ class Interruption {
   static void install_handler() {
     const auto previous = std::signal(SIGINT, [](int) {
       if (is_training_ && !is_requested_.exchange(true)) {
-        return write_notice("\nFinishing with the model so far; Ctrl-C again ends at once\n");
+        return write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
       }
       write_notice("\nInterrupted: nothing was saved\n");
       ::_exit(kInterrupted);
@@ -136,7 +136,7 @@ StageResult search_lambda(TrainJob& job) {
   const sgd::TrainingRows& rows = job.data.train->rows;
   if (rows.row_count() < plan.folds) {
     return data_failure(
-        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as parts",
+        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as folds",
                               job.learn.train, rows.row_count(), plan.folds));
   }
   const std::uint64_t models = plan.lambdas.size() * std::max(1U, plan.folds);
@@ -152,13 +152,13 @@ StageResult search_lambda(TrainJob& job) {
   const GridSearchResult* const best = find_best_result(results);
   if (job.progress_format == ProgressFormat::kText) {
     print_to(stdout, "{} models, measured on {}\n{}", models,
-        plan.folds > 0 ? fmt::format("{} parts of the training rows", plan.folds) : "the test rows",
+        plan.folds > 0 ? fmt::format("{} folds of the training rows", plan.folds) : "the test rows",
         format_search_results(results, best));
   }
   if (best == nullptr) {
     return data_failure(
         kFailed,
-        job.learn.train + ": no lambda gave a finite loss: values of the rows are too large");
+        job.learn.train + ": no lambda gave a finite loss; scale down the feature values");
   }
   job.info.settings.lambda = best->lambda;
   job.search = search_results_to_json(results, best, plan.folds);

@@ -47,12 +47,12 @@ void print_start(const TrainJob& job) {
         train.labels.is_multilabel ? "labels" : "classes");
   }
   if (job.data.unknown_test_labels > 0) {
-    print_to(stdout, "{} labels of test rows are in no training row and count as wrong\n",
+    print_to(stdout, "{} test labels do not occur in the training data and count as wrong\n",
         job.data.unknown_test_labels);
   }
   if (!job.initial) return;
   const auto prior_rows = job.info.settings.init_rows();
-  print_to(stdout, "starts from {}, {} weights that are not 0{}\n", job.initial->path,
+  print_to(stdout, "starts from {}, {} nonzero weights{}\n", job.initial->path,
       job.initial->model.nonzero_weights(),
       prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
   // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
@@ -107,7 +107,7 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
     print_to(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
   }
   if (job.learn.l1 > 0) {
-    print_to(stdout, ", {} of {} weights are not 0", result.model.nonzero_weights(), weights.w.size());
+    print_to(stdout, ", {} of {} weights are nonzero", result.model.nonzero_weights(), weights.w.size());
   }
   print_to(stdout, "; trained in {:.4f} s\n", progress.train_s);
   if (!test && job.options.folds == 0) {

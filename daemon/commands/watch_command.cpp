@@ -240,8 +240,8 @@ class RunWatcher {
     const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
     if (ago < Seconds(Clock::now() - started_).count() + 1) return;
     print_to(stdout,
-        "This run ended {} ago; its nodes serve the result until hogwild leave HOST:PORT ends "
-        "them\n\n",
+        "This run ended {} ago; its nodes serve the result until you run hogwild leave "
+        "HOST:PORT\n\n",
         http::format_elapsed(ago));
   }
 

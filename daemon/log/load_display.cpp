@@ -25,7 +25,7 @@ std::string format_load_progress(const sgd::LoadProgress& progress, double secon
   const double total_gigabytes = static_cast<double>(progress.total_bytes) * 1e-9;
   const double million_rows = static_cast<double>(progress.rows) * 1e-6;
   if (const double million_shuffled = static_cast<double>(progress.laid_out_rows) * 1e-6; million_shuffled > 0) {
-    return fmt::format("mixing: {:.1f} of {:.1f} million rows", million_shuffled, million_rows);
+    return fmt::format("shuffling: {:.1f} of {:.1f} million rows", million_shuffled, million_rows);
   }
   if (gigabytes == 0 && million_rows == 0) return fmt::format("loading: {:.0f} s", seconds);
   const std::string total_suffix =

@@ -12,7 +12,7 @@ namespace hogwild::daemon {
 
 /// Formats a progress line after `seconds` of loading, and omits unknown values. Examples:
 /// "loading: 1.24 of 3.50 GB (35 %), 4.1 million rows, 1.93 GB/s", and once all rows are read,
-/// "mixing: 3.0 of 11.7 million rows".
+/// "shuffling: 3.0 of 11.7 million rows".
 [[nodiscard]] std::string format_load_progress(const sgd::LoadProgress& progress, double seconds);
 
 /// Shows a progress line on standard error while data is loading, if that is a terminal. A

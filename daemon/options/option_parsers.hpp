@@ -111,7 +111,7 @@ inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view te
       fault.seed = *seed;
     } else {
       return std::unexpected(
-          "expected parts such as drop=.1,dup=.05,reorder=.1,seed=7, the first three from 0 to "
+          "expected fields such as drop=.1,dup=.05,reorder=.1,seed=7, with probabilities from 0 to "
           "below 1");
     }
   }
@@ -134,7 +134,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     return std::unexpected("expected true or false");
   } else if constexpr (std::integral<T>) {
     const auto count =
-        check_range(option, parse_count(text), "a whole number, written with digits only");
+        check_range(option, parse_count(text), "a non-negative integer, written with digits only");
     if (!count) return std::unexpected(count.error());
     return static_cast<T>(*count);  // The range guarantees that it fits.
   } else if constexpr (std::floating_point<T>) {
@@ -147,7 +147,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
   } else if constexpr (std::same_as<T, HostPort>) {
     return parse_host_port(text);
   } else {
-    if (text.empty()) return std::unexpected("expected a value, not an empty text");
+    if (text.empty()) return std::unexpected("expected a value, not an empty string");
     return T(text);
   }
 }
@@ -247,10 +247,10 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
   const auto percent =
       text.ends_with('%') ? parse_finite_double(text.substr(0, text.size() - 1)) : std::nullopt;
   if (percent && (*percent <= 0 || *percent >= 100)) {
-    return std::unexpected("expected a share above 0% and below 100%");
+    return std::unexpected("expected a percentage above 0% and below 100%");
   }
   if (parse_finite_double(text) && !std::filesystem::exists(text)) {
-    return std::unexpected("expected DATA, or a share of the training rows such as 10%");
+    return std::unexpected("expected DATA, or a percentage of the training rows such as 10%");
   }
   return parse_value<std::string>(option, text);
 }
@@ -307,7 +307,7 @@ inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&, st
   const auto path = sgd::parse_instruction_set(text);
   if (!path) return std::unexpected("expected auto, portable or avx2");
   if (sgd::is_available(*path)) return *path;
-  return std::unexpected("this CPU does not support it; its best is " +
+  return std::unexpected("this CPU does not support it; the best it supports is " +
                          std::string(to_string(sgd::best_instruction_set())));
 }
 
@@ -326,7 +326,7 @@ inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::st
   auto address = parse_host_port(text, 0);
   if (!address || !address->is_any_address()) return address;
   return std::unexpected(
-      "expected an address that other nodes can reach, not that of every interface");
+      "expected an address that other nodes can reach, not a wildcard address");
 }
 
 /// Parses `HOST[:PORT]` for --join. The port defaults to kDefaultGossipPort.
@@ -363,7 +363,7 @@ inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(co
     return std::pair(std::string(text.substr(0, equals)), *kind);
   }
   return std::unexpected(
-      "expected NAME=numeric, date, categorical, text, ignored or weight, and commas");
+      "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
 }
 
 /// Parses --delimiter: `tab`, or one printable ASCII character other than a double quote.

@@ -76,7 +76,7 @@ struct OptionCollector {
       const bool is_nearer = distance < std::min({nearest.first, name.size(), option.name.size()});
       if (is_nearer && option.belongs_to(command.command)) nearest = {distance, option.name};
     }
-    errors.add_if(nearest.second.empty(), "{}: no option of hogwild {}", source, command.name);
+    errors.add_if(nearest.second.empty(), "{}: unknown option for hogwild {}", source, command.name);
     errors.add_if(!nearest.second.empty(), "{}: unknown, did you mean {}{}?", source,
                       source.starts_with('-') ? "--" : "", nearest.second);
     return nullptr;
@@ -186,7 +186,7 @@ struct OptionCollector {
       RawOption given{find(name, source), source};
       if (given.option == nullptr) continue;
       if (name == "config") {
-        errors.add("{}: a configuration file cannot name another one", source);
+        errors.add("{}: a configuration file cannot include another one", source);
       } else if (!add_toml_value(node, given)) {
         errors.add("{}: expected one value, as on the command line", source);
       } else if (!overridden.contains(given.option->name)) {
@@ -202,7 +202,7 @@ struct OptionCollector {
     auto expected = command.positionals;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
-        errors.add_if(!has_unknown_flag, "'{}': not expected here", sanitize_for_message(positional));
+        errors.add_if(!has_unknown_flag, "'{}': unexpected argument", sanitize_for_message(positional));
         continue;
       }
       given.push_back({&expected[0], std::string(expected[0].value.placeholder), {positional}});

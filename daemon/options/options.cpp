@@ -159,8 +159,8 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
                       learn.recipe.empty()
-                          ? "only for raw data; expected --from text or --from csv"
-                          : "the recipe in --recipe defines this already; expected one of them");
+                          ? "applies only to CSV or text input; add --from text or --from csv"
+                          : "--recipe already defines this; use only one of them");
   }
 }
 
@@ -183,14 +183,14 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                                      {"labels", !learn.shape.labels.empty()}}) {
     errors.add_if(
         is_set && sgd::is_regression(learn.loss),
-        "--{} and --loss {}: this loss predicts numbers, not classes; expected one of them", name,
+        "--{} and --loss {}: this loss is for regression, which has no classes; use only one of them", name,
         sgd::to_string(learn.loss));
   }
   errors.add_if(
       !learn.raw.classes.empty() && !is_csv_or_text(learn.train, learn),
-      "--labels: only CSV and text have names of classes; expected numbers such as -1,1");
+      "--labels: class names need CSV or text input; use numbers such as -1,1");
   errors.add_if(learn.holdout_fraction() && learn.train.empty(),
-                    "--test {}: a share of the training rows; expected --train with it, or DATA",
+                    "--test {}: a percentage needs training data; add --train, or use --test DATA",
                     learn.test);
 }
 
@@ -207,7 +207,7 @@ void validate_network(const Options& options, UsageErrors& errors) {
   errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
                     "--http '{}': --gossip uses this port, too; expected another one", http.text());
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
-                    "--http-cert and --http-key: expected both or none of them");
+                    "--http-cert and --http-key: use both or neither");
 }
 
 void validate_shard(const Options& options, UsageErrors& errors) {
@@ -218,27 +218,27 @@ void validate_shard(const Options& options, UsageErrors& errors) {
       "all have the same ones");
   errors.add_if(
       learn.class_weight.to_string() == "balanced",
-      "--shard and --class-weight balanced: no node knows how many rows of a class all parts "
-      "have; expected weights");
+      "--shard and --class-weight balanced: no node knows the class counts of all shards; "
+      "give explicit weights");
   errors.add_if(
       !learn.init.empty(),
-      "--shard and --init: no node has the features of all parts before the run begins; "
-      "expected one of them");
+      "--shard and --init: no node has the features of all shards before the run begins; "
+      "use only one of them");
   errors.add_if(
       learn.probabilities && learn.loss != sgd::Loss::kLogistic,
-      "--shard and --probabilities: no node has rows of all parts for the calibration; "
-      "expected --loss logistic, which needs none");
+      "--shard and --probabilities: no node has rows from all shards for calibration; "
+      "use --loss logistic, which needs none");
   errors.add_if(
       learn.holdout_fraction().has_value(),
-      "--shard and --test {}: no node has rows of all parts; expected the same test DATA on "
-      "each",
+      "--shard and --test {}: no node has rows from all shards; use the same test DATA on "
+      "each node",
       learn.test);
   errors.add_if(
       learn.recipe.empty() && is_csv_or_text(learn.train, learn),
-      "--shard: each node would learn its own recipe for raw data; expected --recipe with one "
+      "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "
       "recipe for all, see hogwild data convert --fit");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
-                    "{}: expected --train with this node's part of the data",
+                    "{}: expected --train with this node's shard of the data",
                     options.option_source("shard"));
 }
 
@@ -281,7 +281,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
     validate_recipe(options, options.data, errors);
   }
   errors.add_if(options.scores && options.learn.probabilities,
-                    "--scores and --probabilities: expected one of them");
+                    "--scores and --probabilities: use only one of them");
 }
 
 /// Sets the defaults that depend on the command or on other options.

@@ -105,7 +105,7 @@ sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {
     const int file = open_anonymous_file(directory, 0600);
     if (file >= 0) return file;
     throw std::system_error(errno, std::generic_category(),
-                            "rows that do not fit into memory wait in " + directory.string());
+                            "cannot spill rows that do not fit into memory to " + directory.string());
   };
   return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2, .create_file = new_file};
 }
@@ -120,8 +120,8 @@ std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSo
   const std::uint64_t free = free_disk_bytes(directory).value_or(kUnlimited);
   if (row_bytes <= policy.memory_bytes || disk_bytes <= free) return policy;
   return std::unexpected(fmt::format(
-      "the rows of {} take about {} MiB, and {} MiB of memory are available for them; on disk they "
-      "take {} MiB for a while, and {} has {} MiB; expected more room, see TMPDIR",
+      "the rows of {} take about {} MiB, and {} MiB of memory are available for them; spilling them "
+      "needs {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
       source.text, row_bytes >> 20U, policy.memory_bytes >> 20U, disk_bytes >> 20U, directory.string(),
       free >> 20U));
 }
@@ -129,12 +129,12 @@ std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSo
 std::expected<void, std::string> validate_disk_space(const std::string& description, std::uint64_t needed_bytes) {
   const std::filesystem::path directory = or_temp_directory({});
   if (::access(directory.c_str(), W_OK | X_OK) != 0) {
-    return std::unexpected(fmt::format("{} is kept in {}, which cannot be written; see TMPDIR", description,
+    return std::unexpected(fmt::format("{} is kept in {}, which is not writable; set TMPDIR", description,
                        directory.string()));
   }
   const std::uint64_t available = free_disk_bytes(directory).value_or(0);
   if (needed_bytes <= available) return {};
-  return std::unexpected(fmt::format("{} takes {} MiB on disk, and {} has {} MiB; expected more room, see TMPDIR",
+  return std::unexpected(fmt::format("{} takes {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
                      description, (needed_bytes >> 20U) + 1, directory.string(), available >> 20U));
 }
 
@@ -162,7 +162,7 @@ std::jthread start_memory_watchdog() {
       if (remaining < reserve) {
         print_to(stderr,
             "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
-            "MiB are available; expected more memory, or fewer features or threads\n",
+            "MiB are available; add memory, or use fewer features or threads\n",
             resident >> 20U, remaining >> 20U);
         ::_exit(kFailed);
       }

@@ -101,7 +101,7 @@ BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
   BOOST_TEST(format_load_progress({50'000'000, 0, 200'000}, 1) ==
              "loading: 0.05 GB, 0.2 million rows, 0.05 GB/s");
   BOOST_TEST(format_load_progress({}, 12.4) == "loading: 12 s");
-  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) == "mixing: 3.0 of 11.7 million rows");
+  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) == "shuffling: 3.0 of 11.7 million rows");
   BOOST_TEST(format_percent_loaded({999, 1000}) == "99");
   BOOST_TEST(format_percent_loaded({2000, 1000}) == "100");
   BOOST_TEST(format_percent_loaded({2000, 0}) == "");

@@ -347,7 +347,7 @@ BOOST_AUTO_TEST_CASE(config_file_errors_include_the_line_number) {
        {std::pair("epoch = 1", "epoch in c.toml:1: unknown, did you mean epochs?"),
         {"\npin = \"x\"", "pin in c.toml:2 'x': expected auto or on or off"},
         {"[node]\nname = \"x\"", "node in c.toml:1: "},
-        {"config = \"x\"", "config in c.toml:1: a configuration file cannot name another one"},
+        {"config = \"x\"", "config in c.toml:1: a configuration file cannot include another one"},
         {"name = [\"x\"]", "name in c.toml:1: expected one value, as on the command line"},
         {"seed = 2026-11-23", "seed in c.toml:1: expected one value, as on the command line"},
         {"scores = true", "scores in c.toml:1: not an option of hogwild node"},

@@ -1,5 +1,5 @@
 R"~(
-# Commands, flags and words
+# Commands, flags and positional arguments
 $ data
 data: expected info, convert or synth after it
 $ data x
@@ -9,7 +9,7 @@ $ node --epoch 3
 $ node --epoch=3
 --epoch: unknown, did you mean --epochs?
 $ node -t
--t: no option of hogwild node
+-t: unknown option for hogwild node
 $ local --mode idle
 --mode idle: no node would train
 $ node --train a.svm --min-loss 0.5
@@ -17,7 +17,7 @@ $ node --train a.svm --min-loss 0.5
 $ local async --mode sync
 'async' and --mode differ
 $ node --quux
---quux: no option of hogwild node
+--quux: unknown option for hogwild node
 $ node -bias
 -bias: expected --bias
 $ train x --gossip a:1
@@ -37,9 +37,9 @@ $ node --bias --bias
 $ train --train a --train b
 --train: given 2 times, expected once; to read several files: cat FILE... | hogwild ... --train -
 $ train a.csv b.csv
-'b.csv': not expected here
+'b.csv': unexpected argument
 $ node async
-'async': not expected here
+'async': unexpected argument
 $ data info
 DATA is missing
 $ report
@@ -53,15 +53,15 @@ $ node --config /tmp
 
 # Values
 $ train ''
---train '': expected a value, not an empty text
+--train '': expected a value, not an empty string
 $ node --train x --test ''
---test '': expected a value, not an empty text
+--test '': expected a value, not an empty string
 $ predict '' --model m
---data '': expected a value, not an empty text
+--data '': expected a value, not an empty string
 $ data info ''
-DATA '': expected a value, not an empty text
+DATA '': expected a value, not an empty string
 $ data convert '' out.svm
-IN '': expected a value, not an empty text
+IN '': expected a value, not an empty string
 $ node --lambda abc
 --lambda 'abc': expected a number such as 0.5 or 1e-4
 $ node --lambda -1
@@ -105,11 +105,11 @@ $ node --broadcast-interval 5
 $ node --broadcast-interval 10us
 --broadcast-interval '10us': out of range, expected 100us to 1h
 $ train x --test 0%
---test '0%': expected a share above 0% and below 100%
+--test '0%': expected a percentage above 0% and below 100%
 $ train x --test 100%
---test '100%': expected a share above 0% and below 100%
+--test '100%': expected a percentage above 0% and below 100%
 $ train x --test 0.1
---test '0.1': expected DATA, or a share of the training rows such as 10%
+--test '0.1': expected DATA, or a percentage of the training rows such as 10%
 $ node --name 'a b'
 --name 'a b': expected 1 to 63 of the characters a-z A-Z 0-9 . _ -
 $ node --http 7421
@@ -121,7 +121,7 @@ $ node --join a:0
 $ status 10.0.0.1:0
 HOST:PORT '10.0.0.1:0': port 0 cannot be reached
 $ node --advertise 0.0.0.0
---advertise '0.0.0.0': expected an address that other nodes can reach, not that of every interface
+--advertise '0.0.0.0': expected an address that other nodes can reach, not a wildcard address
 $ node --http-host a:1
 --http-host 'a:1': expected a host name without a port
 $ node --upload ftp://x
@@ -139,19 +139,19 @@ $ local async 2 --lambda 1,2
 $ train x --cv 2 --init m
 --init: expected one --lambda and no --cv with it
 $ node --test 10%
---test 10%: a share of the training rows; expected --train with it
+--test 10%: a percentage needs training data; add --train
 $ node --shard --train x --test 10%
---shard and --test 10%: no node has rows of all parts; expected the same test DATA on each
+--shard and --test 10%: no node has rows from all shards; use the same test DATA on each
 $ node --shard --train a.csv
---shard: each node would learn its own recipe for raw data; expected --recipe with one recipe for all
+--shard: each node would fit its own recipe for CSV or text; use --recipe with one recipe for all
 $ data convert --hash 9 in out.svm
---hash: only for raw data; expected --from text or --from csv
+--hash: applies only to CSV or text input; add --from text or --from csv
 $ train a.svm --label y
---label: only for raw data; expected --from text or --from csv
+--label: applies only to CSV or text input; add --from text or --from csv
 $ data convert --recipe r --fit f in out.svm
---fit: the recipe in --recipe defines this already; expected one of them
+--fit: --recipe already defines this; use only one of them
 $ predict d --model m --scores --probabilities
---scores and --probabilities: expected one of them
+--scores and --probabilities: use only one of them
 $ node --gossip 10.0.0.1:7420
 --gossip '10.0.0.1:7420': other machines could join without a key; add --key-file, or --insecure
 $ HOGWILD_GOSSIP=0.0.0.0:1 node
@@ -159,7 +159,7 @@ HOGWILD_GOSSIP '0.0.0.0:1': other machines could join
 $ node --http 127.0.0.1:7420
 --http '127.0.0.1:7420': --gossip uses this port, too
 
-# An output that is an input or another output. "link" and "hard" lead to "a", and "dangling" to "new".
+# An output that is an input or another output. "link" and "hard" refer to "a", and "dangling" to "new".
 $ train a --model a
 --model and --train name the same file, 'a'; expected two files
 $ train a --report link

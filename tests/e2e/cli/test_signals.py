@@ -115,7 +115,7 @@ class Endings(SwarmTest):
         process = self.spawn("train", shrinking, "--epochs", 1000000)
         process.stdout.readline()  # it trains
         os.truncate(shrinking, 5000)
-        self.assertIn("train.hwd: became shorter", process.communicate(timeout=scaled(AT_ONCE))[1])
+        self.assertIn("train.hwd: the file was truncated", process.communicate(timeout=scaled(AT_ONCE))[1])
         self.assertEqual(process.returncode, 3)
 
 

@@ -95,7 +95,7 @@ class LargerThanTheMemory(SwarmTest):
         ]:
             ended = self.run_small(*arguments, TMPDIR="/proc", code=1)  # which has no room
             self.assertRegex(ended.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
-            self.assertRegex(ended.stderr, r"on disk they take [678]\d MiB for a while, and /proc has 0 MiB")
+            self.assertRegex(ended.stderr, r"spilling them needs [678]\d MiB on disk, and /proc has 0 MiB")
 
     def test_a_killed_conversion_leaves_nothing_behind(self):
         with memory_limit(60 * MEBIBYTE) as enter:
