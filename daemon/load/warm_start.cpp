@@ -212,7 +212,7 @@ double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weig
 }
 
 /// Returns the mean squared gradient of each output at `weights`, raised where the weights need a
-/// stronger anchor. See StartingPoint::squared_slope.
+/// stronger anchor. See InitialWeights::mean_squared_gradient.
 std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                    const sgd::TrainingRows& rows) {
   // The second derivative of the squared loss does not depend on the residuals.

@@ -10,7 +10,7 @@
 //
 //   1. collect_options() (option_sources.hpp) gathers the unparsed values. A flag overrides a
 //      HOGWILD_* variable, which overrides the --config file.
-//   2. Each option's parser (option_readers.hpp) converts the value and stores it in Options.
+//   2. Each option's parser (option_parsers.hpp) converts the value and stores it in Options.
 //   3. Defaults that depend on the command or on other options are filled in.
 //   4. Combinations are validated, for example that no output file overwrites an input.
 //

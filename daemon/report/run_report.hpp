@@ -4,7 +4,7 @@
 // values, and use no sockets or threads.
 //
 //   run_report       NodeReport, the content of report.json
-//   measures_report  test metrics as JSON and as text tables
+//   make_metrics_report  test metrics as JSON and as text tables
 //   html_report      report.html, a self-contained page
 //   svg_chart        the line charts of that page
 //   run_files        the output directory: locking, models, CSV statistics, and the upload list

@@ -42,9 +42,9 @@ bool is_number(std::string_view text) {
 
 }  // namespace
 
-std::string sanitize_utf8(std::string_view text) { return sanitize(text, /*hides_controls=*/false); }
+std::string sanitize_utf8(std::string_view text) { return sanitize(text, /*replace_controls=*/false); }
 
-std::string to_printable(std::string_view text) { return sanitize(text, /*hides_controls=*/true); }
+std::string to_printable(std::string_view text) { return sanitize(text, /*replace_controls=*/true); }
 
 std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height) {
   std::string out;

@@ -11,7 +11,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the encoding that find_labels() would choose for a data set with these labels.
+/// Returns the encoding that infer_label_encoding() would choose for a data set with these labels.
 LabelEncoding make_label_encoding(const std::set<float>& labels, bool is_multilabel) {
   LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
   if (encoding.labels.size() == 1) {

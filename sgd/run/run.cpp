@@ -447,7 +447,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
     next_cleanup_at_ = now + timeouts().heartbeat_interval();
     donor_.drop_idle_snapshots(now);
     if (run_) {
-      run_->anti_entropy.collect_garbage(/*keeps_deltas=*/donor_.has_readers(now), now);
+      run_->anti_entropy.collect_garbage(/*should_keep_deltas=*/donor_.has_readers(now), now);
       run_->feeder.close_passed_epochs(now);
     }
   }

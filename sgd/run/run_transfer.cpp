@@ -150,7 +150,7 @@ std::optional<Bytes> Run::serialize_for_transfer(const ChunkRequest& chunk_reque
   // A member that is about to leave this run, or is missing the final state, cannot be a donor.
   if (bootstrap_.target_run() != 0 || (record && run_->phase < Phase::kConfirmed))
     return std::nullopt;
-  StateSnapshot state = this->state(now, /*with_kept=*/has_best_row);
+  StateSnapshot state = this->state(now, /*with_best_model=*/has_best_row);
   state.final_record = record;
   state.lost.assign(local_.peers.lost().begin(), local_.peers.lost().end());
   state.lost.resize(std::min(state.lost.size(), Replica::kMaxOrigins));

@@ -187,7 +187,7 @@ BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
     if (faults.random_below(4) == 0) faults.restart_all_nodes(cluster);
     if (faults.random_below(3) == 0) faults.break_coordinator_link(cluster);
     repair_as_operator(cluster);
-    require_consistent_result(cluster, 240s, /*may_have_islands=*/true);
+    require_consistent_result(cluster, 240s, /*allows_partitions=*/true);
   });
 }
 

@@ -134,7 +134,7 @@ struct Heartbeat {
   return static_cast<std::uint64_t>(count) % ByteReader::kMaxCounter;
 }
 
-/// Encodes `heartbeat` as datagrams of at most kLargestPayload bytes. A long version vector is
+/// Encodes `heartbeat` as datagrams of at most kMaxPayloadBytes bytes. A long version vector is
 /// split over several datagrams, each of which decodes as a complete Heartbeat.
 [[nodiscard]] std::vector<Bytes> encode_heartbeat(const Heartbeat& heartbeat);
 

@@ -90,7 +90,7 @@ class CommitAssembler {
 /// The maximum number of members in the roster of a synchronous run.
 inline constexpr std::size_t kMaxRosterSize = 1024;
 
-/// Encodes `commit` as one or more RoundMessage datagrams of at most kLargestPayload bytes.
+/// Encodes `commit` as one or more RoundMessage datagrams of at most kMaxPayloadBytes bytes.
 [[nodiscard]] std::vector<Bytes> encode_commit(RunId run, const RoundCommit& commit);
 /// Encodes `report` as one RoundMessage datagram.
 [[nodiscard]] Bytes encode_round_report(RunId run, const RoundReport& report);

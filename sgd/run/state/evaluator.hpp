@@ -40,7 +40,7 @@ class Evaluator {
   Evaluator(const RunSpec& spec, Instant now);
 
   /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
-  /// after each --loss-interval and at the epochs of next_mark(). Returns false while an evaluation
+  /// after each --loss-interval and at the epochs of next_milestone_epoch(). Returns false while an evaluation
   /// is in progress, or if the history has no capacity for the row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
   /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any

@@ -71,7 +71,7 @@ class Rounds {
   using Duration = std::chrono::nanoseconds;
 
   /// Creates the state machine of member `self`. `replica` and `timeouts` must outlive it.
-  /// REQUIRES: `replica` uses ApplyMode::kByRound.
+  /// REQUIRES: `replica` uses ApplyMode::kOnCommit.
   Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeouts& timeouts,
          Instant now);
 

@@ -249,7 +249,7 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   for (const PeerId id : initial_members) {
     if (id != local_.id) ranking.add(compute_rank(id), local_.peers.find(id)->last_active_at);
   }
-  if (!takeover_timer_.try_take_task(ranking, /*is_able=*/true, local_.timeouts().leader_timeout(), now)) {
+  if (!takeover_timer_.try_take_task(ranking, /*is_capable=*/true, local_.timeouts().leader_timeout(), now)) {
     summary_source_ = 0;
     return std::nullopt;
   }

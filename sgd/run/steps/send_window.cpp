@@ -25,7 +25,7 @@ std::vector<PeerId> SendWindow::witnesses(Instant now) const {
 
 void SendWindow::add_published(std::uint64_t rows) {
   if (std::exchange(origin_, run_.replica.self()) != run_.replica.self()) {
-    unacknowledged_.clear();  // see Replica::start_over()
+    unacknowledged_.clear();  // see Replica::switch_origin()
     rows_ = 0;
   }
   unacknowledged_.push_back({run_.replica.last_seq(), rows});

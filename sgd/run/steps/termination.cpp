@@ -219,7 +219,7 @@ void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
 void Termination::upload_if_due(Instant now, RunOutbox& out) {
   const auto has_links = [](const Peer& peer) { return peer.heartbeat.has_links; };
   if (is_uploader_ || run_.links || run_.local.peers.any_in_run(has_links)) return;
-  is_uploader_ = run_.try_take_task(now, out, /*is_able=*/run_.local.options.can_upload);
+  is_uploader_ = run_.try_take_task(now, out, /*is_capable=*/run_.local.options.can_upload);
   if (is_uploader_) out.events.push_back({RunEventType::kUpload});
 }
 

@@ -49,8 +49,8 @@ BOOST_AUTO_TEST_CASE(a_task_that_never_ends_is_taken_over_after_the_task_timeout
 }
 
 BOOST_AUTO_TEST_CASE(an_incapable_member_waits_as_if_the_members_ahead_were_active) {
-  BOOST_CHECK(time_until_takeover(0, {}, {}, /*is_able=*/false) == 0s);
-  BOOST_CHECK(time_until_takeover(1, {}, {}, /*is_able=*/false) == kTaskTimeout + kMinLeaderTimeout);
+  BOOST_CHECK(time_until_takeover(0, {}, {}, /*is_capable=*/false) == 0s);
+  BOOST_CHECK(time_until_takeover(1, {}, {}, /*is_capable=*/false) == kTaskTimeout + kMinLeaderTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(the_timer_restarts_after_a_suspension_and_for_each_task) {

@@ -184,7 +184,7 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
         static_cast<void>(alone.run.evaluator.complete({event.evaluation->number}));
     }
     driver.on_tick(alone.now, alone.out);
-    driver.drive(pending, barrier, /*may_send=*/true, alone.now, alone.out);
+    driver.drive(pending, barrier, /*can_send=*/true, alone.now, alone.out);
     if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
     while (const auto rows = barrier.next(0)) pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
     lengths.push_back(static_cast<std::uint64_t>(pending.unsent_scalar(SumsLayout::kUpdatesCell)));

@@ -155,7 +155,7 @@ BOOST_AUTO_TEST_CASE(a_donor_refuses_data_that_it_does_not_have) {
 
 // A member that comes much later waits until the others have finished, and gets a new snapshot.
 BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
-  Donor donor(1, 0, /*piece_bytes=*/100);
+  Donor donor(1, 0, /*chunk_bytes=*/100);
   int snapshot_count = 0;
   const Donor::Serializer serialize = [&] {
     return std::optional(Bytes(250, static_cast<std::byte>(++snapshot_count)));
@@ -184,7 +184,7 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
 }
 
 BOOST_AUTO_TEST_CASE(a_snapshot_that_took_long_to_serialize_is_reused) {
-  Donor donor(1, 0, /*piece_bytes=*/100);
+  Donor donor(1, 0, /*chunk_bytes=*/100);
   const auto send_request = [&](PeerId from, Instant now) {
     return donor.on_request(
         from, {TransferKind::kSnapshot, 5}, [] { return Bytes(250); }, now);
@@ -222,7 +222,7 @@ BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_respon
 }
 
 BOOST_FIXTURE_TEST_CASE(an_interrupted_snapshot_transfer_resumes_with_the_same_donor, FetchFixture) {
-  Donor donor(1, 0, /*piece_bytes=*/100);
+  Donor donor(1, 0, /*chunk_bytes=*/100);
   const Donor::Serializer serialize = [] { return std::optional(Bytes(250, std::byte{7})); };
   fetcher.start({TransferKind::kSnapshot, 5});
   BOOST_TEST(!exchange(donor, TransferKind::kSnapshot, serialize));
