@@ -1,5 +1,68 @@
-# data/: text to rows; learn/: rows to gradient sums; model/: what comes out of it, as files and predictions; replica/: the same sums on every node.
-subdir('data')
-subdir('learn')
-subdir('model')
-subdir('replica')
+# Each library is compiled as one unit in unity builds. tests/layers.txt says which folder may include which.
+
+data_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap')  # also vectorize loops of unknown length
+data_deps = [threads, boost, fmt, zlib, bzip2, zstd]
+sgd_rows_lib = static_library('hogwild_sgd_rows',
+  files(
+    'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',
+    'data/io/input_file.cpp', 'data/io/line_reader.cpp',
+    'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/spill.cpp',
+    'data/training/declared_schema.cpp', 'data/training/feature_index.cpp', 'data/training/standardization.cpp',
+    'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp',
+    'data/formats/cache_file.cpp', 'data/formats/csr_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight.cpp',
+    'data/formats/svmlight_files.cpp', 'data/formats/synthetic.cpp'),
+  include_directories: root_include, dependencies: data_deps, cpp_args: data_args, override_options: ['unity_size=30'])
+sgd_data_lib = static_library('hogwild_sgd_data',
+  files(
+    'data/features/column_stats.cpp', 'data/features/csv_reader.cpp', 'data/features/feature_names.cpp', 'data/features/fit.cpp',
+    'data/features/parse_date.cpp', 'data/features/parse_values.cpp', 'data/features/recipe_file.cpp',
+    'data/features/table_reader.cpp', 'data/features/transform.cpp',
+    'data/data_source.cpp', 'data/load.cpp'),
+  include_directories: root_include, dependencies: data_deps, cpp_args: data_args)
+sgd_data_dep = declare_dependency(link_with: [sgd_data_lib, sgd_rows_lib], include_directories: root_include, dependencies: data_deps)
+
+# The model's bits must not depend on whether the compiler uses fused multiply-add.
+sgd_weights_lib = static_library('hogwild_sgd_weights', 'learn/rule/weights.cpp',
+  include_directories: root_include, cpp_args: ['-O3', '-ffp-contract=off'])
+# The compiler vectorizes the kernels' loops only if no operation may set errno or trap.
+learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
+# These files compile the same code for different instruction sets, so they must not share a unit.
+sgd_kernels_lib = static_library('hogwild_sgd_kernels', 'learn/kernels/avx2.cpp', 'learn/kernels/portable.cpp',
+  include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args, override_options: ['unity=off'])
+sgd_learn_lib = static_library('hogwild_sgd_learn',
+  files(
+    'learn/rule/class_weight.cpp', 'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/update_rule.cpp',
+    'learn/kernels/kernels.cpp',
+    'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/round_barrier.cpp',
+    'learn/workers/row_queue.cpp', 'learn/workers/worker.cpp',
+    'learn/metrics/calibration.cpp', 'learn/metrics/evaluate.cpp', 'learn/metrics/history.cpp', 'learn/metrics/metrics.cpp'),
+  include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args)
+sgd_learn_dep = declare_dependency(link_with: [sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib], dependencies: sgd_data_dep)
+
+sgd_model_lib = static_library('hogwild_sgd_model',
+  files(
+    'model/binary_model.cpp', 'model/feature_importance.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp',
+    'model/predictor.cpp'),
+  dependencies: [sgd_learn_dep, eigen])
+sgd_model_dep = declare_dependency(link_with: sgd_model_lib, dependencies: sgd_learn_dep)
+
+# What `hogwild train` and nodes have in common. It has no network protocol.
+sgd_job_lib = static_library('hogwild_sgd_job',
+  files(
+    'sampling/block_counts.cpp', 'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp',
+    'job/data_summary.cpp', 'job/export_model.cpp', 'job/hyperparameters.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
+  dependencies: sgd_model_dep)
+sgd_job_dep = declare_dependency(link_with: sgd_job_lib, dependencies: sgd_model_dep)
+
+sgd_run_lib = static_library('hogwild_sgd_run',
+  files(
+    'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/nack_timer.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
+    'run/messages/bootstrap_message.cpp', 'run/messages/heartbeat.cpp', 'run/messages/round_messages.cpp',
+    'run/messages/snapshot.cpp',
+    'run/state/evaluator.cpp', 'run/state/peers.cpp', 'run/state/rounds.cpp', 'run/state/run_context.cpp',
+    'run/state/settings_merge.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
+    'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/round_driver.cpp', 'run/steps/row_feeder.cpp',
+    'run/steps/send_window.cpp', 'run/steps/stop_rules.cpp', 'run/steps/termination.cpp',
+    'run/run.cpp', 'run/run_join.cpp', 'run/run_transfer.cpp'),
+  dependencies: sgd_job_dep, override_options: ['unity_size=30'])
+sgd_run_dep = declare_dependency(link_with: sgd_run_lib, dependencies: sgd_job_dep)

@@ -17,6 +17,7 @@
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -21,6 +21,7 @@
 #include "sgd/data/load.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

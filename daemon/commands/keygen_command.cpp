@@ -9,6 +9,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/core/cluster_key.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

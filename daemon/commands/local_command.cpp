@@ -32,6 +32,7 @@
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/job/settings.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

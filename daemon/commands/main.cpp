@@ -24,6 +24,7 @@
 #include "daemon/options/options.hpp"
 #include "http/connection.hpp"
 #include "http/util/strings.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -25,6 +25,7 @@
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

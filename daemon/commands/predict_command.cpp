@@ -25,6 +25,7 @@
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -17,6 +17,7 @@
 #include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
 #include "http/client/uploader.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

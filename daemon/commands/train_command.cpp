@@ -20,7 +20,7 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
-#include "daemon/node/context/run_options.hpp"
+#include "daemon/load/run_settings.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/divergence.hpp"
 #include "sgd/job/export_model.hpp"
@@ -30,6 +30,7 @@
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
 #include "sgd/learn/metrics/history.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -87,10 +88,8 @@ StageResult load_data(TrainJob& job) {
   job.initial = std::move(*initial);
   NodeOptions completed = job.options;
   completed.learn = learn;
-  const auto run =
-      make_run_options(completed, job.initial ? job.initial->id : "", std::random_device{}());
-  const sgd::RunSettings& settings = job.info.settings = run.settings;
-  job.given = run.explicit_settings;
+  const sgd::RunSettings& settings = job.info.settings = make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
+  job.given = find_explicit_settings(completed, settings);
   LoadDisplay display;
   auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());

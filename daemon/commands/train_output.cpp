@@ -11,6 +11,7 @@
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -23,6 +23,7 @@
 #include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
 #include "sgd/model/feature_importance.hpp"
+#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -145,22 +145,7 @@ bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncod
   return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
 }
 
-/// Wraps the test rows in a TrainingSet, with one output for each label that they have, so that
-/// they can be sent as a cache. Every node with these rows produces the same bytes.
-sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants& constants) {
-  sgd::TrainingSet set = make_empty_set(constants);
-  set.rows = *data.test;
-  set.scale.factor = data.train->scale.factor;
-  set.mean_square.resize(constants.feature_ids.size());
-  set.fingerprint = data.test_fingerprint;
-  sgd::LabelEncoding all = constants.labels;
-  std::ranges::copy(data.test->labels().unseen(), std::back_inserter(all.labels));
-  std::ranges::sort(all.labels);
-  set.relabel(std::move(all));
-  return set;
-}
-
-/// Loads the test rows from a downloaded cache into `data`. This is the inverse of make_test_set().
+/// Loads the test rows from a downloaded cache into `data`. The cache has the feature order of the training rows.
 DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
                                   unsigned threads, sgd::LoadProgress* progress,
                                   TrainingData& data) {
@@ -395,22 +380,6 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
   auto done = check_memory(learn.train, *data.train, learn);
   if (done) done = load_and_add_test(learn, progress, data);
   return finish_load(std::move(data), done, start);
-}
-
-std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
-                                             const sgd::RunConstants& constants,
-                                             sgd::DataSplit split) {
-  const bool is_train = split == sgd::DataSplit::kTrain;
-  if (is_train ? !data->train.has_value() : !data->test.has_value()) return std::nullopt;
-  const auto set = is_train
-                       ? std::shared_ptr<const sgd::TrainingSet>(data, &*data->train)
-                       : std::make_shared<const sgd::TrainingSet>(make_test_set(*data, constants));
-  // Omit the feature names. The run's spec has them, and not every donor knows them.
-  const auto cache = std::make_shared<const sgd::VirtualCacheFile>(
-      *set, std::ranges::max(constants.feature_ids) + 1, "", 1);
-  return sgd::OfferedData{
-      cache->id(), cache->file_bytes(),
-      [set, cache](std::uint64_t offset, std::span<std::byte> out) { cache->read(offset, out); }};
 }
 
 void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,

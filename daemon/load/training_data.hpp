@@ -36,7 +36,6 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/run/state/transfer.hpp"
 
 namespace hogwild::daemon {
 
@@ -166,13 +165,6 @@ struct FetchedData {
                                                          const LearnOptions& learn,
                                                          const sgd::RunSpec& spec,
                                                          sgd::LoadProgress* progress);
-
-/// Makes the training or test rows of `data` available for download, as the bytes of a cache file
-/// that are generated on demand. Returns nullopt if `data` has no such rows. Test rows use the
-/// feature order of the training rows.
-[[nodiscard]] std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
-                                                           const sgd::RunConstants& constants,
-                                                           sgd::DataSplit split);
 
 /// Converts this node's private shard `local` to the feature order, scale and label encoding of a
 /// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "http/util/strings.hpp"
-#include "sgd/data/features/parse_values.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

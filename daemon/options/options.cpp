@@ -17,6 +17,7 @@
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -9,12 +9,9 @@
 #include <cstring>
 #include <expected>
 #include <filesystem>
-#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <utility>
-
-#include "daemon/log/log_line.hpp"
 
 namespace hogwild::daemon {
 
@@ -37,17 +34,6 @@ inline std::unexpected<std::string> file_error(const std::filesystem::path& path
                                                  std::string_view action) {
   return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
 }
-
-/// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
-void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
-               std::initializer_list<LogField> fields);
-
-/// True if report_error() prints JSON (`--log-format json`). main() sets it before a command runs.
-inline bool use_json_errors = false;
-
-/// Prints an error of `hogwild COMMAND` on standard error, as a line of text or as a JSON object
-/// with the event `error`. Returns `exit_code`.
-int report_error(std::string_view command, std::string_view message, int exit_code);
 
 /// Terminates the process silently with SIGPIPE, as Unix filters do when their reader exits.
 inline void exit_on_broken_pipe() {

@@ -4,7 +4,7 @@
 
 #include "daemon/load/training_data.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/run/messages/outbox.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::daemon {
 

@@ -7,7 +7,7 @@
 //    response to a callback chunk by chunk, which is how `watch` reads /v1/events.
 //  - Uploader (uploader.hpp) sends the output files of a run to a file server with PUT requests.
 //    It runs asynchronously on the caller's io_context, and retries with exponential backoff.
-//  - find_proxy() (proxy.hpp) reads the proxy settings from the environment. Only the uploader
+//  - find_proxy() (http/url.hpp) reads the proxy settings from the environment. Only the uploader
 //    uses a proxy; fetch() always connects directly.
 //
 // Both clients open one connection per request: they resolve the host name, connect, perform the

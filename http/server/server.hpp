@@ -9,7 +9,7 @@
 //   3. Write the response in chunks of 64 KiB, or stream events until the connection closes.
 //
 // Clients are untrusted, and the server shares its thread with the cluster protocol. So every phase
-// has a timeout, and ConnectionLimiter (connection_limits.hpp) bounds the connections, the buffered
+// has a timeout, and ConnectionLimiter (connection_limiter.hpp) bounds the connections, the buffered
 // bytes and the event streams. At a limit it evicts an existing client instead of refusing the new
 // one, so that idle connections cannot lock others out.
 

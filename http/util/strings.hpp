@@ -2,10 +2,8 @@
 
 // http/util: text helpers for the HTTP API and for the output of the commands.
 //
-//   strings.hpp  ASCII character classes, trimming, splitting and UTF-8 sanitizing
-//   table.hpp    plain-text tables with aligned columns
-//   format.hpp   formatting and parsing of numbers and timestamps
-//   units.hpp    durations and bandwidths in the syntax of command-line options
+//   strings.hpp  ASCII character classes, trimming, splitting, UTF-8 sanitizing and text tables
+//   format.hpp   formatting and parsing of numbers, timestamps, durations and bandwidths
 //   json.hpp     conversion between structs and JSON, driven by BOOST_DESCRIBE_STRUCT
 //
 // Nothing here uses the network or depends on the locale. Text that comes from the network or from

@@ -10,6 +10,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {

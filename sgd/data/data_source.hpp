@@ -58,29 +58,4 @@ struct DataSource {
 /// it explains where row weights belong.
 [[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
-/// Reads the RCV1-v2 corpus from the directory source.path and passes its rows to `sink`.
-///
-/// The files have their original names, optionally with `.gz` appended:
-///
-///   rcv1-v2.topics.qrels               lines `TOPIC DID 1`
-///   lyrl2004_vectors_test_pt0.dat …3   lines `DID  ID:VALUE ID:VALUE …`: part=train, 781,265 rows
-///   lyrl2004_vectors_train.dat         part=test, 23,149 rows
-///
-/// Following Bottou, the original splits are swapped, so that the large one is used for training.
-/// If source.topic is set, its documents are labeled +1 and all others −1. Otherwise, a row's
-/// labels are the 1-based positions of its topics in the sorted list of all topics.
-///
-/// Errors: an unreadable file; a malformed line; an unknown topic; a document without a topic,
-/// which means that the files do not belong together. Throws std::bad_alloc.
-/// Source: Lewis, Yang, Rose and Li (2004), online appendices 8 and 13.
-[[nodiscard]] Result<void> feed_lyrl2004(const DataSource& source, unsigned threads,
-                                    LoadProgress* progress, RowSink& sink);
-
-/// Generates the synthetic data set `synth:rcv1` and passes its rows to `sink`.
-///
-/// Like RCV1, it has 47,236 features and unit-norm rows of about 76 nonzeros. Values have six
-/// significant digits, so they survive a round trip through text. A row depends only on the seed,
-/// the split and its index, so a larger set starts with the smaller. The output must never change.
-void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink);
-
 }  // namespace hogwild::sgd

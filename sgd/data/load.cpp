@@ -17,6 +17,9 @@
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/training/training_set_builder.hpp"
+#include "sgd/data/formats/rcv1.hpp"
+#include "sgd/data/formats/synthetic.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -58,9 +61,9 @@ class SourceLoader {
       return fed ? fed : std::unexpected(locate_error(files_, fed.error()));
     }
     if (source_.kind == kCsr) return feed_csr_file(source_.path, threads_, options_.progress, sink);
-    if (source_.kind == kLyrl2004) return feed_lyrl2004(source_, threads_, options_.progress, sink);
+    if (source_.kind == kLyrl2004) return feed_lyrl2004(source_.path, source_.split, source_.topic, threads_, options_.progress, sink);
     if (source_.kind == kSynthetic) {
-      feed_synthetic_rcv1(source_, threads_, sink);
+      feed_synthetic_rcv1(source_.rows, source_.seed, source_.split, threads_, sink);
       return {};
     }
     const auto cache = open_cache(source_.path, threads_, options_.progress);

@@ -10,7 +10,7 @@
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 

@@ -19,7 +19,6 @@ namespace {
 
 constexpr std::size_t kMaxFeatureNamesBytes = std::size_t{1} << 28U;  // enough for 2²⁰ names
 constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;  // enough for 2²⁴ features
-constexpr std::size_t kMaxInitialMembers = 4096;
 constexpr double kMaxRunSeconds = 1e9;  // about 30 years
 /// The largest 0-based feature id.
 constexpr std::uint32_t kMaxFeatureId = DeclaredSchema::kMaxFeatures - 1;
@@ -90,13 +89,6 @@ bool is_valid(const RunConstants& constants) {
          std::ranges::all_of(constants.feature_scale, is_factor) &&
          std::ranges::all_of(constants.feature_mean, is_finite) &&
          count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
-}
-
-/// Returns true if `commit` has the form of a run's first commit: round 0, with only the creator on
-/// the roster and no deltas.
-bool is_initial_commit(const RoundCommit& commit) {
-  return commit.round == 0 && !commit.has_started && commit.roster.size() == 1 &&
-         commit.roster[0].last_seq == 0;
 }
 
 }  // namespace
@@ -174,22 +166,6 @@ void code(Codec& codec, RunSpec& spec) {
                                        std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
   });
   codec.check([&] { return is_consistent(spec); });
-}
-
-void code(Codec& codec, BootstrapMessage& message) {
-  RunSpec& spec = message.spec;
-  codec.tag(MessageType::kBootstrap);
-  codec.fixed(message.constants_hash, message.elapsed_s, spec.id);
-  code(codec, spec.settings);
-  codec.fixed(spec.constants.test_fingerprint);
-  codec.array(spec.initial_members, kMaxInitialMembers);
-  if (codec.is_reading() && spec.settings.is_sync()) message.commit.emplace();
-  if (message.commit) code(codec, *message.commit);
-  codec.check([&] {
-    return spec.id != 0 && is_valid_duration(message.elapsed_s) &&
-           std::ranges::is_sorted(spec.initial_members) &&
-           (!message.commit || is_initial_commit(*message.commit));
-  });
 }
 
 std::uint64_t hash_constants(RunConstants constants) {

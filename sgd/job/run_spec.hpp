@@ -30,9 +30,8 @@
 #include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/run/messages/round_messages.hpp"
 #include "sgd/job/settings.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 
@@ -100,6 +99,8 @@ inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
 /// The maximum number of segments of text with --split. Each segment that a member has read takes
 /// one memory mapping, and Linux allows a process about 65,000 by default.
 inline constexpr std::size_t kMaxTextSegments = 60'000;
+/// The maximum size of RunSpec::initial_members.
+inline constexpr std::size_t kMaxInitialMembers = 4096;
 
 /// The immutable description of a training run: its id, the user's settings, and the constants
 /// derived from the data. Every member has an identical copy, and computes the update rule from it.
@@ -188,26 +189,12 @@ struct RunSpec {
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// The datagram with which the creator of a run announces it to the initial members. A member that
-/// has the same data computes the constants itself, so it can start without downloading a snapshot
-/// over TCP.
-struct BootstrapMessage {
-  /// The run. Only its id, settings, initial members and test fingerprint are transmitted.
-  RunSpec spec;
-  std::uint64_t constants_hash = 0;  ///< hash_constants() of the run, to verify the local data
-  double elapsed_s = 0.0;  ///< the age of the run when the message was sent
-  std::optional<RoundCommit> commit{};  ///< the initial commit; present only in sync mode
-};
-
 /// Encodes or decodes `range`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, TargetStats& range);
 /// Encodes or decodes `segment`, depending on the direction of `codec`.
 void code(Codec& codec, SegmentSummary& segment);
 /// Encodes or decodes `spec`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, RunSpec& spec);
-/// Encodes or decodes `message`, depending on the direction of `codec`. Decoding validates it.
-void code(Codec& codec, BootstrapMessage& message);
-
 /// Returns a hash of all fields of `constants` except test_fingerprint. Members compare it to check
 /// that they have the same training data.
 [[nodiscard]] std::uint64_t hash_constants(RunConstants constants);

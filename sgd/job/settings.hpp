@@ -11,7 +11,7 @@
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 

@@ -49,6 +49,7 @@
 #include "sgd/run/steps/termination.hpp"
 #include "sgd/run/steps/round_driver.hpp"
 #include "sgd/run/state/transfer.hpp"
+#include "sgd/run/messages/bootstrap_message.hpp"
 
 namespace hogwild::sgd {
 

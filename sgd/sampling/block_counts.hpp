@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/replica/wire.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 

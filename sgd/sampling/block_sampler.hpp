@@ -25,7 +25,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/base/row_range.hpp"
 #include "sgd/sampling/block_counts.hpp"
 
 namespace hogwild::sgd {

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/base/row_range.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/block_counts.hpp"
 #include "sgd/base/ids.hpp"

@@ -1,45 +1,14 @@
 #include "daemon/node/context/run_options.hpp"
 
-#include <chrono>
-
-#include "sgd/job/run_spec.hpp"
+#include "daemon/load/run_settings.hpp"
 
 namespace hogwild::daemon {
 
 sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& init_fingerprint,
                             std::uint64_t seed) {
-  const LearnOptions& learn = options.learn;
   sgd::RunOptions run;
-  sgd::RunSettings& settings = run.settings;
-  if (options.mode == NodeMode::kSync) settings.mode = "sync";
-  settings.loss = learn.loss;
-  settings.lambda = learn.lambda.front();
-  settings.l1 = learn.l1;
-  settings.class_weight = learn.class_weight;
-  settings.shape = learn.shape;
-  settings.init = init_fingerprint;
-  settings.bias = learn.bias;
-  settings.keeps_state = learn.keep_state;
-  settings.probabilities = learn.probabilities;
-  settings.recipe = sgd::hash_text(learn.recipe_text);
-  settings.epochs = options.stop.epochs.value_or(0);
-  settings.updates = options.stop.updates.value_or(0);
-  settings.min_loss = options.stop.min_loss.value_or(0);
-  if (options.stop.max_time) {
-    settings.max_time_s = std::chrono::duration<double>(*options.stop.max_time).count();
-  }
-  settings.early_stopping = options.stop.early_stopping.value_or(0);
-  settings.loss_interval = options.loss_interval;
-  settings.broadcast_interval = options.broadcast_interval;
-  settings.expect = options.expect;
-  settings.is_sharded = options.shard;
-  settings.is_split = options.split;
-  settings.seed = learn.seed.value_or(seed);
-  for (const auto& [name, value] : settings.items()) {
-    // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
-    const bool is_role = name == "mode" && options.mode == NodeMode::kIdle;
-    if (options.given.contains(name) && !is_role) run.explicit_settings[name] = value;
-  }
+  run.settings = make_run_settings(options, init_fingerprint, seed);
+  run.explicit_settings = find_explicit_settings(options, run.settings);
   run.must_meet_peer = !options.join.empty();
   run.is_trainer = options.mode != NodeMode::kIdle;
   run.can_upload = run.is_trainer && !options.upload.empty();

@@ -11,6 +11,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/load/split_text.hpp"
 #include "sgd/data/data_source.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -36,6 +37,40 @@ void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
     data.notes.push_back("--split: each node reads all rows, because " + obstacle +
                          "; train on a cache to avoid this, see hogwild data convert");
   }
+}
+
+/// Wraps the test rows in a TrainingSet, with one output for each label that they have, so that
+/// they can be sent as a cache. Every node with these rows produces the same bytes.
+sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants& constants) {
+  sgd::TrainingSet set = make_empty_set(constants);
+  set.rows = *data.test;
+  set.scale.factor = data.train->scale.factor;
+  set.mean_square.resize(constants.feature_ids.size());
+  set.fingerprint = data.test_fingerprint;
+  sgd::LabelEncoding all = constants.labels;
+  std::ranges::copy(data.test->labels().unseen(), std::back_inserter(all.labels));
+  std::ranges::sort(all.labels);
+  set.relabel(std::move(all));
+  return set;
+}
+
+/// Makes the training or test rows of `data` available for download, as the bytes of a cache file
+/// that are generated on demand. Returns nullopt if `data` has no such rows. Test rows use the
+/// feature order of the training rows.
+std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
+                                             const sgd::RunConstants& constants,
+                                             sgd::DataSplit split) {
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  if (is_train ? !data->train.has_value() : !data->test.has_value()) return std::nullopt;
+  const auto set = is_train
+                       ? std::shared_ptr<const sgd::TrainingSet>(data, &*data->train)
+                       : std::make_shared<const sgd::TrainingSet>(make_test_set(*data, constants));
+  // Omit the feature names. The run's spec has them, and not every donor knows them.
+  const auto cache = std::make_shared<const sgd::VirtualCacheFile>(
+      *set, std::ranges::max(constants.feature_ids) + 1, "", 1);
+  return sgd::OfferedData{
+      cache->id(), cache->file_bytes(),
+      [set, cache](std::uint64_t offset, std::span<std::byte> out) { cache->read(offset, out); }};
 }
 
 }  // namespace

@@ -13,7 +13,6 @@
 #include <system_error>
 #include <utility>
 
-#include "sgd/data/formats/cache_file.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -36,8 +35,9 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes) 
 }
 
 CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
-  const CacheLayout layout = CacheLayout::from_header({.rows = rows, .nonzeros = nonzeros}).value();
-  const std::uint64_t bytes = layout[CacheSection::kFeatures].offset;
+  const std::uint64_t features_at = kCachePage + padded_section_bytes(8 * (rows + 1));
+  const std::uint64_t values_at = features_at + padded_section_bytes(4 * nonzeros);
+  const std::uint64_t bytes = values_at + padded_section_bytes(4 * nonzeros);
   // Reserve the disk space now: writing to a mapped page on a full disk would raise SIGBUS.
   if (const int error = posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
     throw_disk_error(error, bytes);
@@ -45,7 +45,12 @@ CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonz
   void* const memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (memory == MAP_FAILED) throw std::bad_alloc();
   const std::shared_ptr<void> owner(memory, [bytes](void* mapped) { munmap(mapped, bytes); });
-  return layout.view_rows(static_cast<const char*>(memory), owner);
+  const auto view = [&]<class T>(std::uint64_t offset, std::uint64_t count, T) {
+    const auto* const first = reinterpret_cast<const T*>(static_cast<const char*>(memory) + offset);
+    return Array<T>::view({first, count}, owner);
+  };
+  return {view(kCachePage, rows + 1, std::uint64_t{}), view(features_at, nonzeros, std::uint32_t{}),
+          view(values_at, nonzeros, float{})};
 }
 
 CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros, const TempFileFactory& create_file) {

@@ -35,6 +35,15 @@ struct SpillPolicy {
 /// example if the disk is full.
 void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes);
 
+/// The alignment of each array in a row file or cache, in bytes. The first page is for the header.
+inline constexpr std::size_t kCachePage = 4096;
+/// The minimum number of zero bytes after each array, so that SIMD loads may run past its end.
+inline constexpr std::size_t kCachePadding = 64;
+/// Returns the file space that an array of `bytes` bytes takes, with its padding and alignment.
+[[nodiscard]] constexpr std::uint64_t padded_section_bytes(std::uint64_t bytes) {
+  return (bytes + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
+}
+
 /// Allocates an uninitialized CsrMatrix in a writable mapping of `file`. The arrays lie at the
 /// offsets that the cache format uses, so complete_cache() can later turn the file into a cache.
 /// The caller may close `file` afterwards. Throws std::system_error if the disk is full, and

@@ -23,6 +23,7 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/features/column_stats.hpp"
 #include "sgd/data/features/tokenizer.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {

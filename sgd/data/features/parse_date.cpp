@@ -9,6 +9,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/data/features/parse_values.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -4,12 +4,11 @@
 #include <array>
 #include <cctype>
 #include <cmath>
-#include <numeric>
-#include <set>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -83,18 +82,6 @@ std::optional<double> parse_finite(std::string_view text) {
 }
 
 }  // namespace
-
-std::string to_lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
-}
-
-std::string_view trim(std::string_view text) {
-  while (take_front(text, kSpaces)) continue;
-  while (take_back(text, kSpaces)) continue;
-  return text;
-}
 
 bool is_missing(std::string_view field) {
   field = trim(field);
@@ -170,34 +157,6 @@ std::string_view strip_unit(std::string_view text, std::string_view unit) {
   if (!number.ends_with(unit)) return text;
   number.remove_suffix(unit.size());
   return number;
-}
-
-std::size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i + 1);
-    for (std::size_t j = 0; j < b.size(); ++j) {
-      const std::size_t changed = diagonal + (a[i] == b[j] ? 0U : 1U);
-      diagonal = row[j + 1];
-      row[j + 1] = std::min({changed, row[j] + 1, row[j + 1] + 1});
-    }
-  }
-  return row.back();
-}
-
-std::vector<std::string> find_similar_names(std::string_view wanted, std::span<const std::string> names,
-                                    std::size_t max_count) {
-  const std::string lower = to_lower(wanted);
-  std::set<std::pair<std::size_t, std::string_view>> by_distance;
-  for (const std::string& name : names) {
-    by_distance.emplace(edit_distance(lower, to_lower(name)), name);
-  }
-  std::vector<std::string> nearest;
-  for (const auto& [distance, name] : by_distance) {
-    if (nearest.size() < max_count) nearest.emplace_back(name);
-  }
-  return nearest;
 }
 
 }  // namespace hogwild::sgd

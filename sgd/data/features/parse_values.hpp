@@ -10,12 +10,6 @@
 
 namespace hogwild::sgd {
 
-/// Returns a copy of `text` with the ASCII letters A to Z in lower case.
-[[nodiscard]] std::string to_lower(std::string_view text);
-
-/// Returns `text` without leading and trailing spaces, tabs and no-break spaces.
-[[nodiscard]] std::string_view trim(std::string_view text);
-
 /// Returns true if `field` denotes a missing value: it is empty, only punctuation ("-", "?"), one
 /// of pandas' NA strings ("NA", "null", …), or a spreadsheet error ("#DIV/0!").
 [[nodiscard]] bool is_missing(std::string_view field);
@@ -47,14 +41,5 @@ enum class DateOrder : std::uint8_t { kMonthFirst, kDayFirst };
 /// day means the first of the month. Two-digit years are 1969 to 2068, as in POSIX. `order` applies
 /// to numeric dates with slashes or hyphens that do not start with the year.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order);
-
-/// Returns up to `max_count` of `names` that are closest to `wanted` by case-insensitive edit
-/// distance, closest first. Error messages use them as suggestions for a misspelled name.
-[[nodiscard]] std::vector<std::string> find_similar_names(std::string_view wanted,
-                                                  std::span<const std::string> names,
-                                                  std::size_t max_count);
-
-/// Returns the Levenshtein distance: the fewest byte insertions, deletions and substitutions.
-[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 }  // namespace hogwild::sgd

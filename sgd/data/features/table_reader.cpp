@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/data/features/parse_values.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {

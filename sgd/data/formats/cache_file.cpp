@@ -256,7 +256,7 @@ std::optional<CacheLayout> CacheLayout::from_header(const CacheHeader& header) {
   std::uint64_t at = kCachePage;
   for (std::size_t section = 0; section < kCacheSections; ++section) {
     layout.extents[section] = {.offset = at, .bytes = bytes[section]};
-    at += (bytes[section] + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
+    at += padded_section_bytes(bytes[section]);
   }
   layout.file_bytes = at;
   return layout;

@@ -13,6 +13,8 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/data/dataset/spill.hpp"
 
 namespace hogwild::sgd {
 
@@ -46,16 +48,9 @@ enum class CacheSection : std::size_t {
 };
 
 inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSection::kCount);
-/// The first bytes of a cache. As in PNG, converting line endings or dropping bit 7 corrupts them.
-inline constexpr std::string_view kCacheMagic = "\x89HWD\r\n\x1a\n";
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
 inline constexpr std::uint32_t kCacheVersion = 7;
-/// The alignment of each section in bytes.
-inline constexpr std::size_t kCachePage = 4096;
-/// The minimum number of zero bytes after each section, so SIMD loads may run past its end.
-inline constexpr std::size_t kCachePadding = 64;
-
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {
   std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
@@ -137,11 +132,6 @@ struct CacheLayout {
 [[nodiscard]] Result<TrainingSet> open_cache(const std::string& path, unsigned threads,
                                              LoadProgress* progress = nullptr,
                                              const CorruptionHandler& on_corruption = {});
-
-/// Returns true if a file that starts with `bytes` is a cache, possibly a corrupt one.
-[[nodiscard]] inline bool looks_like_cache(std::string_view bytes) {
-  return bytes.starts_with(kCacheMagic.substr(0, 4));
-}
 
 /// Serializes `set` in the cache format (`.hwd`) to `sink`. Fails only if the sink does.
 [[nodiscard]] WriteResult write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink);

@@ -1,4 +1,5 @@
-// Reads the original distribution of the RCV1-v2 corpus.
+#include "sgd/data/formats/rcv1.hpp"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -16,12 +17,11 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/data_source.hpp"
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -143,27 +143,27 @@ std::string resolve_path(const std::string& directory, std::string_view name) {
 
 }  // namespace
 
-Result<void> feed_lyrl2004(const DataSource& source, unsigned threads, LoadProgress* progress,
+Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic, unsigned threads, LoadProgress* progress,
                       RowSink& sink) {
-  const auto topics = read_topics(resolve_path(source.path, kQrels));
+  const auto topics = read_topics(resolve_path(directory, kQrels));
   if (!topics) return std::unexpected(topics.error());
   // Open all files before reading any, so that a missing file is reported immediately.
   std::deque<LineReader> vectors;
-  const bool is_test = source.split == DataSplit::kTest;
+  const bool is_test = split == DataSplit::kTest;
   for (int i = 0; i < (is_test ? 1 : 4); ++i) {
     const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
-    vectors.emplace_back(resolve_path(source.path, "lyrl2004_vectors_" + name + ".dat"), progress);
+    vectors.emplace_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"), progress);
     if (!vectors.back().status()) return vectors.back().status();
   }
-  if (!source.topic.empty() && !std::ranges::binary_search(topics->names, source.topic)) {
-    return file_error(fmt::format("{}/{}", source.path, kQrels),
+  if (!topic.empty() && !std::ranges::binary_search(topics->names, topic)) {
+    return file_error(fmt::format("{}/{}", directory, kQrels),
                     fmt::format("no document has topic \"{}\"; expected one of {}, such as {}",
-                                source.topic, topics->names.size(),
-                                fmt::join(find_similar_names(source.topic, topics->names, 3), ", ")));
+                                topic, topics->names.size(),
+                                fmt::join(find_similar_names(topic, topics->names, 3), ", ")));
   }
   const auto parse = [&](const TextBuffer& text, const std::string& file) {
     auto batch = parse_vectors(text, file);
-    return batch ? assign_topics(std::move(*batch), *topics, source.topic) : std::move(batch);
+    return batch ? assign_topics(std::move(*batch), *topics, topic) : std::move(batch);
   };
   std::uint64_t rows = 0;
   for (LineReader& reader : vectors) {
@@ -171,7 +171,7 @@ Result<void> feed_lyrl2004(const DataSource& source, unsigned threads, LoadProgr
     if (!extent) return std::unexpected(extent.error());
     rows += extent->rows;
   }
-  if (rows == 0) return std::unexpected(no_rows_error(source.name()));
+  if (rows == 0) return std::unexpected(no_rows_error(directory));
   return {};
 }
 

@@ -15,9 +15,9 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {

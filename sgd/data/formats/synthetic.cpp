@@ -1,5 +1,7 @@
 // Generates `synth:rcv1` from a topic model. Each document draws a class, a topic of that class and
 // a length, and then draws terms from the topic. Values are tf-idf weights, scaled to unit norm.
+#include "sgd/data/formats/synthetic.hpp"
+
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -13,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/data_source.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
@@ -303,20 +304,20 @@ std::vector<float> inverse_frequencies(const Corpus& corpus, std::uint64_t seed,
 
 }  // namespace
 
-void feed_synthetic_rcv1(const DataSource& source, unsigned threads, RowSink& sink) {
+void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split, unsigned threads, RowSink& sink) {
   constexpr std::size_t kStep = 512;
-  const std::uint64_t stream = source.split == DataSplit::kTrain ? kTrainStream : kTestStream;
-  const Corpus corpus = make_corpus(source.seed, threads);
-  const std::vector<float> inverse_frequency = inverse_frequencies(corpus, source.seed, threads);
+  const std::uint64_t stream = split == DataSplit::kTrain ? kTrainStream : kTestStream;
+  const Corpus corpus = make_corpus(seed, threads);
+  const std::vector<float> inverse_frequency = inverse_frequencies(corpus, seed, threads);
   std::array<float, kMaxRepeats + 1> repeat_weight{};
   for (std::uint32_t times = 1; times <= kMaxRepeats; ++times) {
     repeat_weight[times] = 1.0F + static_cast<float>(std::log(static_cast<double>(times)));
   }
-  parallel_for_ranges(source.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
+  parallel_for_ranges(row_count, kStep, threads, [&](std::size_t first, std::size_t last) {
     std::vector<DocumentDraft> documents;
     std::uint64_t terms = 0;
     for (std::size_t row = first; row < last; ++row) {
-      terms += documents.emplace_back(begin_document(source.seed, stream, row)).terms;
+      terms += documents.emplace_back(begin_document(seed, stream, row)).terms;
     }
     Dataset batch{.rows = CsrMatrix(documents.size(), terms)};
     FeatureSet seen;

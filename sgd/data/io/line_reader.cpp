@@ -10,8 +10,7 @@
 #include <new>
 #include <utility>
 
-#include "sgd/data/formats/cache_file.hpp"
-#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/io/file_type.hpp"
 
 namespace hogwild::sgd {
 

@@ -32,7 +32,7 @@
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/base/row_range.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::sgd {

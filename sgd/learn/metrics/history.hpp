@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sgd/learn/metrics/metrics.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 

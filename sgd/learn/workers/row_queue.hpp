@@ -5,16 +5,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include "sgd/base/row_range.hpp"
 
 namespace hogwild::sgd {
-
-/// The consecutive training rows [first, first + count).
-struct RowRange {
-  std::uint64_t first = 0;
-  std::uint32_t count = 0;
-
-  friend bool operator==(const RowRange&, const RowRange&) = default;
-};
 
 /// A bounded lock-free FIFO queue of row ranges, from which worker threads take their training
 /// rows.

@@ -12,6 +12,7 @@
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
 
@@ -49,32 +50,6 @@ enum class RunEventType : std::uint8_t {
   kCoordinatorChanged,  ///< `peer` now coordinates the rounds. `detail` is the reason.
   kCoordinatorLost,  ///< The rounds have no coordinator. `detail` is the reason.
   kOverflow,  ///< A gradient sum overflowed. `detail` names the feature.
-};
-
-/// A request to the caller of Run to compute the loss and other metrics of a model. The caller
-/// responds with an EvaluationReport.
-struct EvaluationRequest {
-  std::uint64_t number = 0;  ///< Identifies the request. The report must repeat it.
-  bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
-  SumsSnapshot sums;  ///< The state from which the model's weights are computed.
-};
-
-/// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
-struct EvaluationReport {
-  std::uint64_t number = 0;  ///< EvaluationRequest::number of the request.
-  double test_loss = kUnknown;
-  double test_accuracy = kUnknown;
-  double test_rmse = kUnknown;  ///< Only for regression.
-  double test_r2 = kUnknown;  ///< Only for regression.
-  double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
-  double micro_f1 = kUnknown;
-  double macro_f1 = kUnknown;
-  Metrics measures{};  ///< Detailed metrics on the test data. Only in a final evaluation.
-  /// The probability calibration, fitted to held-out rows. Only in a final evaluation.
-  Sigmoids sigmoids{};
-  double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
-  /// True if a final evaluation found that training diverged. The run then fails.
-  bool has_diverged = false;
 };
 
 /// A command or notification from Run to its caller. RunEventType describes the fields of each

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "sgd/learn/metrics/metrics.hpp"
-#include "sgd/run/state/evaluator.hpp"
+#include "sgd/run/messages/outbox.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/replica/replica.hpp"
@@ -17,6 +17,13 @@
 #include "sgd/run/messages/heartbeat.hpp"
 
 namespace hogwild::sgd {
+
+/// A saved copy of the model state that had the lowest test loss so far. It becomes the result of
+/// the run if the final state is worse.
+struct BestModel {
+  std::uint64_t row = 0;  ///< The index of the model's evaluation in the history.
+  SumsSnapshot sums;
+};
 
 /// The evaluation of a run's final model. `test_rmse` and `test_r2` are not encoded, so members
 /// other than the leader find these values only in `measures`.

@@ -10,15 +10,9 @@
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/run/messages/outbox.hpp"
+#include "sgd/run/messages/snapshot.hpp"
 
 namespace hogwild::sgd {
-
-/// A saved copy of the model state that had the lowest test loss so far. It becomes the result of
-/// the run if the final state is worse.
-struct BestModel {
-  std::uint64_t row = 0;  ///< The index of the model's evaluation in the history.
-  SumsSnapshot sums;
-};
 
 /// The purpose of an evaluation, which also determines the state that is evaluated.
 enum class EvaluationKind : std::uint8_t {

@@ -14,6 +14,7 @@
 #include "sgd/run/messages/round_messages.hpp"
 #include "sgd/run/messages/outbox.hpp"
 #include "sgd/run/state/timeouts.hpp"
+#include "sgd/run/messages/bootstrap_message.hpp"
 
 namespace hogwild::sgd {
 

@@ -32,6 +32,8 @@
 #include "sgd/replica/replica.hpp"
 #include "sgd/run/state/rounds.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/run/messages/bootstrap_message.hpp"
+#include "sgd/run/state/evaluator.hpp"
 
 namespace hogwild::sgd {
 

@@ -12,6 +12,7 @@
 #include "sgd/base/rates.hpp"
 #include "sgd/run/steps/send_window.hpp"
 #include "sgd/sampling/segment_sampler.hpp"
+#include "sgd/learn/workers/row_queue.hpp"
 
 namespace hogwild::sgd {
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/sgd/run/toy_run.hpp"
+#include "sgd/run/messages/bootstrap_message.hpp"
 
 namespace hogwild::sgd {
 

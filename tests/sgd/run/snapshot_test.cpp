@@ -7,6 +7,7 @@
 
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
+#include "sgd/run/messages/bootstrap_message.hpp"
 
 namespace hogwild::sgd {
 

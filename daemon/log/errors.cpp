@@ -1,6 +1,7 @@
-#include "daemon/os/messages.hpp"
+#include "daemon/log/errors.hpp"
 
 #include "daemon/os/clocks.hpp"
+#include "daemon/os/messages.hpp"
 
 namespace hogwild::daemon {
 

@@ -1,2 +1,2 @@
-#define BOOST_TEST_MODULE sgd_data
+#define BOOST_TEST_MODULE sgd
 #include <boost/test/unit_test.hpp>

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <string>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+
+namespace hogwild::sgd {
+
+/// Reads the RCV1-v2 corpus from the directory `directory` and passes its rows to `sink`.
+///
+/// The files have their original names, optionally with `.gz` appended:
+///
+///   rcv1-v2.topics.qrels               lines `TOPIC DID 1`
+///   lyrl2004_vectors_test_pt0.dat …3   lines `DID  ID:VALUE ID:VALUE …`: part=train, 781,265 rows
+///   lyrl2004_vectors_train.dat         part=test, 23,149 rows
+///
+/// Following Bottou, the original splits are swapped, so that the large one is used for training.
+/// If `topic` is not empty, its documents are labeled +1 and all others −1. Otherwise, a row's
+/// labels are the 1-based positions of its topics in the sorted list of all topics.
+///
+/// Errors: an unreadable file; a malformed line; an unknown topic; a document without a topic,
+/// which means that the files do not belong together. Throws std::bad_alloc.
+/// Source: Lewis, Yang, Rose and Li (2004), online appendices 8 and 13.
+[[nodiscard]] Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic, unsigned threads,
+                                    LoadProgress* progress, RowSink& sink);
+
+}  // namespace hogwild::sgd
