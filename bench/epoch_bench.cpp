@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "daemon/training/local_trainer.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/training/local_trainer.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -26,7 +26,8 @@ double time_read_only_pass(const sgd::TrainingRows& rows, const sgd::Kernels& ke
   const std::vector<float> u(rows.feature_count(), 1.0F);
   const auto feature = rows.sparse().all_features();
   const auto start = std::chrono::steady_clock::now();
-  kernels.sparse_dot(feature.data(), rows.sparse().all_values().data(), feature.size() - 8, u.data());
+  kernels.sparse_dot(feature.data(), rows.sparse().all_values().data(), feature.size() - 8,
+                     u.data());
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
 }
 
@@ -72,11 +73,14 @@ int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned 
 int main(int argc, char** argv) {
   namespace sgd = hogwild::sgd;
   const auto number = [&](int index, int default_value) {
-    return static_cast<unsigned>(argc > index ? std::max(1, std::atoi(argv[index])) : default_value);
+    return static_cast<unsigned>(argc > index ? std::max(1, std::atoi(argv[index]))
+                                              : default_value);
   };
-  const auto instruction_set = argc > 5 ? sgd::parse_instruction_set(argv[5]) : sgd::best_instruction_set();
+  const auto instruction_set =
+      argc > 5 ? sgd::parse_instruction_set(argv[5]) : sgd::best_instruction_set();
   if (!instruction_set || !sgd::is_available(*instruction_set)) {
-    fmt::print(stderr, "epoch_bench: instruction set '{}' is not available; try portable\n", argv[5]);
+    fmt::print(stderr, "epoch_bench: instruction set '{}' is not available; try portable\n",
+               argv[5]);
     return 2;
   }
   return hogwild::daemon::measure(argc > 1 ? argv[1] : "synth:rcv1", number(2, 2), number(3, 3),

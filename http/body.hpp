@@ -31,11 +31,11 @@ inline constexpr std::string_view kBinaryType = "application/octet-stream";
 
 /// A file of the web page that is compiled into the program by http/page/embed.py.
 struct EmbeddedFile {
-  std::string_view name;  ///< The file name, without a directory.
-  std::string_view type;  ///< The value of the Content-Type header.
-  std::string_view digest;  ///< A hash of the uncompressed content in hex, used in the ETag.
+  std::string_view name;          ///< The file name, without a directory.
+  std::string_view type;          ///< The value of the Content-Type header.
+  std::string_view digest;        ///< A hash of the uncompressed content in hex, used in the ETag.
   std::string_view uncompressed;  ///< The content of the file.
-  std::string_view compressed;  ///< The content, compressed with gzip.
+  std::string_view compressed;    ///< The content, compressed with gzip.
 };
 
 /// Returns all files of the web page. They stay valid for the life of the program.

@@ -47,7 +47,7 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
 }
 
 std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
-                                                  const std::filesystem::path& key) {
+                                                       const std::filesystem::path& key) {
   auto context = make_context(ssl::context::tls_server);
   // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
   context->set_password_callback([](std::size_t, auto) { return std::string(); });
@@ -61,13 +61,14 @@ std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::pa
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
   // Loading checks that key and certificate match only if they have the same type, such as RSA.
   if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
-    return std::unexpected("the key " + key.string() + " does not match the certificate " + certificate.string());
+    return std::unexpected("the key " + key.string() + " does not match the certificate " +
+                           certificate.string());
   }
   return context;
 }
 
 Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
-                                     std::chrono::milliseconds timeout_per_address) {
+                                          std::chrono::milliseconds timeout_per_address) {
   tls_.reset();
   buffer.clear();
   Error error;
@@ -101,15 +102,16 @@ std::string_view Connection::certificate_error() {
 
 Connection::Operation Connection::write(std::string_view first, std::string_view second) {
   const std::array<asio::const_buffer, 2> buffers{asio::buffer(first), asio::buffer(second)};
-  auto writing =
-      tls_ ? asio::async_write(*tls_, buffers, kAwait) : asio::async_write(stream_, buffers, kAwait);
+  auto writing = tls_ ? asio::async_write(*tls_, buffers, kAwait)
+                      : asio::async_write(stream_, buffers, kAwait);
   const auto [error, count] = co_await std::move(writing);
   co_return error;
 }
 
 Connection::Operation Connection::read_some() {
   const auto free_space = buffer.prepare(8 * 1024);
-  auto reading = tls_ ? tls_->async_read_some(free_space, kAwait) : stream_.async_read_some(free_space, kAwait);
+  auto reading = tls_ ? tls_->async_read_some(free_space, kAwait)
+                      : stream_.async_read_some(free_space, kAwait);
   const auto [error, count] = co_await std::move(reading);
   buffer.commit(count);
   co_return error;

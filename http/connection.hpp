@@ -71,7 +71,7 @@ class Connection {
   /// Closes any earlier connection, then tries `addresses` in order until a connection succeeds.
   /// Yields the last error if none does.
   Operation connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,
-               std::chrono::milliseconds timeout_per_address);
+                    std::chrono::milliseconds timeout_per_address);
   /// Performs the TLS handshake, as client or server depending on `context`. A client verifies that
   /// the certificate was issued for `host`, unless `host` is empty.
   Operation handshake(boost::asio::ssl::context& context, std::string host = {});

@@ -52,7 +52,8 @@ ResolveResult call_getaddrinfo(const HostPort& server) {
   hints.ai_flags = AI_NUMERICSERV;
   addrinfo* first = nullptr;
   const std::string port = std::to_string(server.port);
-  if (const int error = ::getaddrinfo(server.host.c_str(), port.c_str(), &hints, &first); error != 0) {
+  if (const int error = ::getaddrinfo(server.host.c_str(), port.c_str(), &hints, &first);
+      error != 0) {
     // Some systems leave this name to the myhostname module. It always means loopback (RFC 6761).
     if (server.host == "localhost") {
       return std::vector{tcp::endpoint(asio::ip::address_v4::loopback(), server.port)};
@@ -89,7 +90,8 @@ asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::millisecond
   }).detach();
   asio::steady_timer timer(co_await asio::this_coro::executor);
   auto interval = kMinPollInterval;
-  for (auto waited = interval; !lookup->is_done.load(std::memory_order_acquire); waited += interval) {
+  for (auto waited = interval; !lookup->is_done.load(std::memory_order_acquire);
+       waited += interval) {
     if (waited > timeout)
       co_return std::unexpected("cannot resolve " + server.host + ": timed out");
     timer.expires_after(interval);

@@ -206,7 +206,8 @@ bool is_in_cidr_block(const std::string& host, const std::string& block) {
   if (!address) return false;
   boost::system::error_code error;
   const auto has = [&]<typename Network>(const Network& network, const auto& ip_address) {
-    return !error && Network(ip_address, network.prefix_length()).canonical() == network.canonical();
+    return !error &&
+           Network(ip_address, network.prefix_length()).canonical() == network.canonical();
   };
   return address->is_v4() ? has(ip::make_network_v4(block, error), address->to_v4())
                           : has(ip::make_network_v6(block, error), address->to_v6());
@@ -232,7 +233,8 @@ bool matches_no_proxy(const std::string& host, std::string_view list) {
 }
 
 /// Returns the name and value of the first non-empty environment variable, or two empty strings.
-std::pair<std::string_view, std::string_view> get_first_env(std::initializer_list<const char*> names) {
+std::pair<std::string_view, std::string_view> get_first_env(
+    std::initializer_list<const char*> names) {
   for (const char* const name : names) {
     if (!get_env(name).empty()) return {name, get_env(name)};
   }
@@ -257,7 +259,8 @@ std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url) {
   const auto [name, value] =
       url.is_tls ? get_first_env({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"})
                  : get_first_env({"http_proxy", "all_proxy", "ALL_PROXY"});
-  if (name.empty() || matches_no_proxy(url.server.host, get_first_env({"no_proxy", "NO_PROXY"}).second)) {
+  if (name.empty() ||
+      matches_no_proxy(url.server.host, get_first_env({"no_proxy", "NO_PROXY"}).second)) {
     return std::nullopt;
   }
   auto proxy = parse_proxy(UrlParts(value));

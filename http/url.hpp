@@ -43,9 +43,9 @@ struct UrlParts {
   /// Returns true if the scheme is http or https, in any case.
   [[nodiscard]] bool is_http() const;
 
-  std::string_view scheme;  ///< Empty if the text has no "://".
+  std::string_view scheme;     ///< Empty if the text has no "://".
   std::string_view authority;  ///< The host, with any user information and port.
-  std::string_view rest;  ///< The path and query. It is empty, or begins with '/' or '?'.
+  std::string_view rest;       ///< The path and query. It is empty, or begins with '/' or '?'.
 };
 
 /// A validated http:// or https:// base URL, below which files are uploaded.
@@ -68,7 +68,7 @@ struct Url {
 
 /// The percent-decoded path and query of an HTTP request. They contain no control characters.
 struct RequestTarget {
-  std::string path;  ///< Always begins with '/'.
+  std::string path;                                        ///< Always begins with '/'.
   std::vector<std::pair<std::string, std::string>> query;  ///< The (name, value) pairs, in order.
   std::optional<std::string> authority;  ///< Set only for a target like http://authority/path.
 

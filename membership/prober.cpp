@@ -47,7 +47,7 @@ bool Prober::is_probing(std::uint64_t target) const {
 }
 
 std::optional<Prober::ProbeAck> Prober::on_ack(std::uint32_t sequence, std::uint64_t sender,
-                                                  Instant now) {
+                                               Instant now) {
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || probe->target != sender) return std::nullopt;
   const Probe acked = remove(*probe);
@@ -57,7 +57,7 @@ std::optional<Prober::ProbeAck> Prober::on_ack(std::uint32_t sequence, std::uint
 }
 
 std::optional<Prober::ProbeAck> Prober::on_relayed_ack(std::uint32_t sequence,
-                                                          std::uint64_t helper) {
+                                                       std::uint64_t helper) {
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return std::nullopt;
   return ProbeAck{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
@@ -72,7 +72,7 @@ bool Prober::on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now) 
 }
 
 void Prober::on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers,
-                           TcpToken tcp_token, Instant now) {
+                                 TcpToken tcp_token, Instant now) {
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr) return;
   probe->helpers = std::move(helpers);

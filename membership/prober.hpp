@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "membership/types/endpoint.hpp"
+#include "membership/types/outbox.hpp"
 #include "membership/types/time.hpp"
 #include "membership/view/member_table.hpp"
-#include "membership/types/outbox.hpp"
 
 namespace hogwild::membership {
 
@@ -30,18 +30,18 @@ using RandomEngine = std::mt19937_64;
 /// members ("helpers") and a TCP probe.
 struct Probe {
   enum class Stage {
-    kDirect,  ///< One ping was sent.
-    kResent,  ///< A second ping was sent.
+    kDirect,    ///< One ping was sent.
+    kResent,    ///< A second ping was sent.
     kIndirect,  ///< The helpers and the TCP probe were started. Direct pings continue.
   };
 
-  std::uint64_t target = 0;  ///< Short id of the probed member.
+  std::uint64_t target = 0;    ///< Short id of the probed member.
   std::uint32_t sequence = 0;  ///< Sequence number of all pings of this probe.
   Stage stage = Stage::kDirect;
   Instant started;
-  Instant deadline;  ///< End of the current stage.
+  Instant deadline;            ///< End of the current stage.
   Instant next_ping = kNever;  ///< Time of the next direct ping in the indirect stage.
-  Duration timeout{0};  ///< Ack timeout of one direct ping.
+  Duration timeout{0};         ///< Ack timeout of one direct ping.
   /// Short ids of the members that were asked to ping the target.
   std::vector<std::uint64_t> helpers;
   /// Short ids of the helpers that reported no ack from the target.
@@ -67,10 +67,10 @@ class Prober {
 
   /// The action that the caller must take for a probe whose timer has expired.
   enum class StepType {
-    kResend,  ///< Send another direct ping.
+    kResend,         ///< Send another direct ping.
     kStartIndirect,  ///< Send ping requests and a TCP probe, then call on_indirect_started().
-    kFailed,  ///< The probe has ended without a response.
-    kLate,  ///< The probe has ended without a result, because the local timer fired late.
+    kFailed,         ///< The probe has ended without a response.
+    kLate,           ///< The probe has ended without a result, because the local timer fired late.
   };
   /// An action that is due, and the probe that it applies to.
   struct Step {
@@ -79,9 +79,9 @@ class Prober {
   };
   /// The result of a probe that the target has acked.
   struct ProbeAck {
-    std::uint64_t target = 0;  ///< Short id of the probed member.
+    std::uint64_t target = 0;     ///< Short id of the probed member.
     std::optional<Duration> rtt;  ///< Set only if a single ping was sent and acked directly.
-    bool direct = false;  ///< False if the ack came through a helper.
+    bool direct = false;          ///< False if the ack came through a helper.
   };
 
   /// Creates a prober whose sequence numbers start after `first_sequence`. That value should be
@@ -110,8 +110,8 @@ class Prober {
 
   /// Records the helpers and the TCP probe that the caller started after a kStartIndirect step.
   /// `tcp_token` is 0 if there is no TCP probe.
-  void on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers, TcpToken tcp_token,
-                     Instant now);
+  void on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers,
+                           TcpToken tcp_token, Instant now);
   /// Records that the TCP probe with this token ended without a response.
   void on_tcp_failed(TcpToken tcp_token, Instant now);
   /// Ends the probe of `target` in any stage, and returns it. Returns nullopt if there is none.
@@ -135,12 +135,12 @@ class Prober {
 
 /// A ping that this node sends on behalf of another member, as a helper in an indirect probe.
 struct Relay {
-  std::uint32_t sequence = 0;  ///< Sequence number of this node's ping to the target.
-  std::uint64_t target = 0;  ///< Short id of the probed member.
-  Endpoint requester{};  ///< Address that receives the relayed ack or the nack.
-  std::uint64_t requester_id = 0;  ///< Short id of the member that sent the ping request.
+  std::uint32_t sequence = 0;            ///< Sequence number of this node's ping to the target.
+  std::uint64_t target = 0;              ///< Short id of the probed member.
+  Endpoint requester{};                  ///< Address that receives the relayed ack or the nack.
+  std::uint64_t requester_id = 0;        ///< Short id of the member that sent the ping request.
   std::uint32_t requester_sequence = 0;  ///< Sequence number of the ping request.
-  Duration timeout{0};  ///< Ack timeout of one ping.
+  Duration timeout{0};                   ///< Ack timeout of one ping.
   Instant deadline{};
   bool resent = false;
 };

@@ -66,7 +66,9 @@ void Swim::on_host_resumed(Instant now, Outbox& out) {
   end_step(now);
 }
 
-void Swim::record_contact(std::uint64_t short_id, Instant now) { view_.record_contact(short_id, now); }
+void Swim::record_contact(std::uint64_t short_id, Instant now) {
+  view_.record_contact(short_id, now);
+}
 
 bool Swim::remove(std::uint64_t short_id, Instant now, Outbox& out) {
   const bool is_removed = !view_.has_left() && view_.remove(short_id, now, out);

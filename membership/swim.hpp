@@ -34,16 +34,16 @@
 #include <unordered_map>
 #include <vector>
 
+#include "membership/prober.hpp"
 #include "membership/types/config.hpp"
 #include "membership/types/counters.hpp"
 #include "membership/types/endpoint.hpp"
-#include "membership/types/time.hpp"
 #include "membership/types/member.hpp"
-#include "membership/view/member_table.hpp"
 #include "membership/types/outbox.hpp"
-#include "membership/prober.hpp"
-#include "membership/view/view.hpp"
+#include "membership/types/time.hpp"
 #include "membership/types/wire.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/view/view.hpp"
 
 namespace hogwild::membership {
 
@@ -72,8 +72,8 @@ class Swim {
   /// Returns an empty vector if the request is invalid or this node has left. The caller then
   /// closes the connection without a response.
   [[nodiscard]] std::vector<std::byte> on_tcp_request(Endpoint from, std::uint64_t sender,
-                                                         std::span<const std::byte> request,
-                                                         Instant now, Outbox& out);
+                                                      std::span<const std::byte> request,
+                                                      Instant now, Outbox& out);
   /// Handles the response to, or the failure of, the TcpRequest with this token. Ignores an unknown
   /// token.
   void on_tcp_response(TcpToken token,
@@ -194,7 +194,7 @@ class Swim {
   struct ReconnectSchedule {
     Instant next = kNever;
     Duration interval{0};
-    std::size_t cursor = 0;  ///< Round-robin position in reconnect_targets().
+    std::size_t cursor = 0;          ///< Round-robin position in reconnect_targets().
     std::uint64_t failed_total = 0;  ///< SwimCounters::failed_total at the last end_step().
   };
   /// The address and the short id of the member that sent a list of updates.
@@ -213,10 +213,10 @@ class Swim {
   void on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now, Outbox& out);
   void on_ping_request(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now,
                        Outbox& out);
-  void apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource source, bool should_gossip, Instant now,
-                   Outbox& out);
-  [[nodiscard]] bool is_name_successor(const std::vector<MemberUpdate>& updates, std::uint64_t sender,
-                             std::uint64_t subject) const;
+  void apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource source,
+                     bool should_gossip, Instant now, Outbox& out);
+  [[nodiscard]] bool is_name_successor(const std::vector<MemberUpdate>& updates,
+                                       std::uint64_t sender, std::uint64_t subject) const;
   void apply_update(const MemberUpdate& update, const View::ApplyContext& context, Outbox& out);
   void forward_to_accused(const MemberUpdate& update, Outbox& out);
   void append_refutation(Packet& response) const;
@@ -232,28 +232,33 @@ class Swim {
   void start_indirect_probe(const Member& target, const Probe& probe, Instant now, Outbox& out);
   void on_probe_succeeded(Instant now);
   void on_probe_failed(const Probe& probe, Instant now, Outbox& out);
-  void on_tcp_refused(const PendingTcpRequest& pending, std::string evidence, Instant now, Outbox& out);
+  void on_tcp_refused(const PendingTcpRequest& pending, std::string evidence, Instant now,
+                      Outbox& out);
   void verify_suspicion(std::uint64_t suspect, bool over_tcp, Instant now, Outbox& out);
   TcpToken start_tcp_probe(const Member& target, TcpPurpose purpose, Outbox& out);
   void probe_address_holder(const MemberUpdate& newcomer, bool is_first_hand, Outbox& out);
-  void resolve_address_conflicts(const PendingTcpRequest& pending, std::uint64_t responder, Instant now, Outbox& out);
+  void resolve_address_conflicts(const PendingTcpRequest& pending, std::uint64_t responder,
+                                 Instant now, Outbox& out);
   void start_name_challenge(Instant now, Outbox& out);
   void advance_name_challenge(Instant now, Outbox& out);
   void take_over_name(std::uint64_t holder_id, std::string evidence, Instant now, Outbox& out);
   void report_name_conflict(Outbox& out);
-  [[nodiscard]] std::vector<std::uint64_t> pick_random_members(MemberState worst_state, std::size_t count,
-                                                std::uint64_t excluded = 0);
+  [[nodiscard]] std::vector<std::uint64_t> pick_random_members(MemberState worst_state,
+                                                               std::size_t count,
+                                                               std::uint64_t excluded = 0);
 
   // swim_tcp.cpp
-  TcpToken send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request, Duration timeout,
-                          Outbox& out);
+  TcpToken send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
+                            Duration timeout, Outbox& out);
   [[nodiscard]] std::optional<TcpMessage> parse_tcp_message(std::span<const std::byte> bytes);
   void start_push_pull(Endpoint to, std::uint64_t to_id, Outbox& out);
   void on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder, Outbox& out);
-  void on_probe_response(const PendingTcpRequest& pending, std::uint64_t responder, Instant now, Outbox& out);
-  void on_push_pull_response(const PendingTcpRequest& pending, const TcpMessage& response, Instant now,
-                     Outbox& out);
-  void send_updates(const std::vector<MemberUpdate>& updates, Endpoint to, std::uint64_t to_id, Outbox& out);
+  void on_probe_response(const PendingTcpRequest& pending, std::uint64_t responder, Instant now,
+                         Outbox& out);
+  void on_push_pull_response(const PendingTcpRequest& pending, const TcpMessage& response,
+                             Instant now, Outbox& out);
+  void send_updates(const std::vector<MemberUpdate>& updates, Endpoint to, std::uint64_t to_id,
+                    Outbox& out);
   void compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint from, Instant now,
                       Outbox& out);
   void reconnect(Instant now, Outbox& out);

@@ -36,7 +36,7 @@ bool Swim::is_joined_via(Endpoint seed) const {
 }
 
 TcpToken Swim::send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
-                              Duration timeout, Outbox& out) {
+                                Duration timeout, Outbox& out) {
   const TcpToken token = ++last_token_;
   TcpRequest outgoing{
       .token = token, .to = pending.to, .bytes = encode(request), .timeout = timeout};
@@ -79,7 +79,8 @@ void Swim::start_push_pull(Endpoint to, std::uint64_t to_id, Outbox& out) {
 }
 
 /// Continues a push-pull after a probe has revealed the id of the process at the address.
-void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder, Outbox& out) {
+void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder,
+                              Outbox& out) {
   for (Seed& seed : seeds_) {
     if (seed.endpoint == pending.to) seed.responder_id = responder;
   }
@@ -87,8 +88,8 @@ void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t re
 }
 
 std::vector<std::byte> Swim::on_tcp_request(Endpoint from, std::uint64_t sender,
-                                               std::span<const std::byte> request, Instant now,
-                                               Outbox& out) {
+                                            std::span<const std::byte> request, Instant now,
+                                            Outbox& out) {
   const auto message = parse_tcp_message(request);
   if (!message || view_.has_left()) return {};
   TcpMessage response;
@@ -118,11 +119,13 @@ void Swim::on_tcp_response(TcpToken token,
   if (entry.empty() || view_.has_left()) return;
   const PendingTcpRequest& pending = entry.mapped();
   const auto message = response ? parse_tcp_message(*response) : std::nullopt;
-  const bool has_responder_id = message && message->type == TcpMessageType::kProbeResponse && message->member != 0;
+  const bool has_responder_id =
+      message && message->type == TcpMessageType::kProbeResponse && message->member != 0;
   if (pending.purpose == TcpPurpose::kPushPull) {
     if (has_responder_id && pending.target == 0) {
       on_peer_identified(pending, message->member, out);
-    } else if (message && message->type == TcpMessageType::kPushPullResponse && pending.target != 0) {
+    } else if (message && message->type == TcpMessageType::kPushPullResponse &&
+               pending.target != 0) {
       on_push_pull_response(pending, *message, now, out);
     }
   } else if (pending.purpose == TcpPurpose::kAddressCheck) {
@@ -138,7 +141,7 @@ void Swim::on_tcp_response(TcpToken token,
 }
 
 void Swim::on_probe_response(const PendingTcpRequest& pending, std::uint64_t responder, Instant now,
-                          Outbox& out) {
+                             Outbox& out) {
   if (responder != pending.target) {
     on_tcp_refused(pending, "another process responds at its address", now, out);
     return;
@@ -154,8 +157,8 @@ void Swim::on_probe_response(const PendingTcpRequest& pending, std::uint64_t res
 
 /// Applies the peer's updates, and sends the updates that the peer wants. The updates from this
 /// node's first push-pull are not gossiped, because the cluster already knows them.
-void Swim::on_push_pull_response(const PendingTcpRequest& pending, const TcpMessage& response, Instant now,
-                         Outbox& out) {
+void Swim::on_push_pull_response(const PendingTcpRequest& pending, const TcpMessage& response,
+                                 Instant now, Outbox& out) {
   const bool is_first = pending.was_alone && !has_live_peers();
   view_.record_contact(response.member, now);
   apply_updates(response.updates, {pending.to, response.member}, !is_first, now, out);
@@ -172,7 +175,7 @@ void Swim::on_push_pull_response(const PendingTcpRequest& pending, const TcpMess
 
 /// Sends updates in as many packets as needed. A later digest mismatch repairs any lost packet.
 void Swim::send_updates(const std::vector<MemberUpdate>& updates, Endpoint to, std::uint64_t to_id,
-                       Outbox& out) {
+                        Outbox& out) {
   Packet packet{.type = PacketType::kGossip};
   std::size_t size = 1;
   for (const MemberUpdate& update : updates) {
@@ -196,7 +199,8 @@ void Swim::compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint f
   const Member* member = members().find(sender);
   const bool is_marked_dead = member != nullptr && member->state == MemberState::kDead;
   if (!is_marked_dead) {
-    const bool is_settled = view_.rumors().empty() && now - view_.last_change() >= kDigestMismatchTimeout;
+    const bool is_settled =
+        view_.rumors().empty() && now - view_.last_change() >= kDigestMismatchTimeout;
     if (digest == members().view_digest() || !is_settled) return;
     // A matching digest does not reset the timer: it may come from this side of a partition.
     if (mismatch_since_ == kNever || mismatch_since_ < view_.last_change()) mismatch_since_ = now;
@@ -246,8 +250,8 @@ void Swim::leave(Instant now, Outbox& out) {
   if (view_.has_left()) return;
   const std::size_t others = members().counts().live() - 1;
   LeaveProgress& progress = leave_.emplace(LeaveProgress{});
-  progress.unacked =
-      pick_random_members(MemberState::kSuspect, others <= kMaxLeaveRecipients ? others : kLargeClusterLeaveRecipients);
+  progress.unacked = pick_random_members(
+      MemberState::kSuspect, others <= kMaxLeaveRecipients ? others : kLargeClusterLeaveRecipients);
   progress.acks_needed = std::min<std::size_t>(kRequiredLeaveAcks, progress.unacked.size());
   progress.sequence = prober_.next_sequence();
   progress.deadline = now + kLeaveTimeout;

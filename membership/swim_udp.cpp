@@ -20,8 +20,9 @@ bool is_accusation(const MemberUpdate& update) {
 }
 
 bool contains_accusation(const std::vector<MemberUpdate>& updates, std::uint64_t subject) {
-  return std::ranges::any_of(
-      updates, [&](const MemberUpdate& update) { return update.subject == subject && is_accusation(update); });
+  return std::ranges::any_of(updates, [&](const MemberUpdate& update) {
+    return update.subject == subject && is_accusation(update);
+  });
 }
 
 }  // namespace
@@ -138,7 +139,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
 /// Returns true if `updates` show that the sender has the same name as the member `subject`. Such a
 /// sender may declare that member dead, although the sender is not trusted yet.
 bool Swim::is_name_successor(const std::vector<MemberUpdate>& updates, std::uint64_t sender,
-                   std::uint64_t subject) const {
+                             std::uint64_t subject) const {
   const Member* holder = members().find(subject);
   return holder != nullptr && std::ranges::any_of(updates, [&](const MemberUpdate& update) {
            return update.subject == sender && update.profile &&
@@ -146,14 +147,15 @@ bool Swim::is_name_successor(const std::vector<MemberUpdate>& updates, std::uint
          });
 }
 
-void Swim::apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource source, bool should_gossip, Instant now,
-                       Outbox& out) {
+void Swim::apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource source,
+                         bool should_gossip, Instant now, Outbox& out) {
   for (int pass = 0; pass <= 2; ++pass) {
     for (const MemberUpdate& update : updates) {
       if (apply_order(update) != pass) continue;
       const bool is_first_hand = update.subject == source.sender && update.profile &&
                                  update.profile->gossip.address == source.from.address;
-      const View::ApplyContext context{.now = now, .should_gossip = should_gossip, .is_first_hand = is_first_hand};
+      const View::ApplyContext context{
+          .now = now, .should_gossip = should_gossip, .is_first_hand = is_first_hand};
       if (is_accusation(update) && !view_.can_accuse(source.sender, update.subject, now) &&
           !is_name_successor(updates, source.sender, update.subject)) {
         forward_to_accused(update, out);
@@ -168,13 +170,15 @@ void Swim::apply_updates(const std::vector<MemberUpdate>& updates, UpdateSource 
 /// can refute it.
 void Swim::forward_to_accused(const MemberUpdate& update, Outbox& out) {
   const Member* subject = members().find(update.subject);
-  if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject)) return;
+  if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject))
+    return;
   ++view_.counters().accusations_ignored_total;
   send({.type = PacketType::kGossip, .updates = {update}}, subject->profile.gossip, update.subject,
        out);
 }
 
-void Swim::apply_update(const MemberUpdate& update, const View::ApplyContext& context, Outbox& out) {
+void Swim::apply_update(const MemberUpdate& update, const View::ApplyContext& context,
+                        Outbox& out) {
   const View::ApplyResult result = view_.apply(update, context, out);
   const auto refused = std::ranges::count(update.accusations, true, &Accusation::refused);
   if (result == View::ApplyResult::kNewSuspect) {
@@ -196,8 +200,8 @@ void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& 
     const Member* receiver = members().find(to_id);
     const bool is_accused = receiver != nullptr && receiver->state != MemberState::kAlive;
     if (is_accused) append(bytes, view_.make_update(*receiver));
-    view_.counters().rumors_sent_total +=
-        view_.rumors().fill_packet(bytes, kMaxPayloadBytes, view_.retransmit_limit(), is_accused ? to_id : 0);
+    view_.counters().rumors_sent_total += view_.rumors().fill_packet(
+        bytes, kMaxPayloadBytes, view_.retransmit_limit(), is_accused ? to_id : 0);
   }
   ++view_.counters().packets_sent_total;
   view_.counters().bytes_sent_total += bytes.size();

@@ -10,14 +10,14 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/options/option_table.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/http_token.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/options/option_table.hpp"
+#include "http/api/text_views.hpp"
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"
-#include "http/api/text_views.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -52,12 +52,12 @@ struct NodeClient {
   [[nodiscard]] std::expected<std::string, CommandError> request(
       std::string target, std::string accept, std::optional<std::string> body = {}) const {
     auto response = http::fetch({.server = options.nodes[0],
-                               .target = std::move(target),
-                               .accept = std::move(accept),
-                               .body = std::move(body),
-                               .token = token,
-                               .is_tls = options.is_tls,
-                               .ca_file = options.ca_file});
+                                 .target = std::move(target),
+                                 .accept = std::move(accept),
+                                 .body = std::move(body),
+                                 .token = token,
+                                 .is_tls = options.is_tls,
+                                 .ca_file = options.ca_file});
     if (!response) {
       auto [text, is_gone] = response.error();
       if (is_gone) text += kNoNodeHint;
@@ -103,7 +103,8 @@ int print_view(const NodeClient& node) {
   const Options& options = node.options;
   const auto terminal = terminal_size(STDOUT_FILENO);
   const auto text = fetch_view(node, terminal.has_value());
-  if (!text) return report_error(command_name(options.command), text.error().text, text.error().exit_code);
+  if (!text)
+    return report_error(command_name(options.command), text.error().text, text.error().exit_code);
   const bool should_clip = terminal && options.format == OutputFormat::kText;
   print_line(should_clip ? http::clip_to_screen(*text, terminal->columns, text->size()) : *text);
   return kDone;
@@ -126,15 +127,18 @@ int request_stop_or_leave(const NodeClient& node) {
   const Options& options = node.options;
   const bool is_stop = options.command == kStopCommand;
   std::string body;
-  if (!options.reason.empty()) body = http::format_json_value(json::object{{"reason", options.reason}});
+  if (!options.reason.empty())
+    body = http::format_json_value(json::object{{"reason", options.reason}});
   const auto response =
       node.request(is_stop ? "/v1/stop" : "/v1/leave", "application/json", std::move(body));
   if (!response)
-    return report_error(command_name(options.command), response.error().text, response.error().exit_code);
+    return report_error(command_name(options.command), response.error().text,
+                        response.error().exit_code);
   if (options.format == OutputFormat::kJson) {
     print_line(*response);
   } else if (is_stop) {
-    print_line("stopping the run: its nodes write the result, then exit unless --on-finish is serve");
+    print_line(
+        "stopping the run: its nodes write the result, then exit unless --on-finish is serve");
   } else {
     print_line(options.nodes[0].text() + " is leaving its cluster and will exit");
   }
@@ -149,7 +153,8 @@ constexpr int kActiveRunPriority = 3;
 NodePriority compute_priority(const http::NodeStatus& status) {
   using enum http::NodeState;
   const http::NodeState state = status.node.state;
-  if (state == kTraining || state == kFollowing || state == kFinishing) return {kActiveRunPriority, {}};
+  if (state == kTraining || state == kFollowing || state == kFinishing)
+    return {kActiveRunPriority, {}};
   const bool is_over = state == kFinished || state == kFailed;
   return {status.cluster.mode == "idle" ? 0 : is_over ? 1 : 2, status.run.started_at};
 }
@@ -157,19 +162,23 @@ NodePriority compute_priority(const http::NodeStatus& status) {
 }  // namespace
 
 HostPort find_local_node() {
-  constexpr int kMaxProbedNodes = 100;  // `hogwild local` uses every second port.
+  constexpr int kMaxProbedNodes = 100;              // `hogwild local` uses every second port.
   constexpr std::chrono::seconds kProbeTimeout{1};  // Another program may never respond.
   http::ClientRequest request{{"127.0.0.1", kDefaultHttpPort}, "/v1/status"};
   HostPort best = request.server;
   NodePriority best_priority(-1, {});
   std::optional<std::string> best_run;
-  for (int i = 0; i < kMaxProbedNodes && best_priority.first != kActiveRunPriority; ++i, request.server.port += 2) {
-    const json::value response = http::fetch_json(request, {.connect_timeout = kProbeTimeout, .request_timeout = kProbeTimeout});
+  for (int i = 0; i < kMaxProbedNodes && best_priority.first != kActiveRunPriority;
+       ++i, request.server.port += 2) {
+    const json::value response = http::fetch_json(
+        request, {.connect_timeout = kProbeTimeout, .request_timeout = kProbeTimeout});
     if (!http::get_member(http::get_member(response, "node"), "state").is_string()) continue;
     const auto status = http::from_json<http::NodeStatus>(response);
     const NodePriority priority = compute_priority(status);
     // The start times on nodes of one run differ by milliseconds, so keep the run's first node.
-    if (priority <= best_priority || (priority.first == best_priority.first && status.run.id == best_run)) continue;
+    if (priority <= best_priority ||
+        (priority.first == best_priority.first && status.run.id == best_run))
+      continue;
     best = request.server;
     best_priority = priority;
     best_run = status.run.id;
@@ -183,10 +192,11 @@ int run_client(Options options) {
   if (!options.http_token_file.empty()) {
     token = read_token(options.http_token_file);
     if (!token) {
-      return report_error(command_name(options.command),
-                      fmt::format("--http-token-file {}: cannot read a token from its first line",
-                                  options.http_token_file.string()),
-                      kUsage);
+      return report_error(
+          command_name(options.command),
+          fmt::format("--http-token-file {}: cannot read a token from its first line",
+                      options.http_token_file.string()),
+          kUsage);
     }
   }
   const bool is_mutation = options.command == kStopCommand || options.command == kLeaveCommand;

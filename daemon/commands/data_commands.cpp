@@ -9,19 +9,19 @@
 #include <memory>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/os/exit_code.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/json.hpp"
-#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "daemon/log/errors.hpp"
+#include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -31,7 +31,8 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
   const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
   if (text.path() == "-") {
     if (!dataset.weight.empty()) {
-      print_to(stderr, "row weights are omitted on standard output; write to a file to keep them\n");
+      print_to(stderr,
+               "row weights are omitted on standard output; write to a file to keep them\n");
     }
     return text.commit();
   }
@@ -96,9 +97,9 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
   }
   for (const auto& [key, value] : info) {
     print_to(stdout, "{} {}\n", std::string_view(key),
-        value.is_string() ? std::string(value.get_string())
-        : value.is_null() ? "-"
-                          : http::format_json_value(value));
+             value.is_string() ? std::string(value.get_string())
+             : value.is_null() ? "-"
+                               : http::format_json_value(value));
   }
   return kDone;
 }
@@ -119,8 +120,10 @@ void print_classes(const sgd::Recipe& recipe) {
 /// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
 std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, OutputFile* fit) {
   for (const std::string& note : raw.notes) print_to(stderr, "{}\n", note);
-  if (raw.recipe && sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
-    print_to(stderr,
+  if (raw.recipe &&
+      sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
+    print_to(
+        stderr,
         "most rows have a unique label; for regression, the labels must be plain numbers such as "
         "1234.50\n");
   }
@@ -141,17 +144,20 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
   {
     LoadDisplay display;
     // Leave the label kind open, so that the cache suits both classification and regression.
-    set = sgd::load_training(
-        source, options.learn.threads,
-        {.progress = display.progress(), .recipe_context = &raw, .spill = *spill, .kind = {}, .file = file});
+    set = sgd::load_training(source, options.learn.threads,
+                             {.progress = display.progress(),
+                              .recipe_context = &raw,
+                              .spill = *spill,
+                              .kind = {},
+                              .file = file});
   }
   if (!set) return report_error("data convert", set.error().message(), kBadData);
   if (!set->scale.is_exact) {
     return report_error("data convert",
-                    source.text +
-                        ": the values span too wide a range for a cache, which stores "
-                        "them scaled; train on the text file instead",
-                    kBadData);
+                        source.text +
+                            ": the values span too wide a range for a cache, which stores "
+                            "them scaled; train on the text file instead",
+                        kBadData);
   }
   auto written = write_recipe(raw, fit);
   if (!written) return report_error("data", written.error(), kFailed);

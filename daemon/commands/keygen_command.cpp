@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/os/exit_code.hpp"
-#include "daemon/os/messages.hpp"
 #include "daemon/core/cluster_key.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -17,7 +17,8 @@ namespace {
 void print_new_key() {
   struct stat out {};
   if (::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && (out.st_mode & 077U) != 0) {
-    print_to(stderr,
+    print_to(
+        stderr,
         "hogwild keygen: other users could read the output file (mode {:04o}); use (umask 077; "
         "hogwild keygen > FILE)\n",
         static_cast<unsigned>(out.st_mode & 07777U));
@@ -33,10 +34,11 @@ int run_keygen(const Options& options) {
       {options.promote_in, RotationStep::kPromote},
       {options.retire_in, RotationStep::kRetire}};
   if (std::ranges::count_if(steps, [](const auto& step) { return !step.first.empty(); }) > 1) {
-    return report_error("keygen",
-                    "expected one of --add-to, --promote-in and --retire-in: finish each step on "
-                    "all nodes before the next",
-                    kUsage);
+    return report_error(
+        "keygen",
+        "expected one of --add-to, --promote-in and --retire-in: finish each step on "
+        "all nodes before the next",
+        kUsage);
   }
   for (const auto& [file, step] : steps) {
     if (file.empty()) continue;

@@ -17,22 +17,22 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/os/exit_code.hpp"
+#include "daemon/load/training_data.hpp"
+#include "daemon/load/warm_start.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/load/warm_start.hpp"
-#include "daemon/load/training_data.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/job/settings.hpp"
-#include "daemon/log/errors.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -57,7 +57,8 @@ class ChildProcesses {
 
   ChildProcesses() {
     ::sigemptyset(&blocked_signals_);
-    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&blocked_signals_, signal);
+    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP})
+      ::sigaddset(&blocked_signals_, signal);
     ::sigprocmask(SIG_BLOCK, &blocked_signals_, &previous_mask_);
   }
   ChildProcesses(const ChildProcesses&) = delete;
@@ -107,7 +108,8 @@ class ChildProcesses {
     sigset_t stop_signals = blocked_signals_;
     ::sigdelset(&stop_signals, SIGCHLD);
     const timespec no_wait{};
-    if (const int signal = ::sigtimedwait(&stop_signals, nullptr, &no_wait); signal > 0) signal_ = signal;
+    if (const int signal = ::sigtimedwait(&stop_signals, nullptr, &no_wait); signal > 0)
+      signal_ = signal;
     return signal_ != 0;
   }
   [[nodiscard]] int signal() const { return signal_; }
@@ -154,13 +156,15 @@ class LocalCluster {
       return report_error("local", locked.error(), kFailed);
     }
     apply_cluster_defaults();
-    print_to(stdout, "Starting {}, {}, {} each, train: {}, test: {}\n", format_count(nodes_.size(), "node"),
-        options_.mode == NodeMode::kSync ? "sync" : "async", format_count(thread_count(0), "thread"),
-        options_.learn.train, options_.learn.test.empty() ? "none" : options_.learn.test);
+    print_to(stdout, "Starting {}, {}, {} each, train: {}, test: {}\n",
+             format_count(nodes_.size(), "node"),
+             options_.mode == NodeMode::kSync ? "sync" : "async",
+             format_count(thread_count(0), "thread"), options_.learn.train,
+             options_.learn.test.empty() ? "none" : options_.learn.test);
     if (!options_.upload.empty()) {
       print_to(stdout,
-          "At the end, statistics and logs{} are sent to {} (--upload none turns this off)\n",
-          options_.upload_model ? " and the model" : ", not the model,", options_.upload);
+               "At the end, statistics and logs{} are sent to {} (--upload none turns this off)\n",
+               options_.upload_model ? " and the model" : ", not the model,", options_.upload);
     }
     if (const int code = share_data(); code != kDone) return finish(code);
     if (const int code = start_nodes(); code != kDone) return finish(code);
@@ -187,8 +191,8 @@ class LocalCluster {
       options_.out = fmt::format("{}-{}", requested.string(), number);
     }
     if (options_.out != requested) {
-      print_to(stdout, "Another run uses {}; the results of this run go to {}\n", requested.string(),
-          options_.out.string());
+      print_to(stdout, "Another run uses {}; the results of this run go to {}\n",
+               requested.string(), options_.out.string());
     }
     return {};
   }
@@ -245,7 +249,8 @@ class LocalCluster {
     children_.start([&] { return load_rows(train, test, recipe); });
     const auto exited = children_.wait();
     if (!exited) return kFailed;
-    if (exited->exit_code > 128) return report_error("local", "the process that loads the data was killed", kFailed);
+    if (exited->exit_code > 128)
+      return report_error("local", "the process that loads the data was killed", kFailed);
     if (exited->exit_code != kDone) return exited->exit_code;
     LearnOptions& learn = options_.learn;
     std::string recipe_path;
@@ -329,7 +334,8 @@ class LocalCluster {
           ::close(pipe[0]);
           return run_node(make_node_options(i, pipe[1]));
         });
-        if (nodes_[i].pid < 0) return report_error("local", "cannot start another process; use fewer nodes", kFailed);
+        if (nodes_[i].pid < 0)
+          return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
       ::close(pipe[1]);  // The reader gets EOF once every node has written or exited.
       for (pollfd readable{pipe[0], POLLIN, 0};;) {
@@ -378,8 +384,8 @@ class LocalCluster {
         print_to(stdout, "...\n");
         i = nodes_.size() - 1;
       }
-      print_to(stdout, "node-{}  {}://127.0.0.1:{}  process {}\n", i + 1, scheme, nodes_[i].ports.http,
-          nodes_[i].pid);
+      print_to(stdout, "node-{}  {}://127.0.0.1:{}  process {}\n", i + 1, scheme,
+               nodes_[i].ports.http, nodes_[i].pid);
     }
     std::error_code error;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
@@ -398,8 +404,8 @@ class LocalCluster {
     print_to(stdout, "\nLook at it:     {} in a browser\n", url);
     print_to(stdout, "Ask a node:     {} {}/v1/status\n", curl, url);
     if (is_raw_text_) {
-      print_to(stdout, "Classify text:  {} --data-binary 'a small bird that sings at night' {}\n", curl,
-          shell_quote(url + "/v1/predict?from=text"));
+      print_to(stdout, "Classify text:  {} --data-binary 'a small bird that sings at night' {}\n",
+               curl, shell_quote(url + "/v1/predict?from=text"));
     }
     print_to(stdout, "Add a node:     {}\n", join);
     print_to(stdout, "Kill a node:    kill -9 {}\n\n", nodes_.back().pid);
@@ -418,17 +424,19 @@ class LocalCluster {
   /// Waits until all children have exited or a termination signal arrives. Returns the exit code.
   int supervise() {
     int watcher_exit_code = -1;
-    int failure = kDone;  // The exit code of the first node that failed.
+    int failure = kDone;                         // The exit code of the first node that failed.
     const NodeProcess* finished_node = nullptr;  // A node that exited with a result.
-    int outcome = kDone;  // kDiverged if the model diverged.
+    int outcome = kDone;                         // kDiverged if the model diverged.
     for (std::size_t remaining = nodes_.size(); remaining > 0 || watcher_exit_code < 0;) {
       std::fflush(stdout);
-      const auto exited = children_.wait(remaining > 0 ? std::nullopt : std::optional(kResultTimeout));
+      const auto exited =
+          children_.wait(remaining > 0 ? std::nullopt : std::optional(kResultTimeout));
       if (!exited) break;
       if (exited->exit_code == kDiverged) outcome = kDiverged;
       if (exited->pid == watcher_) {
         watcher_exit_code = exited->exit_code;
-        if (has_run_result(watcher_exit_code) && options_.on_finish == OnFinish::kServe && remaining > 0) {
+        if (has_run_result(watcher_exit_code) && options_.on_finish == OnFinish::kServe &&
+            remaining > 0) {
           print_to(stdout, "Serving the result; Ctrl-C ends it\n");
         }
         continue;
@@ -443,7 +451,7 @@ class LocalCluster {
       // The watcher reports a killed node when the others notice it.
       if (watcher_exit_code < 0 && exited->exit_code > 128 && options_.log.level > 0) continue;
       print_to(stdout, "node-{} ended without a result, exit code {}\n", node - nodes_.begin() + 1,
-          exited->exit_code);
+               exited->exit_code);
     }
     has_printed_result_ = has_run_result(watcher_exit_code);
     // The run may be over although no node could write its files.
@@ -463,9 +471,9 @@ class LocalCluster {
     const int signal = children_.signal();
     if (signal != 0) {
       print_to(stdout, "\n{}: stopping the nodes of this run\n",
-          signal == SIGINT   ? "Interrupted"
-          : signal == SIGHUP ? "Hung up"
-                             : "Terminated");
+               signal == SIGINT   ? "Interrupted"
+               : signal == SIGHUP ? "Hung up"
+                                  : "Terminated");
       std::fflush(stdout);
     }
     children_.stop();

@@ -15,16 +15,16 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/options/option_table.hpp"
+#include "daemon/options/options.hpp"
 #include "daemon/os/cpu_limits.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/http_token.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/options/option_table.hpp"
-#include "daemon/options/options.hpp"
 #include "http/connection.hpp"
 #include "http/util/strings.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -50,7 +50,7 @@ void handle_sigbus(int signal, siginfo_t* info, void*) {
     const auto path = line.find('/');
     if (!is_range || address < begin || address >= end || path == std::string::npos) continue;
     print_to(stderr, "hogwild: {}: the file was truncated while in use, or its disk failed\n",
-        line.substr(path));
+             line.substr(path));
     ::_exit(kBadData);
   }
   static_cast<void>(std::signal(signal, SIG_DFL));  // Not in a mapped file: a bug, so crash.
@@ -87,7 +87,7 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
   }
   if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
     return std::unexpected(fmt::format("--http-token-file {}: expected a token in its first line",
-                       options.http_token_file.string()));
+                                       options.http_token_file.string()));
   }
   if (is_regular_file(options.http_cert, error) && is_regular_file(options.http_key, error)) {
     const auto tls = http::make_server_tls(options.http_cert, options.http_key);

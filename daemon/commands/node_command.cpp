@@ -15,17 +15,17 @@
 #include <thread>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/training_data.hpp"
+#include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/node/node.hpp"
+#include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
-#include "daemon/node/node.hpp"
-#include "daemon/node/services/checkpoint_file.hpp"
-#include "daemon/load/warm_start.hpp"
-#include "daemon/load/training_data.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -113,7 +113,8 @@ class TerminalView {
     if (watcher_ <= 0) return;
     std::error_code error;
     const bool has_result = last_write_time(directory_ / "model.bin", error) >= started_at_;
-    for (int remaining = has_run_result(exit_code) || has_result ? 200 : 0; remaining > 0; --remaining) {
+    for (int remaining = has_run_result(exit_code) || has_result ? 200 : 0; remaining > 0;
+         --remaining) {
       if (::waitpid(watcher_, nullptr, WNOHANG) != 0) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
@@ -129,12 +130,13 @@ class TerminalView {
  private:
   static void print_addresses(const NodeOptions& started) {
     print_to(stdout, "{}  {}   more nodes join with --join {}\n", started.name, started.http_url(),
-        started.gossip.text());
+             started.gossip.text());
     if (!started.join.empty() || started.given.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;
     }
-    print_to(stdout,
+    print_to(
+        stdout,
         "Port {} is in use, perhaps by a node from an earlier run; --join localhost would join "
         "that node\n",
         kDefaultGossipPort);
@@ -181,7 +183,7 @@ int run_node(Options options) {
   auto checkpoint = load_checkpoint(options);
   if (!checkpoint) {
     return report_error("node", "--state " + checkpoint.error().message.text,
-                    checkpoint.error().exit_code);
+                        checkpoint.error().exit_code);
   }
   std::unique_ptr<Node> node;
   try {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -18,21 +19,21 @@
 #include "daemon/os/version.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "http/util/json.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/load.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/input_file.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/load.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 /// Prints the classification metrics on standard error, and adds them to `report`.
 void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Predictor& predictor,
-                     std::span<const std::string> classes, boost::json::object& report) {
+                                   std::span<const std::string> classes,
+                                   boost::json::object& report) {
   report.insert({{"labelled_rows", 0},
                  {"accuracy", nullptr},
                  {"unknown_labels", stats.unknown_labels},
@@ -47,7 +48,8 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
     print_to(stderr, ", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
   }
   if (stats.unknown_labels > 0) {
-    print_to(stderr, "; {} labels are unknown to the model and count as wrong", stats.unknown_labels);
+    print_to(stderr, "; {} labels are unknown to the model and count as wrong",
+             stats.unknown_labels);
   }
   const std::vector<float> labels = predictor.ascending_labels();
   print_to(stderr, "\n{}", format_metrics(measures, labels, classes));
@@ -57,7 +59,8 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
 }
 
 /// Prints the regression metrics on standard error, and adds them to `report`.
-void report_regression_metrics(const sgd::RegressionAccumulator& stats, boost::json::object& report) {
+void report_regression_metrics(const sgd::RegressionAccumulator& stats,
+                               boost::json::object& report) {
   const sgd::Metrics measures{.rows = stats.rows(), .regression = stats.scores()};
   print_to(stderr, "{}", format_metrics(measures, {}));
   report["labelled_rows"] = measures.rows;
@@ -77,7 +80,8 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
 
 /// Predicts all rows of `source`. Streams svmlight files, and loads other sources first.
 PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw, bool is_table,
-                  const sgd::Predictor& predictor, unsigned threads, const sgd::ByteSink& write) {
+                         const sgd::Predictor& predictor, unsigned threads,
+                         const sgd::ByteSink& write) {
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     sgd::PredictionStats sum;
     for (const std::string& path : sgd::list_files(source.path)) {
@@ -100,10 +104,10 @@ PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw,
 
 /// Returns true if the output should be the input CSV table with prediction columns appended.
 bool should_write_table(const Options& options, const sgd::DataSource& data,
-                  const sgd::LinearModel& model, const sgd::Recipe& recipe) {
+                        const sgd::LinearModel& model, const sgd::Recipe& recipe) {
   const auto output = sgd::parse_data_source(options.output.string());
-  return recipe.format == sgd::InputFormat::kCsv && output && output->format && !model.is_multilabel &&
-         data.kind == sgd::DataSource::Kind::kCsvOrText;
+  return recipe.format == sgd::InputFormat::kCsv && output && output->format &&
+         !model.is_multilabel && data.kind == sgd::DataSource::Kind::kCsvOrText;
 }
 
 }  // namespace
@@ -128,7 +132,8 @@ int run_predict(const Options& options) {
   const bool is_piped_table =
       options.data == "-" && raw.recipe && raw.recipe->format == sgd::InputFormat::kCsv;
   const auto source = sgd::parse_data_source(
-      options.data, is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
+      options.data,
+      is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
       sgd::DataSplit::kTest);
   if (!source) return report_error("predict", source.error(), kUsage);
   if (options.learn.probabilities) {
@@ -146,10 +151,10 @@ int run_predict(const Options& options) {
     raw.text.emplace();
   } else if (source->format) {
     return report_error("predict",
-                    options.model.string() +
-                        ": the model was not trained on CSV or text; use svmlight input, or a "
-                        "model trained on CSV, on text or with --recipe",
-                    kBadData);
+                        options.model.string() +
+                            ": the model was not trained on CSV or text; use svmlight input, or a "
+                            "model trained on CSV, on text or with --recipe",
+                        kBadData);
   }
   const sgd::Predictor predictor(*model, select_prediction_format(options), classes,
                                  is_table ? sgd::PredictionTable::kSeparator : '\0');
@@ -178,9 +183,9 @@ int run_predict(const Options& options) {
     }
   }
   boost::json::object summary = {{"version", std::string(version())},
-                               {"model", options.model.string()},
-                               {"data", options.data},
-                               {"rows", stats->rows}};
+                                 {"model", options.model.string()},
+                                 {"data", options.data},
+                                 {"rows", stats->rows}};
   if (model->is_regression()) {
     report_regression_metrics(stats->regression, summary);
   } else {

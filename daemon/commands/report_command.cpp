@@ -8,16 +8,16 @@
 #include <random>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
-#include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
 #include "http/client/uploader.hpp"
-#include "daemon/log/errors.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -33,9 +33,9 @@ struct RunDirectory {
 
   [[nodiscard]] std::string render_json() const { return http::format_json_value(report) + "\n"; }
   [[nodiscard]] std::string render_html() const {
-    return render_html_report(http::from_json<NodeReport>(report),
-                       read_file(path / "val_stats.csv").value_or(""),
-                       read_file(path / "train_stats.csv").value_or(""), list_run_files(path));
+    return render_html_report(
+        http::from_json<NodeReport>(report), read_file(path / "val_stats.csv").value_or(""),
+        read_file(path / "train_stats.csv").value_or(""), list_run_files(path));
   }
 
   /// Adds the links and errors of the upload to `url` so far to the report. Returns *this.
@@ -53,48 +53,56 @@ void print_report(const RunDirectory& run) {
   const auto report = http::from_json<NodeReport>(run.report);
   const ReportedResult& result = report.result;
   print_to(stdout, "run       {}, {} on {}, {} nodes\n", report.run ? report.run->id : "-",
-      report.node.state, report.node.name, report.nodes.empty() ? "-" : to_display(report.nodes.size()));
+           report.node.state, report.node.name,
+           report.nodes.empty() ? "-" : to_display(report.nodes.size()));
   print_to(stdout, "result    {}, test loss {}, objective {}\n",
-      report.rmse() ? "RMSE " + to_display(report.rmse())
-      : report.has_test_data()
-          ? "accuracy " + http::format_percent(result.test_accuracy)
-          : fmt::format("{} {}", http::primary_metric_name(report.setting("loss")), http::kNoTestData),
-      format_fixed(result.test_loss, 5), format_fixed(result.objective, 5));
+           report.rmse() ? "RMSE " + to_display(report.rmse())
+           : report.has_test_data()
+               ? "accuracy " + http::format_percent(result.test_accuracy)
+               : fmt::format("{} {}", http::primary_metric_name(report.setting("loss")),
+                             http::kNoTestData),
+           format_fixed(result.test_loss, 5), format_fixed(result.objective, 5));
   if (result.diverged) print_to(stdout, "FAILED    {}\n", sgd::kDivergedWarning);
   print_to(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", to_display(result.updates),
-      format_fixed(result.epochs, 2), http::format_elapsed(result.elapsed_seconds.value_or(NAN)),
-      to_display(result.stop_reason));
+           format_fixed(result.epochs, 2),
+           http::format_elapsed(result.elapsed_seconds.value_or(NAN)),
+           to_display(result.stop_reason));
   print_to(stdout, "digest    {}\n", to_display(result.state_digest));
   print_to(stdout, "files     {}\n", run.path.string());
   for (const http::ReportFile& file : list_run_files(run.path)) {
     const auto link = find_link(report.links, file.name);
     print_to(stdout, "  {:<18} {:>9}{}\n", file.name,
-        http::format_si(static_cast<double>(file.bytes), "B"), link ? "  " + *link : "");
+             http::format_si(static_cast<double>(file.bytes), "B"), link ? "  " + *link : "");
   }
 }
 
 int upload(RunDirectory& run, const Options& options) {
-  auto destination = http::make_upload_options(options.upload, options.ca_file, std::random_device{}());
+  auto destination =
+      http::make_upload_options(options.upload, options.ca_file, std::random_device{}());
   if (!destination) return report_error("report", destination.error(), kFailed);
   destination->unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
   auto [files, bytes] = plan_upload(
       run.path, "", options.upload_model,
-      [&](const auto& progress) { return run.record_upload(options.upload, progress).render_html(); },
-      [&](const auto& progress) { return run.record_upload(options.upload, progress).render_json(); });
+      [&](const auto& progress) {
+        return run.record_upload(options.upload, progress).render_html();
+      },
+      [&](const auto& progress) {
+        return run.record_upload(options.upload, progress).render_json();
+      });
   print_to(stderr, "sending {} files of {} ({}) to {}{}\n", files.size(), run.path.string(),
-      http::format_si(static_cast<double>(bytes), "B"), options.upload,
-      destination->proxy ? " through the proxy " + destination->proxy->server.text() : "");
+           http::format_si(static_cast<double>(bytes), "B"), options.upload,
+           destination->proxy ? " through the proxy " + destination->proxy->server.text() : "");
   boost::asio::io_context context;
   http::UploadOutcome outcome;
   const http::Uploader uploader(context, kClocks, std::move(*destination), std::move(files),
-                              [&](http::UploadOutcome ended) { outcome = std::move(ended); });
+                                [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
   for (const auto& [name, link] : outcome.links) print_to(stdout, "{}  {}\n", name, link);
   for (const auto& [name, reason] : outcome.errors) {
     print_to(stderr, "hogwild report: {} was not sent: {}\n", name, reason);
   }
-  auto written =
-      write_file(run.path / "report.html", run.record_upload(options.upload, outcome).render_html());
+  auto written = write_file(run.path / "report.html",
+                            run.record_upload(options.upload, outcome).render_html());
   if (written) written = write_file(run.path / "report.json", run.render_json());
   if (!written) return report_error("report", written.error(), kFailed);
   return outcome.errors.empty() ? kDone : kFailed;
@@ -107,8 +115,8 @@ int run_report(const Options& options) {
   const auto text = read_file(file);
   if (!text) {
     return report_error("report",
-                    file + " cannot be read: expected the --out directory of a run that ended",
-                    kBadData);
+                        file + " cannot be read: expected the --out directory of a run that ended",
+                        kBadData);
   }
   RunDirectory run{options.out, http::parse_json(*text)};
   if (!http::get_member(run.report, "node").is_object()) {

@@ -15,22 +15,22 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/train_job.hpp"
-#include "daemon/os/exit_code.hpp"
+#include "daemon/load/run_settings.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
-#include "daemon/load/run_settings.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/divergence.hpp"
-#include "sgd/job/export_model.hpp"
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/export_model.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
-#include "sgd/learn/metrics/history.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -88,7 +88,8 @@ StageResult load_data(TrainJob& job) {
   job.initial = std::move(*initial);
   NodeOptions completed = job.options;
   completed.learn = learn;
-  const sgd::RunSettings& settings = job.info.settings = make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
+  const sgd::RunSettings& settings = job.info.settings =
+      make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
   job.given = find_explicit_settings(completed, settings);
   LoadDisplay display;
   auto data = load_full_training_data(learn, display.progress());
@@ -108,8 +109,8 @@ StageResult describe_run(TrainJob& job) {
   for (const SensitiveText& note : data.notes) {
     if (job.progress_format == ProgressFormat::kText) print_to(stdout, "{}\n", note.text);
   }
-  const auto model_fits =
-      validate_model_path(job.options.model, train.feature_index.id_count(), train.labels.output_count());
+  const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
+                                              train.labels.output_count());
   if (!model_fits) return data_failure(kBadData, model_fits.error());
   if (const auto valid = validate_calibration_rows(job.learn, train.rows.row_count()); !valid) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
@@ -120,7 +121,8 @@ StageResult describe_run(TrainJob& job) {
   job.info.feature_names = std::move(train.names);
   sgd::RunSettings& settings = job.info.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  settings.apply_defaults(job.given, job.info.extrapolate_nonzeros(nonzeros), train.rows.output_count());
+  settings.apply_defaults(job.given, job.info.extrapolate_nonzeros(nonzeros),
+                          train.rows.output_count());
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
 }
@@ -128,9 +130,9 @@ StageResult describe_run(TrainJob& job) {
 /// Runs the grid search or cross-validation, if requested, prints it, and selects the best lambda.
 StageResult search_lambda(TrainJob& job) {
   const GridSearchPlan plan{.lambdas = job.options.learn.lambda,
-                        .folds = job.options.folds,
-                        .limits = job.limits,
-                        .threads = job.learn.threads};
+                            .folds = job.options.folds,
+                            .limits = job.limits,
+                            .threads = job.learn.threads};
   if (plan.folds == 0 && plan.lambdas.size() == 1) return {};
   const sgd::TrainingRows& rows = job.data.train->rows;
   if (rows.row_count() < plan.folds) {
@@ -142,22 +144,24 @@ StageResult search_lambda(TrainJob& job) {
   const std::uint64_t concurrent_models = std::min<std::uint64_t>(models, plan.threads);
   const std::uint64_t needed_bytes =
       concurrent_models * sgd::estimate_learner_bytes(rows.feature_count(), rows.output_count(), 1);
-  if (const auto valid = validate_memory(fmt::format("training {} models at a time", concurrent_models),
-                                        needed_bytes, available_memory_bytes());
+  if (const auto valid =
+          validate_memory(fmt::format("training {} models at a time", concurrent_models),
+                          needed_bytes, available_memory_bytes());
       !valid) {
     return data_failure(kFailed, valid.error() + "; expected fewer --threads");
   }
-  const auto results = run_grid_search(job.data, job.info, sgd::get_kernels(job.learn.instructions), plan);
+  const auto results =
+      run_grid_search(job.data, job.info, sgd::get_kernels(job.learn.instructions), plan);
   const GridSearchResult* const best = find_best_result(results);
   if (job.progress_format == ProgressFormat::kText) {
-    print_to(stdout, "{} models, measured on {}\n{}", models,
+    print_to(
+        stdout, "{} models, measured on {}\n{}", models,
         plan.folds > 0 ? fmt::format("{} folds of the training rows", plan.folds) : "the test rows",
         format_search_results(results, best));
   }
   if (best == nullptr) {
     return data_failure(
-        kFailed,
-        job.learn.train + ": no lambda gave a finite loss; scale down the feature values");
+        kFailed, job.learn.train + ": no lambda gave a finite loss; scale down the feature values");
   }
   job.info.settings.lambda = best->lambda;
   job.search = search_results_to_json(results, best, plan.folds);
@@ -179,8 +183,8 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
     trained.progress = trainer.train_to_next_evaluation();
     trained.weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     if (job.data.test) {
-      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.learn.loss, job.learn.threads,
-                               trainer.rule().class_weight);
+      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.learn.loss,
+                                   job.learn.threads, trainer.rule().class_weight);
     }
     trained.losses.add(trained.progress.train_loss, trained.test_loss());
     print_evaluation(job, trained, is_first);
@@ -194,7 +198,8 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
     if (patience == 0) continue;
     history.push_back({.updates = trained.progress.updates, .test_loss = trained.test_loss()});
     improvement = sgd::compute_early_stopping_state(history, rows);
-    if (improvement.best_row == history.size() - 1) best = {std::move(trained.weights), trained.test};
+    if (improvement.best_row == history.size() - 1)
+      best = {std::move(trained.weights), trained.test};
     if (improvement.epochs_since_best >= patience) break;
   } while (!trained.progress.is_done);
   if (trained.progress.updates == 0 && Interruption::is_requested()) {
@@ -203,13 +208,14 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
   if (improvement.best_row) std::tie(trained.weights, trained.test) = std::move(best);
   if (job.progress_format == ProgressFormat::kText && improvement.epochs_since_best > 0) {
     print_to(stdout, "keeping the model of epoch {}, which has the best test loss\n",
-        history[*improvement.best_row].updates / rows);
+             history[*improvement.best_row].updates / rows);
   }
   return trained;
 }
 
 /// Evaluates the final weights on the training rows, and checks them for divergence.
-void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
+void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule,
+                          TrainingOutcome& trained) {
   const std::uint64_t rows = job.info.trained_rows();
   const auto evaluate = [&](std::uint64_t count) {
     return sgd::evaluate(trained.weights, job.data.train->rows, {0, count}, rule.loss,
@@ -225,7 +231,8 @@ void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule, Trai
   // If the metrics are not reported, a sample suffices, unless it suggests divergence.
   constexpr std::uint64_t kSampleRows = 10'000;
   if (job.progress_format == ProgressFormat::kNone && !job.report && rows > kSampleRows) {
-    trained.train_evaluation.mean_loss = std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
+    trained.train_evaluation.mean_loss =
+        std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
     check_divergence();
     if (!trained.has_diverged) return;
   }
@@ -246,7 +253,8 @@ DataResult<TrainingOutcome> train(TrainJob& job) {
   job.limits.is_interrupted = Interruption::begin_training();
   LocalTrainer trainer(rows, calibration_rows(job.info), job.info.rule(), job.limits,
                        job.info.settings.seed, sgd::get_kernels(learn.instructions),
-                       choose_worker_count(rows, learn.threads), learn.pin, start ? &*start : nullptr);
+                       choose_worker_count(rows, learn.threads), learn.pin,
+                       start ? &*start : nullptr);
   auto trained = train_and_evaluate(job, trainer);
   if (trained) evaluate_final_model(job, trainer.rule(), *trained);
   return trained;
@@ -266,10 +274,11 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
     result.measures = {.rows = trained.test->rows, .regression = *trained.test->regression};
   } else if (trained.test) {
     result.measures = sgd::compute_metrics(
-        weights, *job.data.test, sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()),
-        job.learn.threads);
+        weights, *job.data.test,
+        sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()), job.learn.threads);
   }
-  result.model = to_linear_model(weights, job.info, sigmoids, &train.feature_index, job.learn.threads);
+  result.model =
+      to_linear_model(weights, job.info, sigmoids, &train.feature_index, job.learn.threads);
   result.notes = make_feature_notes(result.model, job.info);
   return result;
 }
@@ -284,7 +293,8 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   if (model) check(write_model(*model, result.model, job.learn.threads));
   const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
-  if (report) check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
+  if (report)
+    check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
   if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
   if (code != kDone && is_continued) {  // Retrying from the new model would count rows twice.
     return report_error("train", job.options.model.string() + " has the new model", code);

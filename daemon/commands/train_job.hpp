@@ -5,10 +5,10 @@
 #include <memory>
 #include <optional>
 
-#include "daemon/os/output_file.hpp"
-#include "daemon/load/warm_start.hpp"
-#include "daemon/training/local_trainer.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/load/warm_start.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/training/local_trainer.hpp"
 #include "sgd/model/feature_importance.hpp"
 
 /// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
@@ -25,9 +25,9 @@ enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
 struct TrainJob {
   const Options& options;
   ProgressFormat progress_format = select_progress_format(options);
-  LearnOptions learn = options.learn;  ///< Updated from the --init model.
+  LearnOptions learn = options.learn;                        ///< Updated from the --init model.
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
-  std::shared_ptr<const WarmStartModel> initial{};  ///< The --init model, or null.
+  std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   TrainingData data{};
   sgd::RunSpec info{};
   sgd::SettingValues given{};  ///< The settings that the user set explicitly.
@@ -72,6 +72,6 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool 
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
 /// Builds the JSON object that `hogwild train --report` writes.
 [[nodiscard]] boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
-                                            const TrainResult& result);
+                                              const TrainResult& result);
 
 }  // namespace hogwild::daemon

@@ -6,12 +6,12 @@
 
 #include "daemon/commands/train_job.hpp"
 #include "daemon/log/console.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -37,25 +37,25 @@ void print_start(const TrainJob& job) {
   if (job.progress_format != ProgressFormat::kText) return;
   const sgd::TrainingSet& train = *job.data.train;
   print_to(stdout, "{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}\n",
-      train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
-      job.data.load_s, job.info.settings.seed,
-      format_count(choose_worker_count(train.rows, job.learn.threads), "thread"));
+           train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
+           job.data.load_s, job.info.settings.seed,
+           format_count(choose_worker_count(train.rows, job.learn.threads), "thread"));
   if (const auto rows = calibration_rows(job.info).count(); rows > 0) {
     print_to(stdout, "{} rows are used to calibrate the probabilities\n", rows);
   }
   if (train.labels.output_count() > 1) {
     print_to(stdout, "{} {}\n", train.labels.labels.size(),
-        train.labels.is_multilabel ? "labels" : "classes");
+             train.labels.is_multilabel ? "labels" : "classes");
   }
   if (job.data.unknown_test_labels > 0) {
     print_to(stdout, "{} test labels do not occur in the training data and count as wrong\n",
-        job.data.unknown_test_labels);
+             job.data.unknown_test_labels);
   }
   if (!job.initial) return;
   const auto prior_rows = job.info.settings.init_rows();
   print_to(stdout, "starts from {}, {} nonzero weights{}\n", job.initial->path,
-      job.initial->model.nonzero_weights(),
-      prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
+           job.initial->model.nonzero_weights(),
+           prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
   // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
   constexpr std::uint64_t kFewRows = 100'000;
   if (prior_rows && job.info.rows_learned() < kFewRows && !job.learn.forget) {
@@ -67,20 +67,23 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool 
   const LocalProgress& progress = trained.progress;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "evaluation",
-              {{"t_seconds", progress.train_s},
-               {"epoch", job.to_epochs(progress.updates)},
-               {"updates", progress.updates},
-               {"train_loss", progress.train_loss},
-               {"test_loss", trained.test_loss()},
-               primary_metric_field(trained)});
+                     {{"t_seconds", progress.train_s},
+                      {"epoch", job.to_epochs(progress.updates)},
+                      {"updates", progress.updates},
+                      {"train_loss", progress.train_loss},
+                      {"test_loss", trained.test_loss()},
+                      primary_metric_field(trained)});
   }
   if (job.progress_format != ProgressFormat::kText) return;
-  http::HistoryRow row{progress.train_s, progress.updates,    progress.train_loss,
-                       trained.test_loss(),  trained.test_accuracy(), job.to_epochs(progress.updates)};
+  http::HistoryRow row{progress.train_s,        progress.updates,
+                       progress.train_loss,     trained.test_loss(),
+                       trained.test_accuracy(), job.to_epochs(progress.updates)};
   row.nonzeros_per_second = static_cast<double>(progress.nonzeros) / progress.train_s;
   if (trained.test && trained.test->regression) row.test_rmse = trained.test->regression->rmse;
-  const auto f1 = trained.test && trained.test->f1 ? std::optional(trained.test->f1->micro) : std::nullopt;
-  print_to(stdout, "{}", format_evaluation_row(row, sgd::is_regression(job.learn.loss), is_first, f1));
+  const auto f1 =
+      trained.test && trained.test->f1 ? std::optional(trained.test->f1->micro) : std::nullopt;
+  print_to(stdout, "{}",
+           format_evaluation_row(row, sgd::is_regression(job.learn.loss), is_first, f1));
   std::fflush(stdout);
 }
 
@@ -88,32 +91,34 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
   const auto& [progress, weights, test, losses, train_evaluation, objective, diverged] = trained;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "result",
-              {{"objective", objective},
-               {"diverged", diverged},
-               {"train_accuracy", train_evaluation.accuracy()},
-               primary_metric_field(trained),
-               {"t_seconds", progress.train_s}});
+                     {{"objective", objective},
+                      {"diverged", diverged},
+                      {"train_accuracy", train_evaluation.accuracy()},
+                      primary_metric_field(trained),
+                      {"t_seconds", progress.train_s}});
   }
   if (job.progress_format != ProgressFormat::kText) return;
   if (train_evaluation.regression) {
     print_to(stdout, "objective {}, train RMSE {}", http::format_rounded(objective),
-        http::format_rounded(train_evaluation.regression->rmse));
+             http::format_rounded(train_evaluation.regression->rmse));
   } else {
     print_to(stdout, "objective {:.6f}, train accuracy {}", objective,
-        http::format_percent(train_evaluation.accuracy(), "%"));
+             http::format_percent(train_evaluation.accuracy(), "%"));
     if (test)
-      print_to(stdout, ", test accuracy {}", highlight(http::format_percent(test->accuracy(), "%")));
+      print_to(stdout, ", test accuracy {}",
+               highlight(http::format_percent(test->accuracy(), "%")));
   }
   if (test && test->f1) {
     print_to(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
   }
   if (job.learn.l1 > 0) {
-    print_to(stdout, ", {} of {} weights are nonzero", result.model.nonzero_weights(), weights.w.size());
+    print_to(stdout, ", {} of {} weights are nonzero", result.model.nonzero_weights(),
+             weights.w.size());
   }
   print_to(stdout, "; trained in {:.4f} s\n", progress.train_s);
   if (!test && job.options.folds == 0) {
     print_to(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
-        train_evaluation.regression ? "the error" : "the accuracy");
+             train_evaluation.regression ? "the error" : "the accuracy");
   }
   const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
   const std::string advice = sgd::diagnose_model(losses, result.measures, search);
@@ -121,12 +126,12 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
   const auto& labels = job.data.train->labels.labels;
   if (test) print_to(stdout, "{}", format_metrics(result.measures, labels, result.notes.classes));
   print_to(stdout, "{}",
-      sgd::format_feature_importance(sgd::rank_features(result.model, result.notes),
-                        result.measures.relative_error()));
+           sgd::format_feature_importance(sgd::rank_features(result.model, result.notes),
+                                          result.measures.relative_error()));
 }
 
 boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
-                              const TrainResult& result) {
+                                const TrainResult& result) {
   const LearnOptions& learn = job.learn;
   const sgd::TrainingSet& train = *job.data.train;
   const auto& test = trained.test;
@@ -163,7 +168,8 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"search", job.search},
       {"measures", http::to_json(make_metrics_report(result.measures, train.labels.labels))},
   };
-  if (trained.train_evaluation.regression) report["train_rmse"] = trained.train_evaluation.regression->rmse;
+  if (trained.train_evaluation.regression)
+    report["train_rmse"] = trained.train_evaluation.regression->rmse;
   if (train.labels.is_multilabel) {
     report["micro_f1"] = test ? test->f1->micro : sgd::kUnknown;
     report["macro_f1"] = test ? test->f1->macro : sgd::kUnknown;

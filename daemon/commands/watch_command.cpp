@@ -13,25 +13,25 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/os/clocks.hpp"
 #include "daemon/log/console.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/report/metrics_report.hpp"
-#include "http/client/client.hpp"
 #include "http/api/sse.hpp"
-#include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
+#include "http/client/client.hpp"
+#include "http/util/json.hpp"
 #include "sgd/model/feature_importance.hpp"
-#include "daemon/log/errors.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
 using http::format_fixed;
-using http::from_json;
 using http::format_percent;
+using http::from_json;
 using http::to_display;
 
 /// The timeout for a silent node. A healthy node sends a status event every second.
@@ -46,46 +46,50 @@ void print_quality(const http::NodeStatus& status, const http::ResultInfo& resul
   const http::TrainingInfo& training = status.training;
   const std::string objective = format_fixed(result.objective, 5);
   if (!training.test_loss) {
-    print_to(stdout, "\n{:11}{}   (objective {})\n", http::primary_metric_name(to_display(status.run.loss)),
-        http::kNoTestData, objective);
+    print_to(stdout, "\n{:11}{}   (objective {})\n",
+             http::primary_metric_name(to_display(status.run.loss)), http::kNoTestData, objective);
   } else if (result.rmse) {
-    print_to(stdout, "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-        highlight(to_display(result.rmse)), to_display(result.mae), format_fixed(result.r2, 4),
-        to_display(result.mean_rmse), objective);
+    print_to(stdout,
+             "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
+             highlight(to_display(result.rmse)), to_display(result.mae), format_fixed(result.r2, 4),
+             to_display(result.mean_rmse), objective);
   } else {
     print_to(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
-        highlight(format_percent(training.test_accuracy)), format_fixed(training.test_loss, 5),
-        objective);
+             highlight(format_percent(training.test_accuracy)), format_fixed(training.test_loss, 5),
+             objective);
   }
   if (result.balanced_accuracy) {
-    print_to(stdout, "measures   balanced accuracy {}{}\n", format_percent(result.balanced_accuracy),
-        result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : "");
+    print_to(stdout, "measures   balanced accuracy {}{}\n",
+             format_percent(result.balanced_accuracy),
+             result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : "");
     print_to(stdout, "baseline   {} by always predicting the largest class\n",
-        format_percent(result.majority_accuracy));
+             format_percent(result.majority_accuracy));
   }
   if (result.advice)
     print_to(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
 }
 
 /// Prints the result of a run as reported by the node `from`. `seconds` is the training time.
-void print_run_result(const HostPort& from, const http::FinishedEvent& end, std::optional<double> seconds) {
+void print_run_result(const HostPort& from, const http::FinishedEvent& end,
+                      std::optional<double> seconds) {
   const auto& [status, report] = end;
   const http::TrainingInfo& training = status.training;
   const auto result = status.result.value_or(http::ResultInfo());
   print_quality(status, result);
-  print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n", to_display(training.updates_total),
-      format_fixed(training.epoch, 2), format_fixed(seconds, 3), to_display(training.stop_reason));
+  print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n",
+           to_display(training.updates_total), format_fixed(training.epoch, 2),
+           format_fixed(seconds, 3), to_display(training.stop_reason));
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   print_to(stdout, "digest     {}, model {} {}{}{}\n", to_display(status.replica.state_digest),
-      result.nodes == 1 ? "on"
-      : has_reached_all        ? "identical on all"
-                        : "identical on",
-      format_count(result.nodes, "node"),
-      has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
+           result.nodes == 1 ? "on"
+           : has_reached_all ? "identical on all"
+                             : "identical on",
+           format_count(result.nodes, "node"),
+           has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
   if (report.directory) {
     print_to(stdout, "files      {}{}\n", *report.directory,
-        from.is_loopback() ? "" : " on " + status.node.name);
+             from.is_loopback() ? "" : " on " + status.node.name);
   }
   std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
@@ -103,8 +107,8 @@ void print_upload(const http::ReportStatus& report, std::string_view statistics)
   }
   if (!report.upload || !report.upload->error) return;
   print_to(stdout, "\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
-      report.upload->url, http::to_printable(*report.upload->error), report.directory.value_or("."),
-      statistics);
+           report.upload->url, http::to_printable(*report.upload->error),
+           report.directory.value_or("."), statistics);
 }
 
 /// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
@@ -164,7 +168,8 @@ class RunWatcher {
         return report_error("watch", reason + (needs_hint ? kNoNodeHint : ""), kFailed);
       }
       if (is_lost) {
-        return report_error("watch", "no node of the run can be reached any more: " + reason, kFailed);
+        return report_error("watch", "no node of the run can be reached any more: " + reason,
+                            kFailed);
       }
       std::this_thread::sleep_for(std::chrono::milliseconds(200));
     }
@@ -176,12 +181,12 @@ class RunWatcher {
   /// Builds a request to `node`. Discovered members are addressed by IP, which certificates often
   /// omit. So with --ca-file, the host name is verified only for nodes that the user named.
   [[nodiscard]] http::ClientRequest make_request(const HostPort& node, std::string target) const {
-    return {
-        .server = node,
-        .target = std::move(target),
-        .is_tls = options_.is_tls,
-        .ca_file = options_.ca_file,
-        .verify_hostname = options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
+    return {.server = node,
+            .target = std::move(target),
+            .is_tls = options_.is_tls,
+            .ca_file = options_.ca_file,
+            .verify_hostname =
+                options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
   }
 
   template <typename Value>
@@ -218,7 +223,8 @@ class RunWatcher {
         request, {.request_timeout = kEventTimeout},
         [&](std::string_view chunk) { return events.read(chunk, handle) && !has_ended_; });
     if (!response) return response.error();
-    if (response->status != 200) return {node.text() + ": " + http::describe_error_response(*response)};
+    if (response->status != 200)
+      return {node.text() + ": " + http::describe_error_response(*response)};
     return {node.text() + " has ended", true};
   }
 
@@ -241,15 +247,16 @@ class RunWatcher {
     const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
     if (ago < Seconds(Clock::now() - started_).count() + 1) return;
     print_to(stdout,
-        "This run ended {} ago; its nodes serve the result until you run hogwild leave "
-        "HOST:PORT\n\n",
-        http::format_elapsed(ago));
+             "This run ended {} ago; its nodes serve the result until you run hogwild leave "
+             "HOST:PORT\n\n",
+             http::format_elapsed(ago));
   }
 
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
     if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
-    if (type == "uploading" || type == "finished") handle_finished(node, from_json<http::FinishedEvent>(event));
+    if (type == "uploading" || type == "finished")
+      handle_finished(node, from_json<http::FinishedEvent>(event));
     if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
   }
 
@@ -264,7 +271,9 @@ class RunWatcher {
     // Without a live line, print a wait reason once, if two consecutive statuses report it.
     const auto& wait_reason = status.node.waiting_for;
     const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
-    if (!is_persistent || !wait_reason || wait_reason == std::exchange(printed_wait_reason_, *wait_reason)) return;
+    if (!is_persistent || !wait_reason ||
+        wait_reason == std::exchange(printed_wait_reason_, *wait_reason))
+      return;
     print_to(stdout, "{}\n", format_live_line(status));
   }
 
@@ -272,9 +281,9 @@ class RunWatcher {
     if (row.updates <= last_row_updates_) return;
     const bool is_first = last_row_updates_ == 0;
     const bool is_regression =
-        row.test_rmse ||
-        (is_first && !row.test_loss &&
-         http::primary_metric_name(to_display(get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
+        row.test_rmse || (is_first && !row.test_loss &&
+                          http::primary_metric_name(to_display(
+                              get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
     const std::string line = format_evaluation_row(row, is_regression, is_first);
     if (options_.log.level > 0) print_to(stdout, "{}", line);
     // At level 0 the table is not printed, and at level 2 and above, log lines interrupt it.
@@ -297,13 +306,13 @@ class RunWatcher {
     if (is_live && !has_run_) return;  // Do not announce the initial members.
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
     print_to(stdout, "{} {}; {} {}\n", member.name,
-        is_live                 ? (is_new ? "joined" : "is back")
-        : member.state == kDead ? "died"
-                                : "left",
-        format_count(static_cast<std::uint64_t>(live), "node"),
-        is_live     ? "now"
-        : live == 1 ? "goes on"
-                    : "go on");
+             is_live                 ? (is_new ? "joined" : "is back")
+             : member.state == kDead ? "died"
+                                     : "left",
+             format_count(static_cast<std::uint64_t>(live), "node"),
+             is_live     ? "now"
+             : live == 1 ? "goes on"
+                         : "go on");
   }
 
   /// Prints the result once, and the outcome of the upload as soon as that is known.
@@ -320,17 +329,17 @@ class RunWatcher {
 
   const Options& options_;
   const Clock::time_point started_ = Clock::now();
-  std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
+  std::vector<HostPort> nodes_;          ///< The endpoints to try, in order.
   std::map<std::string, bool> members_;  ///< Maps member ids to true if alive or suspect.
   bool has_run_ = false;
   bool has_responded_ = false;  ///< True once the current node has sent an event.
-  bool has_result_ = false;  ///< True once the result is printed; uploads may continue.
+  bool has_result_ = false;     ///< True once the result is printed; uploads may continue.
   bool has_ended_ = false;
-  int exit_code_ = kDone;     ///< Valid once there is a result.
+  int exit_code_ = kDone;       ///< Valid once there is a result.
   std::string deferred_table_;  ///< The evaluation table, unless it was printed intact.
   std::uint64_t last_row_updates_ = 0;
   std::optional<double> seconds_;  ///< The training time at the last evaluation.
-  std::string live_;  ///< The live line below the table.
+  std::string live_;               ///< The live line below the table.
   bool is_waiting_ = false;        ///< True if the last status had a wait reason.
   std::optional<std::string> last_wait_reason_;
   std::string printed_wait_reason_;

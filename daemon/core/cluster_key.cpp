@@ -135,13 +135,13 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
                       number, format_key_id(key.id)));
     }
     if (ring.size() == kMaxKeys) {
-      return std::unexpected(
-          fmt::format("line {}: expected at most {} keys; remove old keys with `hogwild keygen --retire-in`", number, kMaxKeys));
+      return std::unexpected(fmt::format(
+          "line {}: expected at most {} keys; remove old keys with `hogwild keygen --retire-in`",
+          number, kMaxKeys));
     }
     ring.push_back(key);
   }
-  if (ring.empty())
-    return std::unexpected("no key found; create a key with `hogwild keygen`");
+  if (ring.empty()) return std::unexpected("no key found; create a key with `hogwild keygen`");
   return ring;
 }
 
@@ -183,9 +183,10 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   if (step == RotationStep::kAdd) {
     entries.push_back(generate_key_file());
   } else if (keys_end - entries.begin() < 2) {
-    return fail(step == RotationStep::kPromote
-                        ? "the file has only one key, which already encrypts; add a key with --add-to first"
-                        : "the file has only one key, so there is no old key to retire");
+    return fail(
+        step == RotationStep::kPromote
+            ? "the file has only one key, which already encrypts; add a key with --add-to first"
+            : "the file has only one key, so there is no old key to retire");
   } else if (step == RotationStep::kPromote) {
     std::rotate(entries.begin(), keys_end - 1, keys_end);
   } else {

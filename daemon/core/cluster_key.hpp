@@ -76,9 +76,9 @@ inline constexpr std::size_t kMaxKeys = 6;
 /// The three steps that replace the key of a running cluster without losing messages. Each step
 /// must reach all nodes before the next step begins; /v1/members shows the keys of each node.
 enum class RotationStep {
-  kAdd,  ///< Appends a new key, so that nodes can decrypt with it.
+  kAdd,      ///< Appends a new key, so that nodes can decrypt with it.
   kPromote,  ///< Moves the last key to the front, so that nodes encrypt with it.
-  kRetire  ///< Removes all keys except the first.
+  kRetire    ///< Removes all keys except the first.
 };
 
 /// Applies a rotation step to a key file, and replaces the file atomically. Preserves the owner,

@@ -65,7 +65,8 @@ CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
       capacity_(max_rate_) {}
 
 void CongestionControl::SendCredit::refill(double rate, Instant now) {
-  bytes = std::min(bytes + seconds(now - refilled_at) * rate, std::max(burst_seconds * rate, kMinBurstBytes));
+  bytes = std::min(bytes + seconds(now - refilled_at) * rate,
+                   std::max(burst_seconds * rate, kMinBurstBytes));
   refilled_at = now;
 }
 
@@ -90,7 +91,8 @@ bool CongestionControl::can_send(Instant now, double unacked_bytes, double windo
   if (!first_send_at_) first_send_at_ = now;
   if (is_slow_start(now)) window_seconds = kSlowStartWindowSeconds;
   new_data_.refill(rate_, now);
-  const bool is_allowed = new_data_.bytes >= 0 && unacked_bytes <= kMinWindowBytes + rate_ * window_seconds;
+  const bool is_allowed =
+      new_data_.bytes >= 0 && unacked_bytes <= kMinWindowBytes + rate_ * window_seconds;
   was_throttled_ |= !is_allowed;
   return is_allowed;
 }
@@ -103,7 +105,8 @@ std::size_t CongestionControl::repair_budget(Instant now) {
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
   const bool in_slow_start = is_slow_start(now);
   if (sample.sent < kMinSampleDatagrams) return Change::kNone;
-  if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval)) return Change::kNone;
+  if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval))
+    return Change::kNone;
   const double loss = 1 - static_cast<double>(sample.arrived) / sample.sent;
   // If most of the sent data are still queued, nothing is lost yet, but the rate must not grow.
   const bool is_queued = sample.arrived * kFullDatagramBytes < used_bytes_ / 3;

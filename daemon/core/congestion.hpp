@@ -83,29 +83,29 @@ class CongestionControl {
   /// A token bucket of bytes whose balance can become negative.
   struct SendCredit {
     double burst_seconds;  ///< The bucket holds at most this many seconds of unused rate.
-    double bytes = 0;  ///< Bytes that may be sent now; negative after exceeding the rate.
+    double bytes = 0;      ///< Bytes that may be sent now; negative after exceeding the rate.
     Instant refilled_at;
     void refill(double rate, Instant now);
   };
 
   double max_rate_;  ///< In bytes per second.
-  double rate_;  ///< The current limit, in bytes per second.
+  double rate_;      ///< The current limit, in bytes per second.
   SendCredit new_data_;
   SendCredit repairs_;
   /// Limits the bytes of control messages that are charged against new_data_.
   SendCredit control_;
-  double used_bytes_ = 0;  ///< Bytes sent since adapted_at_.
+  double used_bytes_ = 0;       ///< Bytes sent since adapted_at_.
   bool was_throttled_ = false;  ///< True if can_send() has returned false since adapted_at_.
   Instant adapted_at_;
   std::optional<Instant> first_send_at_;
-  double capacity_;  ///< Delivered bytes per second at the last backoff.
+  double capacity_;             ///< Delivered bytes per second at the last backoff.
   double background_loss_ = 0;  ///< Fraction of datagrams that is lost at any rate.
   /// The state before the current series of backoffs, which is restored if they do not help.
   struct BackoffState {
     double rate;
     double capacity;
     double loss;  ///< The highest loss fraction in the series.
-    int count;  ///< Number of backoffs in the series.
+    int count;    ///< Number of backoffs in the series.
   };
   std::optional<BackoffState> backoff_;
 };

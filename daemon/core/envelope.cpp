@@ -48,12 +48,12 @@ std::uint32_t hash_cluster_name(std::string_view cluster_name) {
 EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
   auto channel = static_cast<std::uint8_t>(envelope.channel);
   if (envelope.is_encrypted) channel |= kEncryptedBit;
-  return std::bit_cast<EnvelopeBytes>(
-      WireEnvelope{kMagic, protocol_version(), channel, cluster, envelope.sender, envelope.recipient});
+  return std::bit_cast<EnvelopeBytes>(WireEnvelope{kMagic, protocol_version(), channel, cluster,
+                                                   envelope.sender, envelope.recipient});
 }
 
 std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
-                                                 std::uint32_t cluster, std::uint64_t self) {
+                                                       std::uint32_t cluster, std::uint64_t self) {
   const WireEnvelope header = read_wire_envelope(message);
   const int channel = header.channel & ~kEncryptedBit;
   if (message.size() < sizeof(HintBytes)) return std::unexpected(RefusalReason::kTruncated);
@@ -63,14 +63,16 @@ std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte
   if (channel < 1 || channel > 2) return std::unexpected(RefusalReason::kBadChannel);
   if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
   if (header.sender == 0) return std::unexpected(RefusalReason::kWrongProtocol);
-  if (header.recipient != 0 && header.recipient != self) return std::unexpected(RefusalReason::kOtherProcess);
+  if (header.recipient != 0 && header.recipient != self)
+    return std::unexpected(RefusalReason::kOtherProcess);
   return Envelope{static_cast<Channel>(channel), channel != header.channel, header.sender,
                   header.recipient};
 }
 
 HintBytes encode(const RefusalHint& hint) {
-  const WireEnvelope header{
-      kMagic, hint.version, kHintChannel, static_cast<std::uint32_t>(hint.reason), hint.requester, 0};
+  const WireEnvelope header{kMagic,         hint.version,
+                            kHintChannel,   static_cast<std::uint32_t>(hint.reason),
+                            hint.requester, 0};
   HintBytes bytes;
   std::copy_n(std::bit_cast<EnvelopeBytes>(header).begin(), bytes.size(), bytes.begin());
   return bytes;
@@ -87,7 +89,8 @@ std::optional<RefusalHint> decode_hint(std::span<const std::byte> message) {
 
 std::optional<RefusalHint> make_hint(std::span<const std::byte> request, RefusalReason refusal) {
   using enum RefusalReason;
-  constexpr std::array kMisconfigurations{kOtherVersion, kOtherCluster, kNotEncrypted, kEncrypted, kUnknownKey};
+  constexpr std::array kMisconfigurations{kOtherVersion, kOtherCluster, kNotEncrypted, kEncrypted,
+                                          kUnknownKey};
   const WireEnvelope header = read_wire_envelope(request);
   // A hint is never longer than the request, and never responds to another hint.
   if (request.size() < sizeof(HintBytes) || header.channel == kHintChannel) return std::nullopt;

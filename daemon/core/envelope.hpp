@@ -18,16 +18,16 @@ enum class Channel : std::uint8_t { kMembership = 1, kReplication = 2 };
 /// The reason why a node dropped a received message. The values are sent in RefusalHint messages,
 /// so they must not change.
 enum class RefusalReason : std::uint8_t {
-  kTruncated = 0,  ///< The message is shorter than its headers.
+  kTruncated = 0,      ///< The message is shorter than its headers.
   kWrongProtocol = 1,  ///< The magic bytes are wrong, or the sender id is 0.
-  kOtherVersion = 2,  ///< The sender uses another protocol version.
-  kOtherCluster = 3,  ///< The sender uses another cluster name.
-  kBadChannel = 4,  ///< The channel number is unknown.
-  kNotEncrypted = 5,  ///< The receiver has a key, but the message is not encrypted.
-  kEncrypted = 6,  ///< The message is encrypted, but the receiver has no key.
-  kUnknownKey = 7,  ///< The message is encrypted with a key that the receiver does not have.
-  kForged = 8,  ///< Authentication failed: the message was modified or forged.
-  kReplayed = 9,  ///< The message is a duplicate, or too old for the replay window.
+  kOtherVersion = 2,   ///< The sender uses another protocol version.
+  kOtherCluster = 3,   ///< The sender uses another cluster name.
+  kBadChannel = 4,     ///< The channel number is unknown.
+  kNotEncrypted = 5,   ///< The receiver has a key, but the message is not encrypted.
+  kEncrypted = 6,      ///< The message is encrypted, but the receiver has no key.
+  kUnknownKey = 7,     ///< The message is encrypted with a key that the receiver does not have.
+  kForged = 8,         ///< Authentication failed: the message was modified or forged.
+  kReplayed = 9,       ///< The message is a duplicate, or too old for the replay window.
   kOtherProcess = 10,  ///< The message is for another process, such as a predecessor.
 };
 inline constexpr std::size_t kRefusalReasonCount = 11;
@@ -51,7 +51,7 @@ struct Envelope {
 
   Channel channel = Channel::kMembership;
   bool is_encrypted = false;
-  std::uint64_t sender = 0;  ///< Short id of the sending process.
+  std::uint64_t sender = 0;     ///< Short id of the sending process.
   std::uint64_t recipient = 0;  ///< Short id of the receiving process, or 0 for any process.
 };
 
@@ -65,9 +65,8 @@ using EnvelopeBytes = std::array<std::byte, Envelope::kBytes>;
 /// Decodes the envelope at the start of an untrusted message. Fails unless the message has this
 /// protocol version and the cluster hash `cluster`, and is addressed to the short id `self` or to
 /// any process. Does not authenticate the message.
-[[nodiscard]] std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
-                                                               std::uint32_t cluster,
-                                                               std::uint64_t self);
+[[nodiscard]] std::expected<Envelope, RefusalReason> decode_envelope(
+    std::span<const std::byte> message, std::uint32_t cluster, std::uint64_t self);
 
 /// The response to a TCP request that a node refuses because the two nodes are configured
 /// differently, for example with different keys. It is not authenticated, so it is only counted and
@@ -90,6 +89,7 @@ using HintBytes = std::array<std::byte, 16>;
 [[nodiscard]] std::optional<RefusalHint> decode_hint(std::span<const std::byte> message);
 /// Returns the hint to send in response to a refused TCP request. Returns nullopt unless the cause
 /// is a different version, cluster name or key, or if the request is too short or itself a hint.
-[[nodiscard]] std::optional<RefusalHint> make_hint(std::span<const std::byte> request, RefusalReason refusal);
+[[nodiscard]] std::optional<RefusalHint> make_hint(std::span<const std::byte> request,
+                                                   RefusalReason refusal);
 
 }  // namespace hogwild::daemon

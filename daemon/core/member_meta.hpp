@@ -22,8 +22,8 @@ struct MemberMeta {
 
   /// UDP port for the messages of the training run, at the same IP address as the gossip port.
   std::uint16_t data_port = 0;
-  std::string http;  ///< HOST:PORT of the node's HTTP API.
-  std::string version;  ///< Version of the program.
+  std::string http;                   ///< HOST:PORT of the node's HTTP API.
+  std::string version;                ///< Version of the program.
   std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
 
   friend bool operator==(const MemberMeta&, const MemberMeta&) = default;

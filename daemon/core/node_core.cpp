@@ -39,7 +39,7 @@ constexpr std::chrono::minutes kRefusedByLifetime{1};  // Counted from the last 
 /// Delivery counters for congestion control. They follow the payload of each replication datagram
 /// that is addressed to a single peer.
 struct UnicastTrailer {
-  std::uint32_t sent = 0;  ///< Datagrams sent to the recipient, including this datagram.
+  std::uint32_t sent = 0;   ///< Datagrams sent to the recipient, including this datagram.
   DeliveryReceipt receipt;  ///< The receipt for the recipient's datagrams.
 };
 static_assert(sizeof(UnicastTrailer) == 12);
@@ -95,7 +95,8 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   auto payload = decrypted->payload;
   if (decrypted->envelope.recipient != 0) {
     UnicastTrailer trailer;
-    if (payload.size() < sizeof trailer) return record_refusal(RefusalReason::kTruncated, from, now, out);
+    if (payload.size() < sizeof trailer)
+      return record_refusal(RefusalReason::kTruncated, from, now, out);
     std::memcpy(&trailer, payload.last(sizeof trailer).data(), sizeof trailer);
     payload = payload.first(payload.size() - sizeof trailer);
     peer.receipt = {trailer.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
@@ -105,7 +106,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
 }
 
 Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
-                                  NodeOutbox& out) {
+                               NodeOutbox& out) {
   const auto decrypted = channel_.decrypt_request(request);
   if (!decrypted) {
     record_refusal(decrypted.error(), from, now, out);
@@ -117,13 +118,14 @@ Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request
     response = run_.on_request(sgd::PeerId(decrypted->envelope.sender), decrypted->payload, now);
   } else {
     membership::Outbox actions;
-    response = swim_.on_tcp_request(from, decrypted->envelope.sender, decrypted->payload, now, actions);
+    response =
+        swim_.on_tcp_request(from, decrypted->envelope.sender, decrypted->payload, now, actions);
     route(actions, now, out);
     if (response.empty()) return {};
   }
   Bytes encrypted;
-  if (!channel_.encrypt_response(SecureChannel::request_header(request), channel, decrypted->envelope.sender, response,
-                           encrypted)) {
+  if (!channel_.encrypt_response(SecureChannel::request_header(request), channel,
+                                 decrypted->envelope.sender, response, encrypted)) {
     ++traffic_.encrypt_failures_total;
   }
   return encrypted;
@@ -165,7 +167,8 @@ void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, 
 }
 
 void NodeCore::report_refusal(const RefusalEvent& event, Instant now, NodeOutbox& out) {
-  auto& last_reported = last_reported_[event.is_remote ? 1 : 0][static_cast<std::size_t>(event.reason)];
+  auto& last_reported =
+      last_reported_[event.is_remote ? 1 : 0][static_cast<std::size_t>(event.reason)];
   if (last_reported && now - *last_reported < kRefusalReportInterval) return;
   last_reported = now;
   out.refusals.push_back(event);
@@ -186,8 +189,8 @@ void NodeCore::on_hint(const RefusalHint& hint, Endpoint from, Instant now, Node
   forget_refusal(from);
   if (refused_by_.size() == kMaxRefusedByEntries) refused_by_.erase(refused_by_.begin());
   refused_by_.push_back({from, hint.reason, hint.version, now});
-  report_refusal({.reason = hint.reason, .from = from, .is_remote = true, .version = hint.version}, now,
-         out);
+  report_refusal({.reason = hint.reason, .from = from, .is_remote = true, .version = hint.version},
+                 now, out);
 }
 
 void NodeCore::forget_refusal(Endpoint at) {
@@ -203,10 +206,13 @@ void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& o
   }
 }
 
-void NodeCore::on_host_resumed(Instant now, NodeOutbox& out) { call_swim(now, out, &Swim::on_host_resumed); }
+void NodeCore::on_host_resumed(Instant now, NodeOutbox& out) {
+  call_swim(now, out, &Swim::on_host_resumed);
+}
 
 void NodeCore::on_tick(Instant now, NodeOutbox& out) {
-  std::erase_if(refused_by_, [&](const RefusedBy& entry) { return now - entry.last > kRefusedByLifetime; });
+  std::erase_if(refused_by_,
+                [&](const RefusedBy& entry) { return now - entry.last > kRefusedByLifetime; });
   if (now >= swim_.next_deadline()) {
     call_swim(now, out, &Swim::on_tick);
   }
@@ -256,13 +262,14 @@ void NodeCore::leave(Instant now, NodeOutbox& out) {
 
 void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) {
   for (const membership::Datagram& datagram : actions.datagrams) {
-    const EncodedBatch encoded = encode_datagram(Channel::kMembership, datagram.to_id, datagram.bytes, out);
+    const EncodedBatch encoded =
+        encode_datagram(Channel::kMembership, datagram.to_id, datagram.bytes, out);
     send(datagram.to, Channel::kMembership, encoded, out);
     congestion_.on_control_sent(encoded.size, now);
   }
   for (const membership::TcpRequest& request : actions.tcp_requests) {
     send_tcp_request(request.to, request.to_id, Channel::kMembership, request.token, request.bytes,
-                request.timeout, out);
+                     request.timeout, out);
   }
   if (actions.events.empty()) return;
   for (membership::MemberEvent& event : actions.events) {
@@ -314,31 +321,35 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
     }
     const auto bytes = std::as_bytes(std::span(&trailer, 1));
     datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
-    const EncodedBatch encoded = encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes, out);
+    const EncodedBatch encoded =
+        encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes, out);
     send_to_peer(datagram.to, encoded, out);
-    is_repair(datagram) ? congestion_.on_deltas_sent(encoded.size) : congestion_.on_control_sent(encoded.size, now);
+    is_repair(datagram) ? congestion_.on_deltas_sent(encoded.size)
+                        : congestion_.on_control_sent(encoded.size, now);
   }
   for (const sgd::PeerRequest& request : actions.requests) {
     const membership::Member* member = swim_.members().find(request.to.bits);
     // Without an address, the request fails in the same way as a request without a response.
     const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
     send_tcp_request(to, request.to.bits, Channel::kReplication, request.token, request.bytes,
-                kChunkTimeout, out);
+                     kChunkTimeout, out);
   }
   for (sgd::FetchResult& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
   for (sgd::RunEvent& event : actions.events) out.run_events.push_back(std::move(event));
 }
 
 NodeCore::EncodedBatch NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,
-                                 std::span<const std::byte> payload, NodeOutbox& out) {
+                                                 std::span<const std::byte> payload,
+                                                 NodeOutbox& out) {
   const std::size_t begin = out.bytes.size();
-  if (!channel_.encrypt_datagram(channel, recipient, payload, out.bytes)) ++traffic_.encrypt_failures_total;
+  if (!channel_.encrypt_datagram(channel, recipient, payload, out.bytes))
+    ++traffic_.encrypt_failures_total;
   const std::size_t size = out.bytes.size() - begin;
   return {begin, size, size};
 }
 
 std::vector<NodeCore::EncodedBatch> NodeCore::encode_broadcasts(const sgd::DatagramBatch& payloads,
-                                                  NodeOutbox& out) {
+                                                                NodeOutbox& out) {
   std::vector<EncodedBatch> batches;
   out.bytes.reserve(out.bytes.size() + payloads.total_bytes() +
                     payloads.size() * channel_.overhead());
@@ -346,8 +357,8 @@ std::vector<NodeCore::EncodedBatch> NodeCore::encode_broadcasts(const sgd::Datag
     const EncodedBatch encoded = encode_datagram(Channel::kReplication, 0, payloads[i], out);
     if (encoded.size == 0) continue;
     const bool can_append = !batches.empty() && encoded.size <= batches.back().segment_bytes &&
-                      batches.back().size % batches.back().segment_bytes == 0 &&
-                      batches.back().begin + batches.back().size == encoded.begin;
+                            batches.back().size % batches.back().segment_bytes == 0 &&
+                            batches.back().begin + batches.back().size == encoded.begin;
     if (can_append) {
       batches.back().size += encoded.size;
     } else {
@@ -359,8 +370,8 @@ std::vector<NodeCore::EncodedBatch> NodeCore::encode_broadcasts(const sgd::Datag
 
 void NodeCore::send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out) {
   if (datagrams.size == 0) return;
-  out.datagrams.push_back(
-      {to, channel == Channel::kReplication, datagrams.begin, datagrams.size, datagrams.segment_bytes});
+  out.datagrams.push_back({to, channel == Channel::kReplication, datagrams.begin, datagrams.size,
+                           datagrams.segment_bytes});
   traffic_.sent_bytes_total += datagrams.size;
 }
 
@@ -375,7 +386,8 @@ void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox
     });
   }
   PeerTraffic& traffic = peers_[peer.bits];
-  const std::size_t count = (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
+  const std::size_t count =
+      (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
   traffic.datagrams_sent_total += count;
   traffic.bytes_sent_total += datagrams.size;
   traffic_.delta_datagrams_sent_total += count;
@@ -412,11 +424,12 @@ void NodeCore::adapt_rate(Instant now) {
 }
 
 void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel,
-                           std::uint64_t token, std::span<const std::byte> request,
-                           std::chrono::nanoseconds timeout, NodeOutbox& out) {
+                                std::uint64_t token, std::span<const std::byte> request,
+                                std::chrono::nanoseconds timeout, NodeOutbox& out) {
   Bytes message;
   // On failure the message is empty. The receiver closes the connection, and the request fails.
-  if (!channel_.encrypt_request(channel, recipient, request, message)) ++traffic_.encrypt_failures_total;
+  if (!channel_.encrypt_request(channel, recipient, request, message))
+    ++traffic_.encrypt_failures_total;
   pending_tcp_[++last_token_] = {channel, token, to, SecureChannel::request_header(message)};
   out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes});
 }

@@ -28,9 +28,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "daemon/core/congestion.hpp"
 #include "daemon/core/member_meta.hpp"
 #include "daemon/core/secure_channel.hpp"
-#include "daemon/core/congestion.hpp"
 #include "membership/swim.hpp"
 #include "sgd/run/run.hpp"
 
@@ -44,12 +44,12 @@ using Bytes = std::vector<std::byte>;
 /// the membership protocol and of the training run.
 struct NodeCoreOptions {
   membership::SwimConfig swim;
-  membership::Profile self;  ///< Its `meta` must be the result of encode_meta().
+  membership::Profile self;         ///< Its `meta` must be the result of encode_meta().
   std::string cluster = "hogwild";  ///< The cluster name. Other clusters' messages are refused.
-  KeyRing keys;  ///< If empty, messages are not encrypted.
+  KeyRing keys;                     ///< If empty, messages are not encrypted.
   sgd::RunOptions run;
   double max_bytes_per_second = 125e6;  ///< Upper bound of the UDP send rate.
-  std::uint64_t random_seed = 0;  ///< Seeds protocol jitter and ids, but not the training.
+  std::uint64_t random_seed = 0;        ///< Seeds protocol jitter and ids, but not the training.
 };
 
 /// A batch of encoded UDP datagrams for one destination, as a range of NodeOutbox::bytes. Several
@@ -57,9 +57,9 @@ struct NodeCoreOptions {
 /// that the kernel can send them in one system call.
 struct OutgoingDatagrams {
   Endpoint to;
-  bool is_data = false;  ///< True to send from the data socket, false for the gossip socket.
+  bool is_data = false;   ///< True to send from the data socket, false for the gossip socket.
   std::size_t begin = 0;  ///< Offset of the first datagram in NodeOutbox::bytes.
-  std::size_t size = 0;  ///< Total bytes of all datagrams in the batch.
+  std::size_t size = 0;   ///< Total bytes of all datagrams in the batch.
   std::size_t segment_bytes = 0;
 };
 
@@ -100,8 +100,8 @@ struct NodeOutbox {
     return std::span(bytes).subspan(batch.begin, batch.size);
   }
   [[nodiscard]] bool empty() const {
-    return datagrams.empty() && tcp_requests.empty() && member_events.empty() && run_events.empty() &&
-           refusals.empty() && chunks.empty();
+    return datagrams.empty() && tcp_requests.empty() && member_events.empty() &&
+           run_events.empty() && refusals.empty() && chunks.empty();
   }
   /// Empties all lists and keeps their capacity, so that sending does not allocate.
   void clear() {
@@ -121,7 +121,7 @@ struct RefusedBy {
   Endpoint at;  ///< Address of the refusing node.
   RefusalReason reason = RefusalReason::kWrongProtocol;
   std::uint8_t version = 0;  ///< Protocol version of the refusing node.
-  Instant last{};  ///< Time of the last hint.
+  Instant last{};            ///< Time of the last hint.
 };
 
 /// Statistics of the UDP traffic of the training run between this node and one peer.
@@ -131,7 +131,7 @@ struct PeerTraffic {
   std::uint64_t bytes_sent_total = 0;
   std::uint64_t bytes_received_total = 0;
   Instant last_received{};
-  DeliveryReceipt receipt;  ///< Reports to the peer how many of its datagrams arrived here.
+  DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
 };
 
@@ -169,8 +169,8 @@ class NodeCore {
                    NodeOutbox& out);
   /// Handles an untrusted TCP request, and returns the encoded response. For a refused request, the
   /// response may be a RefusalHint. If it is empty, the caller closes the connection without one.
-  [[nodiscard]] Bytes on_tcp_request(Endpoint from, std::span<const std::byte> request,
-                                        Instant now, NodeOutbox& out);
+  [[nodiscard]] Bytes on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
+                                     NodeOutbox& out);
   /// Handles the response to, or the failure of, the OutgoingRequest with this token. Call it
   /// exactly once per request. A response that fails authentication counts as a failure.
   void on_tcp_response(std::uint64_t token,
@@ -254,18 +254,20 @@ class NodeCore {
   };
   /// Appends one datagram to `out.bytes`. `recipient` is a short id, or 0 for any process.
   [[nodiscard]] EncodedBatch encode_datagram(Channel channel, std::uint64_t recipient,
-                             std::span<const std::byte> payload, NodeOutbox& out);
+                                             std::span<const std::byte> payload, NodeOutbox& out);
   /// Appends broadcast datagrams to `out.bytes`, in as few batches as their sizes allow.
-  [[nodiscard]] std::vector<EncodedBatch> encode_broadcasts(const sgd::DatagramBatch& payloads, NodeOutbox& out);
+  [[nodiscard]] std::vector<EncodedBatch> encode_broadcasts(const sgd::DatagramBatch& payloads,
+                                                            NodeOutbox& out);
   void send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out);
   void send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out);
   void adapt_rate(Instant now);
   void send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel, std::uint64_t token,
-                   std::span<const std::byte> request, std::chrono::nanoseconds timeout,
-                   NodeOutbox& out);
+                        std::span<const std::byte> request, std::chrono::nanoseconds timeout,
+                        NodeOutbox& out);
   void record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out);
   void report_refusal(const RefusalEvent& event, Instant now, NodeOutbox& out);
-  [[nodiscard]] Bytes encode_hint(std::span<const std::byte> request, RefusalReason reason, Instant now);
+  [[nodiscard]] Bytes encode_hint(std::span<const std::byte> request, RefusalReason reason,
+                                  Instant now);
   void forget_refusal(Endpoint at);
   void on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out);
 

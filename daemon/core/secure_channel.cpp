@@ -24,16 +24,18 @@ unsigned char* as_uchars(std::byte* bytes) { return reinterpret_cast<unsigned ch
 /// Encrypts or decrypts `in` into `out`, depending on how `context` was created. `header` and
 /// `request` are the additional authenticated data. If `key` is null, the context keeps its key.
 bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t number,
-                SecureChannel::ByteView header, SecureChannel::ByteView request, SecureChannel::ByteView in,
-                std::byte* out) {
+                SecureChannel::ByteView header, SecureChannel::ByteView request,
+                SecureChannel::ByteView in, std::byte* out) {
   std::array<unsigned char, 12> nonce{};
   std::memcpy(nonce.data() + 4, &number, sizeof number);
   const auto add = [context](SecureChannel::ByteView bytes, std::byte* to) {
     int length = 0;
-    return bytes.empty() || ::EVP_CipherUpdate(context, as_uchars(to), &length, as_uchars(bytes.data()),
-                                               static_cast<int>(bytes.size())) == 1;
+    return bytes.empty() ||
+           ::EVP_CipherUpdate(context, as_uchars(to), &length, as_uchars(bytes.data()),
+                              static_cast<int>(bytes.size())) == 1;
   };
-  return ::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(), /*enc=*/-1) == 1 &&
+  return ::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(), /*enc=*/-1) ==
+             1 &&
          add(header, nullptr) && add(request, nullptr) && add(in, out);
 }
 
@@ -84,7 +86,7 @@ SecureChannel::RequestHeader SecureChannel::request_header(ByteView request) {
 }
 
 SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
-                                                Lane lane, std::uint32_t generation) const {
+                                                    Lane lane, std::uint32_t generation) const {
   // The only variable-length field comes last, so different inputs give different bytes.
   std::vector<std::byte> info(14 + cluster_.size() + 1);
   info[0] = std::byte{protocol_version()};
@@ -97,7 +99,7 @@ SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::
 }
 
 bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
-                         ByteView request, Bytes& out) {
+                            ByteView request, Bytes& out) {
   auto& [next_number, context] = sending_[lane];
   if (is_encrypted() && next_number >= kMaxMessages) return false;
   out.resize(out.size() + overhead() + payload.size());
@@ -118,26 +120,29 @@ bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient,
   std::byte* const tag = message.last(kTagBytes).data();
   int length = 0;
   const bool is_done =
-      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), request, payload,
-                 &message[kEncryptedHeaderBytes]) &&
+      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), request,
+                 payload, &message[kEncryptedHeaderBytes]) &&
       ::EVP_CipherFinal_ex(context.get(), as_uchars(tag), &length) == 1 &&
       ::EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
   assert(is_done);  // Encryption does not depend on input from the network.
   return true;
 }
 
-std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tcp, ByteView message, ByteView request) {
+std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tcp, ByteView message,
+                                                                      ByteView request) {
   const auto envelope = decode_envelope(message, cluster_hash_, self_);
   if (!envelope) return std::unexpected(envelope.error());
   if (envelope->is_encrypted != is_encrypted()) {
-    return std::unexpected(is_encrypted() ? RefusalReason::kNotEncrypted : RefusalReason::kEncrypted);
+    return std::unexpected(is_encrypted() ? RefusalReason::kNotEncrypted
+                                          : RefusalReason::kEncrypted);
   }
   if (!is_encrypted()) return DecryptedMessage{*envelope, message.subspan(Envelope::kBytes)};
   if (message.size() < overhead()) return std::unexpected(RefusalReason::kTruncated);
   std::uint64_t number_and_key_id = 0;
   std::memcpy(&number_and_key_id, &message[Envelope::kBytes], sizeof number_and_key_id);
   const std::uint64_t number = number_and_key_id >> 16U;
-  const auto key = std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
+  const auto key =
+      std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
   if (key == keys_.end()) return std::unexpected(RefusalReason::kUnknownKey);
 
   const Lane lane = is_tcp ? kTcpLane : datagram_lane(envelope->channel);
@@ -153,15 +158,17 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
       has_key ? *state->key : derive_key(*key, envelope->sender, lane, key_generation(number));
 
   const ByteView body = message.subspan(kEncryptedHeaderBytes, message.size() - overhead());
-  if (plaintext_.capacity() > kMaxRetainedBufferBytes && body.size() <= kMaxRetainedBufferBytes) plaintext_ = Bytes();
+  if (plaintext_.capacity() > kMaxRetainedBufferBytes && body.size() <= kMaxRetainedBufferBytes)
+    plaintext_ = Bytes();
   plaintext_.resize(body.size());
   std::array<std::byte, kTagBytes> tag;
   std::ranges::copy(message.last(kTagBytes), tag.begin());
   int length = 0;
   const bool is_authentic =
-      run_cipher(decrypt_context_.get(), derived_key.bytes.data(), number, message.first(kEncryptedHeaderBytes),
-                 request, body, plaintext_.data()) &&
-      ::EVP_CIPHER_CTX_ctrl(decrypt_context_.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1 &&
+      run_cipher(decrypt_context_.get(), derived_key.bytes.data(), number,
+                 message.first(kEncryptedHeaderBytes), request, body, plaintext_.data()) &&
+      ::EVP_CIPHER_CTX_ctrl(decrypt_context_.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) ==
+          1 &&
       ::EVP_CipherFinal_ex(decrypt_context_.get(), as_uchars(tag.data()), &length) == 1;
   if (!is_authentic) return std::unexpected(RefusalReason::kForged);
 

@@ -120,21 +120,21 @@ class SecureChannel {
   /// `recipient` is a short id, or 0 for any process. Returns false, and appends nothing, if the
   /// socket has already sent kMaxMessages encrypted messages.
   [[nodiscard]] bool encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
-                                   Bytes& out) {
+                                      Bytes& out) {
     return encrypt(datagram_lane(channel), channel, recipient, payload, {}, out);
   }
   /// Appends a TCP request with an envelope and `payload` to `out`, encrypted if there is a key.
   /// `recipient` is a short id, or 0 for any process. Returns false, and appends nothing, if the
   /// message numbers are exhausted.
   [[nodiscard]] bool encrypt_request(Channel channel, std::uint64_t recipient, ByteView payload,
-                                  Bytes& out) {
+                                     Bytes& out) {
     return encrypt(kTcpLane, channel, recipient, payload, {}, out);
   }
   /// Appends a TCP response to `out`. If there is a key, the response is encrypted, and is valid
   /// only for the request with the header `request`. Returns false, and appends nothing, if the
   /// message numbers are exhausted.
   [[nodiscard]] bool encrypt_response(const RequestHeader& request, Channel channel,
-                                std::uint64_t recipient, ByteView payload, Bytes& out) {
+                                      std::uint64_t recipient, ByteView payload, Bytes& out) {
     return encrypt(kTcpLane, channel, recipient, payload, request, out);
   }
   /// Checks a received UDP datagram, and decrypts it if there is a key. On failure, returns the
@@ -149,8 +149,8 @@ class SecureChannel {
   }
   /// Checks a received TCP response, and decrypts it if there is a key. An encrypted response fails
   /// with kForged unless it was made for the request with the header `request`.
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_response(const RequestHeader& request,
-                                                          ByteView message) {
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_response(
+      const RequestHeader& request, ByteView message) {
     return decrypt(/*is_tcp=*/true, message, request);
   }
   /// Returns the header of an encoded TCP request, for encrypt_response() and decrypt_response().
@@ -192,10 +192,12 @@ class SecureChannel {
   [[nodiscard]] static CipherContext new_context(bool encrypts, const DerivedKey* key);
   // `request` is the header of the request for a response, and is empty for other messages.
   [[nodiscard]] bool encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
-                          ByteView request, Bytes& out);
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt(bool is_tcp, ByteView message, ByteView request);
+                             ByteView request, Bytes& out);
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt(bool is_tcp,
+                                                                       ByteView message,
+                                                                       ByteView request);
   [[nodiscard]] DerivedKey derive_key(const ClusterKey& key, std::uint64_t sender, Lane lane,
-                                  std::uint32_t generation) const;
+                                      std::uint32_t generation) const;
 
   // Fixed after construction.
   std::string cluster_;

@@ -4,7 +4,8 @@
 
 namespace hogwild::daemon {
 
-sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string& init_fingerprint, std::uint64_t seed) {
+sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string& init_fingerprint,
+                                   std::uint64_t seed) {
   const LearnOptions& learn = options.learn;
   sgd::RunSettings settings;
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
@@ -34,7 +35,8 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   return settings;
 }
 
-sgd::SettingValues find_explicit_settings(const NodeOptions& options, const sgd::RunSettings& settings) {
+sgd::SettingValues find_explicit_settings(const NodeOptions& options,
+                                          const sgd::RunSettings& settings) {
   sgd::SettingValues values;
   for (const auto& [name, value] : settings.items()) {
     // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.

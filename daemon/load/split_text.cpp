@@ -18,11 +18,11 @@
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
-#include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/data/load.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::daemon {
@@ -39,7 +39,7 @@ struct TextScaling {
 
 /// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
 sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& segments,
-                                const LearnOptions& learn, SensitiveText& warning) {
+                                          const LearnOptions& learn, SensitiveText& warning) {
   auto rows = sgd::sample_segments(segments);
   if (!rows) return std::unexpected(rows.error());
   rows->name = learn.train;
@@ -77,7 +77,8 @@ class StatsCollector : public sgd::RowSink {
     if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
     const sgd::Dataset label_rows = std::move(*notes_).finish(segment.file);
     if (!label_rows.label.empty()) {
-      if (auto added = add_labels(label_rows, segment); !added) return std::unexpected(added.error());
+      if (auto added = add_labels(label_rows, segment); !added)
+        return std::unexpected(added.error());
     }
     sgd::SegmentSummary summary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
     for (const double label : label_rows.label) {
@@ -143,8 +144,9 @@ class StatsCollector : public sgd::RowSink {
     const auto is_missing = [](float label) { return std::isnan(label); };
     if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
       // A row without a label is valid in multilabel data, which another segment may reveal.
-      const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses && label_rows.extra_labels.empty() &&
-                                std::ranges::any_of(label_rows.label, is_missing);
+      const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses &&
+                                     label_rows.extra_labels.empty() &&
+                                     std::ranges::any_of(label_rows.label, is_missing);
       if (!may_be_multilabel) return std::unexpected(sgd::locate_error(segment, labels.error()));
       if (!unlabelled_) unlabelled_.emplace(segment, labels.error());
     }
@@ -157,7 +159,8 @@ class StatsCollector : public sgd::RowSink {
     return {};
   }
 
-  void add_feature(std::uint32_t feature, const TextScaling& scaling, sgd::DataSummary& summary) const {
+  void add_feature(std::uint32_t feature, const TextScaling& scaling,
+                   sgd::DataSummary& summary) const {
     constexpr double kMaxScaledRms = 8;  // a scaled row has a norm of about 1
     const Sums& sums = features_.at(feature);
     const auto known = scaling.scalings.find(feature);
@@ -231,9 +234,10 @@ struct SegmentReader {
                                             const sgd::CancelCheck& is_cancelled) const {
     const sgd::TextSegment& segment = segments[index];
     const auto mismatch = sgd::file_error(
-        segment.file, fmt::format("the rows from byte {} on differ from the run's data; all nodes need the "
-                                  "same files, and the files must not change",
-                                  segment.first));
+        segment.file,
+        fmt::format("the rows from byte {} on differ from the run's data; all nodes need the "
+                    "same files, and the files must not change",
+                    segment.first));
     sgd::DatasetBuilder builder(spill);
     if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
       return std::unexpected(fed.error());
@@ -244,14 +248,15 @@ struct SegmentReader {
     }
     const auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
     if (!remapped || !remapped->labels().unseen().empty()) return mismatch;
-    return sgd::copy_standardized(*remapped, shuffled_order(remapped->row_count()), standardization, 1,
-                             spill.create_file);
+    return sgd::copy_standardized(*remapped, shuffled_order(remapped->row_count()), standardization,
+                                  1, spill.create_file);
   }
 };
 
 }  // namespace
 
-std::expected<void, std::string> validate_split(const LearnOptions& learn, const sgd::RunSettings& settings) {
+std::expected<void, std::string> validate_split(const LearnOptions& learn,
+                                                const sgd::RunSettings& settings) {
   const auto source = sgd::parse_data_source(learn.train, learn.from);
   if (!source || source->kind != sgd::DataSource::Kind::kSvmlight)
     return std::unexpected("the data are not svmlight text");
@@ -262,7 +267,8 @@ std::expected<void, std::string> validate_split(const LearnOptions& learn, const
       return std::unexpected("the data are not in regular files");
     if (sgd::has_weight_file(file)) return std::unexpected("the rows have weights");
   }
-  if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments) return std::unexpected("there are too many files");
+  if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments)
+    return std::unexpected("there are too many files");
   if (learn.holdout_fraction()) return std::unexpected("--test " + learn.test + " needs all rows");
   const std::string option(settings.option_requiring_all_rows());
   if (!option.empty()) return std::unexpected(option + " needs all rows");
@@ -270,7 +276,7 @@ std::expected<void, std::string> validate_split(const LearnOptions& learn, const
 }
 
 std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
-                               std::size_t members) {
+                                std::size_t members) {
   if (members < 2) return {};
   const auto rows = static_cast<double>(sgd::count_segment_rows(segments));
   double mean = 0;
@@ -301,7 +307,8 @@ std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments) {
   return segments.empty() ? 0 : hash % sgd::ByteReader::kMaxCounter + 1;
 }
 
-DataResult<TrainingData> list_text_segments(const LearnOptions& learn, sgd::LoadProgress* progress) {
+DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
+                                            sgd::LoadProgress* progress) {
   TrainingData data{.recipe = learn.recipe_text,
                     .segments = sgd::split_text_files(sgd::list_files(learn.train))};
   if (data.segments.empty()) return bad_data(sgd::no_rows_error(learn.train));
@@ -315,7 +322,8 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn, sgd::Load
 }
 
 DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
-                                     const LearnOptions& learn, sgd::LoadProgress* progress) {
+                                             const LearnOptions& learn,
+                                             sgd::LoadProgress* progress) {
   auto scaling = estimate_scaling(listed.segments, learn, listed.feature_warning);
   if (!scaling) return bad_data(scaling.error());
   std::vector<sgd::TextSegment> assigned;
@@ -335,8 +343,9 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
       progress->rows += found[i] ? found[i]->rows : 0;
     }
   });
-  sgd::DataSummary summary{
-      .fingerprint = assignment.index, .test_fingerprint = listed.test_fingerprint, .assignment = assignment};
+  sgd::DataSummary summary{.fingerprint = assignment.index,
+                           .test_fingerprint = listed.test_fingerprint,
+                           .assignment = assignment};
   for (const auto& segment : found) {
     if (!segment) return bad_data(segment.error());
     summary.rows += summary.segments.emplace_back(*segment).rows;
@@ -353,10 +362,12 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
 }
 
 DataResult<TrainingData> open_text_segments(const TrainingData& listed, const LearnOptions& learn,
-                                      const sgd::RunConstants& constants, std::size_t members,
-                                      sgd::LoadProgress* progress) {
+                                            const sgd::RunConstants& constants, std::size_t members,
+                                            sgd::LoadProgress* progress) {
   if (listed.segments.size() != constants.segments.size()) {
-    return bad_data({.file = learn.train, .reason = "the files differ from the run's data; all nodes need the same files"});
+    return bad_data(
+        {.file = learn.train,
+         .reason = "the files differ from the run's data; all nodes need the same files"});
   }
   auto data = learn.test.empty() ? TrainingData{} : load_test_data(learn, constants, progress);
   if (!data) return data;
@@ -368,15 +379,17 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
     nonzeros += segment.nonzeros;
   }
   const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
-  if (const auto fits = check_disk_space(learn, share_bytes); !fits) return std::unexpected(fits.error());
+  if (const auto fits = check_disk_space(learn, share_bytes); !fits)
+    return std::unexpected(fits.error());
   SegmentReader reader{.segments = listed.segments,
                        .summaries = constants.segments,
                        .layout = make_empty_set(constants),
                        .standardization = make_standardization(constants),
                        .spill = make_spill_policy()};
-  reader.spill.memory_bytes /= 4 * learn.threads;  // the model and the other segments need memory, too
+  reader.spill.memory_bytes /=
+      4 * learn.threads;  // the model and the other segments need memory, too
   const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
-                                  reader.layout.feature_index.size());
+                                        reader.layout.feature_index.size());
   data->train = {.rows = {no_rows_error, rows, nonzeros, std::move(reader), exit_on_read_error},
                  .labels = constants.labels,
                  .fingerprint = constants.train_fingerprint};

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/options/options.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/options/options.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/job/data_summary.hpp"
 
@@ -26,12 +26,12 @@ namespace hogwild::daemon {
 /// Checks that the training data can be read segment by segment with --split. The error says why
 /// they cannot, for example because they are not svmlight text or an option needs all rows.
 [[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
-                                            const sgd::RunSettings& settings);
+                                                              const sgd::RunSettings& settings);
 
 /// Returns a warning if dividing `segments` among this many members would train badly, because the
 /// text is sorted by label or the segments are too few. Otherwise returns an empty string.
 [[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
-                                             std::size_t members);
+                                              std::size_t members);
 
 /// Returns a nonzero hash of the segments' sizes, or 0 if there are no segments. Nodes compare it
 /// to check that they have the same files; see sgd::RunConstants::text_id.
@@ -44,7 +44,7 @@ namespace hogwild::daemon {
 /// code 1 if the temporary directory is not writable.
 /// REQUIRES: validate_split() succeeds.
 [[nodiscard]] DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
-                                                 sgd::LoadProgress* progress);
+                                                          sgd::LoadProgress* progress);
 
 /// Reads the segments in `assignment` (step 2 of --split), and returns `listed`, the result of
 /// list_text_segments(), with its summary set. Needs about 50 bytes of memory per feature and
@@ -52,9 +52,10 @@ namespace hogwild::daemon {
 ///
 /// Fails with exit code 3 on a malformed line or label.
 /// REQUIRES: `progress` is not null.
-[[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
-                                                   const LearnOptions& learn,
-                                                   sgd::LoadProgress* progress);
+[[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed,
+                                                           sgd::StatsAssignment assignment,
+                                                           const LearnOptions& learn,
+                                                           sgd::LoadProgress* progress);
 
 /// Returns training data whose segments are read on first use (step 3 of --split), together with
 /// the test rows. If a segment later differs from its summary, the process exits with code 3.
@@ -63,9 +64,9 @@ namespace hogwild::daemon {
 /// not fit on disk. Fails with exit code 3 if the files differ from the run's, or the test data are
 /// unreadable.
 [[nodiscard]] DataResult<TrainingData> open_text_segments(const TrainingData& listed,
-                                                    const LearnOptions& learn,
-                                                    const sgd::RunConstants& constants,
-                                                    std::size_t members,
-                                                    sgd::LoadProgress* progress);
+                                                          const LearnOptions& learn,
+                                                          const sgd::RunConstants& constants,
+                                                          std::size_t members,
+                                                          sgd::LoadProgress* progress);
 
 }  // namespace hogwild::daemon

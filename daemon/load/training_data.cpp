@@ -18,12 +18,12 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
-#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
-#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -32,7 +32,7 @@ using Clock = std::chrono::steady_clock;
 
 /// Returns the error in `done` if there is one. Otherwise returns `data` with load_s set.
 DataResult<TrainingData> finish_load(TrainingData data, const DataResult<void>& done,
-                                  Clock::time_point start) {
+                                     Clock::time_point start) {
   if (!done) return std::unexpected(done.error());
   data.load_s = std::chrono::duration<double>(Clock::now() - start).count();
   return data;
@@ -52,9 +52,10 @@ struct OpenedSource {
 /// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
 /// training and testing, so they will be skipped.
 DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit split,
-                                  sgd::LoadProgress* progress, sgd::RecipeContext& raw) {
+                                   sgd::LoadProgress* progress, sgd::RecipeContext& raw) {
   const bool is_train = split == sgd::DataSplit::kTrain;
-  const auto source = sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
+  const auto source =
+      sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
   if (!source) return data_failure(kUsage, source.error());
   raw.needs_labels = true;
   if (!raw.recipe && !learn.recipe_text.empty()) {
@@ -66,11 +67,13 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
   if (!spill) return data_failure(kFailed, spill.error());
   spill->on_corruption = exit_on_read_error;
   return OpenedSource{
-      *source, {.progress = progress, .recipe_context = &raw, .spill = *spill, .kind = learn.label_kind()}};
+      *source,
+      {.progress = progress, .recipe_context = &raw, .spill = *spill, .kind = learn.label_kind()}};
 }
 
-DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn, sgd::LoadProgress* progress,
-                                      sgd::RecipeContext& raw) {
+DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
+                                               sgd::LoadProgress* progress,
+                                               sgd::RecipeContext& raw) {
   const auto test = open_data(learn, sgd::DataSplit::kTest, progress, raw);
   if (!test) return std::unexpected(test.error());
   auto rows = sgd::load_data(test->source, learn.threads, test->options);
@@ -116,7 +119,7 @@ DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet&
 
 /// Reads the test data named in `learn`, if any, and converts them to match data.train.
 DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress* progress,
-                                TrainingData& data) {
+                                   TrainingData& data) {
   if (learn.test.empty()) return {};
   return add_test(read_test_data(learn, progress), *data.train, learn.threads, data);
 }
@@ -128,8 +131,8 @@ std::vector<double> replace_by_mean(const std::vector<double>& values) {
 }
 
 std::unexpected<DataFailure> mismatched_data(std::string_view what) {
-  return data_failure(kBadData,
-                      fmt::format("the {} downloaded from other members do not match the run", what));
+  return data_failure(
+      kBadData, fmt::format("the {} downloaded from other members do not match the run", what));
 }
 
 sgd::SpillPolicy standardization_spill_policy() {
@@ -145,7 +148,8 @@ bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncod
   return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
 }
 
-/// Loads the test rows from a downloaded cache into `data`. The cache has the feature order of the training rows.
+/// Loads the test rows from a downloaded cache into `data`. The cache has the feature order of the
+/// training rows.
 DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
                                   unsigned threads, sgd::LoadProgress* progress,
                                   TrainingData& data) {
@@ -178,7 +182,8 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
   }
   if (const std::size_t count = standardization.ill_scaled.size(); count > 0) {
     data.feature_warning = fmt::format(
-        "feature {}{} is far from zero or on a different scale than the rest, so the model may be poor; "
+        "feature {}{} is far from zero or on a different scale than the rest, so the model may be "
+        "poor; "
         "centre and scale it yourself, since {}",
         train.feature_index.to_feature(standardization.ill_scaled.front()) + 1,
         count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
@@ -188,9 +193,10 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
   return {};
 }
 
-void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings, unsigned threads,
-                   TrainingData& data) {
-  if (data.test) sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
+void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings,
+                           unsigned threads, TrainingData& data) {
+  if (data.test)
+    sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
   sgd::SpillPolicy spill = standardization_spill_policy();
   if (settings.is_split) spill.memory_bytes = 0;  // only this node's segments will be read
   sgd::standardize(*data.train, standardization, threads, spill);
@@ -230,13 +236,14 @@ sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
 }
 
 sgd::Standardization make_standardization(const sgd::RunConstants& constants) {
-  sgd::Standardization standardization{.mean = constants.feature_mean, .factor = constants.feature_scale};
+  sgd::Standardization standardization{.mean = constants.feature_mean,
+                                       .factor = constants.feature_scale};
   for (float& mean : standardization.mean) mean = std::ldexp(mean, constants.scale_exponent);
   return standardization;
 }
 
 std::unexpected<DataFailure> too_many_classes(const std::string& data, std::uint64_t labels,
-                                            std::uint64_t rows) {
+                                              std::uint64_t rows) {
   return bad_data({.file = data,
                    .reason = fmt::format("{} different labels in {} rows; expected --loss squared "
                                          "to predict numbers, or a few classes",
@@ -290,8 +297,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
     return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
   }
-  const auto valid =
-      sgd::validate_class_weights(learn.class_weight, train.labels, sgd::parse_class_names(data.recipe));
+  const auto valid = sgd::validate_class_weights(learn.class_weight, train.labels,
+                                                 sgd::parse_class_names(data.recipe));
   if (!valid) return data_failure(kUsage, valid.error());
   const std::size_t labels = train.labels.labels.size();
   if (!train.labels.is_multilabel && learn.shape.labels.empty() &&
@@ -310,16 +317,17 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
 }
 
 DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
-                                                sgd::LoadProgress* progress) {
+                                                 sgd::LoadProgress* progress) {
   auto data = load_training_data(learn, progress);
   if (!data || !learn.shape.labels.empty() || data->train->labels.is_regression()) return data;
   const std::vector<float> labels = sgd::find_present_labels(*data->train);
   if (labels.size() > 1) return data;
-  return data_failure(kBadData,
-                      fmt::format("{}: all {} rows have the label {}; add rows of another class, or "
-                                  "list all classes with --labels",
-                                  learn.train, data->train->rows.row_count(),
-                                  sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
+  return data_failure(
+      kBadData,
+      fmt::format("{}: all {} rows have the label {}; add rows of another class, or "
+                  "list all classes with --labels",
+                  learn.train, data->train->rows.row_count(),
+                  sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
 }
 
 DataResult<TrainingData> load_test_data(const LearnOptions& learn,
@@ -327,9 +335,11 @@ DataResult<TrainingData> load_test_data(const LearnOptions& learn,
                                         sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   TrainingData data;
-  const auto done = add_test(read_test_data(learn, progress), make_empty_set(constants), learn.threads, data);
+  const auto done =
+      add_test(read_test_data(learn, progress), make_empty_set(constants), learn.threads, data);
   if (done && constants.is_standardized()) {
-    sgd::standardize(*data.test, make_standardization(constants), learn.threads, standardization_spill_policy());
+    sgd::standardize(*data.test, make_standardization(constants), learn.threads,
+                     standardization_spill_policy());
   }
   return finish_load(std::move(data), done, start);
 }
@@ -358,7 +368,8 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
                   : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
   if (done && constants.is_standardized()) {
     auto standardized = standardize_copy(data, spec.settings, learn.threads);
-    if (standardized) data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
+    if (standardized)
+      data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
     data.feature_warning = {};  // the members that loaded the files have logged it
   }
   if (done && !fetched.train_cache.empty()) {
@@ -370,10 +381,11 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
 }
 
 DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOptions& learn,
-                                      const sgd::RunConstants& constants,
-                                      sgd::LoadProgress* progress) {
+                                       const sgd::RunConstants& constants,
+                                       sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
-  const sgd::TempFileFactory new_file = make_spill_policy().factory_if_too_large(local.train->rows.unverified().byte_count());
+  const sgd::TempFileFactory new_file =
+      make_spill_policy().factory_if_too_large(local.train->rows.unverified().byte_count());
   auto shard = sgd::remap_shard(*local.train, constants, new_file);
   if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
   TrainingData data{.train = std::move(*shard), .summary = local.summary};
@@ -382,14 +394,14 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
   return finish_load(std::move(data), done, start);
 }
 
-void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
-                             TrainingData& data) {
+void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data) {
   sgd::Standardization standardization = plan_standardization(settings, data);
-  if (standardization.changes_rows()) apply_standardization(std::move(standardization), settings, threads, data);
+  if (standardization.changes_rows())
+    apply_standardization(std::move(standardization), settings, threads, data);
 }
 
 std::optional<TrainingData> standardize_copy(TrainingData& data, const sgd::RunSettings& settings,
-                                           unsigned threads) {
+                                             unsigned threads) {
   sgd::Standardization standardization = plan_standardization(settings, data);
   if (!standardization.changes_rows()) return std::nullopt;
   TrainingData standardized = data;
@@ -412,15 +424,19 @@ sgd::RunConstants compute_run_constants(const TrainingData& data) {
     constants.positives = sgd::count_positives(train.rows.labels());
   }
   constants.mean_weight = train.rows.labels().mean_weight();
-  constants.preconditioner = sgd::is_wide_table(train.rows)
-                         ? sgd::compute_preconditioner(replace_by_mean(train.mean_square), constants.rows)
-                         : sgd::compute_preconditioner(train.mean_square, constants.rows);
-  constants.feature_ids.assign(train.feature_index.features().begin(), train.feature_index.features().end());
-  if (const sgd::Standardization& standardization = data.standardization; standardization.changes_rows()) {
+  constants.preconditioner =
+      sgd::is_wide_table(train.rows)
+          ? sgd::compute_preconditioner(replace_by_mean(train.mean_square), constants.rows)
+          : sgd::compute_preconditioner(train.mean_square, constants.rows);
+  constants.feature_ids.assign(train.feature_index.features().begin(),
+                               train.feature_index.features().end());
+  if (const sgd::Standardization& standardization = data.standardization;
+      standardization.changes_rows()) {
     constants.feature_scale = standardization.factor;
     for (float& factor : constants.feature_scale) factor /= standardization.common_factor;
     constants.feature_mean = standardization.mean;
-    for (float& mean : constants.feature_mean) mean *= standardization.common_factor / train.scale.factor;
+    for (float& mean : constants.feature_mean)
+      mean *= standardization.common_factor / train.scale.factor;
   }
   return constants;
 }
@@ -429,11 +445,13 @@ sgd::RowSpan calibration_rows(const sgd::RunSpec& spec) {
   return {spec.trained_rows(), spec.constants.rows};
 }
 
-std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn, std::uint64_t rows) {
+std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
+                                                           std::uint64_t rows) {
   const bool wants = learn.probabilities && learn.loss != sgd::Loss::kLogistic;
   if (!wants || sgd::calibration_row_count(learn.loss, true, rows) > 0) return {};
-  return std::unexpected("--probabilities: " + std::to_string(rows) +
-         " rows are too few to reserve a tenth for calibration; use 10 or more, or --loss logistic");
+  return std::unexpected(
+      "--probabilities: " + std::to_string(rows) +
+      " rows are too few to reserve a tenth for calibration; use 10 or more, or --loss logistic");
 }
 
 }  // namespace hogwild::daemon

@@ -28,14 +28,14 @@
 
 #include "daemon/log/log_line.hpp"
 #include "daemon/options/options.hpp"
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/data/training/standardization.hpp"
+#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/training/standardization.hpp"
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::daemon {
 
@@ -56,7 +56,8 @@ using DataResult = std::expected<T, DataFailure>;
 /// Returns the failure (exit code 3) for a data set named `data` that has too many distinct labels
 /// for its rows to be a classification problem. The message suggests regression.
 [[nodiscard]] std::unexpected<DataFailure> too_many_classes(const std::string& data,
-                                                          std::uint64_t labels, std::uint64_t rows);
+                                                            std::uint64_t labels,
+                                                            std::uint64_t rows);
 /// Prints `error` and exits the process immediately with code 3. This is the error handler for rows
 /// that are read lazily during training, where no caller could handle the error.
 void exit_on_read_error(const sgd::DataError& error);
@@ -70,7 +71,7 @@ void exit_on_read_error(const sgd::DataError& error);
 struct InputData {
   sgd::TrainingSet train{};
   std::optional<sgd::Dataset> test{};
-  std::string recipe{};  ///< the serialized recipe of CSV or text input, or empty
+  std::string recipe{};                ///< the serialized recipe of CSV or text input, or empty
   std::vector<SensitiveText> notes{};  ///< lines that explain choices made in fitting the recipe
 };
 
@@ -85,7 +86,7 @@ struct InputData {
 /// Reads only the test data named in `learn`. Fails with exit code 2 for a malformed source name,
 /// and with exit code 3 for data that cannot be read.
 [[nodiscard]] DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn,
-                                                 sgd::LoadProgress* progress);
+                                                      sgd::LoadProgress* progress);
 
 /// The training and test rows of one process, in the feature order, scale and label encoding that
 /// are used for training. Either set of rows may be absent.
@@ -98,15 +99,15 @@ struct TrainingData {
   std::shared_ptr<const TrainingData> standardized{};
   /// A warning about features or an --init model that may spoil training, or empty.
   SensitiveText feature_warning{};
-  std::uint64_t test_fingerprint = 0;  ///< a hash of the test data, or 0 if there are none
+  std::uint64_t test_fingerprint = 0;      ///< a hash of the test data, or 0 if there are none
   std::uint64_t unknown_test_entries = 0;  ///< test values of features that no training row has
   std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has
   std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty
-  double load_s = 0;  ///< the wall time spent on loading
+  double load_s = 0;          ///< the wall time spent on loading
   std::shared_ptr<const sgd::InitialWeights> initial{};  ///< from --init; null means zero weights
-  std::string recipe{};  ///< see InputData::recipe
-  std::vector<SensitiveText> notes{};  ///< see InputData::notes
-  std::vector<sgd::TextSegment> segments{};  ///< the segments of text with --split
+  std::string recipe{};                                  ///< see InputData::recipe
+  std::vector<SensitiveText> notes{};                    ///< see InputData::notes
+  std::vector<sgd::TextSegment> segments{};              ///< the segments of text with --split
   /// The statistics of this node's shard or assigned segments. Null if it has all the data.
   std::shared_ptr<const sgd::DataSummary> summary{};
 };
@@ -122,7 +123,7 @@ struct TrainingData {
 /// Calls load_training_data() for data that are a complete training set, not a shard. It also
 /// fails, with exit code 3, if all rows have the same class and --labels names no others.
 [[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
-                                                              sgd::LoadProgress* progress);
+                                                               sgd::LoadProgress* progress);
 
 /// Returns a copy of `data` in which the features that would train slowly are centred and scaled:
 /// those far from zero, or much larger or smaller than the rest. Returns nullopt if no feature
@@ -131,13 +132,12 @@ struct TrainingData {
 /// The transformation depends only on the rows and settings, so all members compute the same one.
 /// to_linear_model() undoes it, so the saved model applies to the original data.
 [[nodiscard]] std::optional<TrainingData> standardize_copy(TrainingData& data,
-                                                         const sgd::RunSettings& settings,
-                                                         unsigned threads);
+                                                           const sgd::RunSettings& settings,
+                                                           unsigned threads);
 
 /// Centres and scales the features of `data` that need it, like standardize_copy() but without a
 /// copy. May set data.feature_warning.
-void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
-                             TrainingData& data);
+void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data);
 
 /// Returns a training set without rows that has the feature order, labels and scale of a run. It
 /// serves as the template to which other rows are converted.
@@ -155,7 +155,7 @@ void standardize_in_place(const sgd::RunSettings& settings, unsigned threads,
 /// The paths of the cache files that a node downloaded from other members of a run.
 struct FetchedData {
   std::string train_cache;  ///< if empty, the local --train data are used
-  std::string test_cache;  ///< if empty, the local --test data are used, if any
+  std::string test_cache;   ///< if empty, the local --test data are used, if any
 };
 
 /// Loads the data of a run from the downloaded caches in `fetched`, and from the sources in `learn`
@@ -170,9 +170,9 @@ struct FetchedData {
 /// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels
 /// that the run lacks. Otherwise fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
-                                                    const LearnOptions& learn,
-                                                    const sgd::RunConstants& constants,
-                                                    sgd::LoadProgress* progress);
+                                                     const LearnOptions& learn,
+                                                     const sgd::RunConstants& constants,
+                                                     sgd::LoadProgress* progress);
 
 /// Returns the constants for a new run that trains on `data`. REQUIRES: data.train is set.
 [[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
@@ -182,6 +182,7 @@ struct FetchedData {
 [[nodiscard]] sgd::RowSpan calibration_rows(const sgd::RunSpec& spec);
 /// Checks that a training set of `rows` rows is large enough to reserve calibration rows, if
 /// --probabilities needs them. The error is a message for the user.
-[[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn, std::uint64_t rows);
+[[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
+                                                                         std::uint64_t rows);
 
 }  // namespace hogwild::daemon

@@ -29,7 +29,8 @@ namespace {
 /// The number of rows used to measure the gradients at the initial weights.
 constexpr std::uint64_t kMaxProbeRows = 10'000;
 
-std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path, std::string_view reason) {
+std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path,
+                                          std::string_view reason) {
   return data_failure(exit_code, fmt::format("--init {}: {}", path, reason));
 }
 
@@ -65,8 +66,8 @@ struct OutputMap {
 /// Calls `visit(index, position)` for each feature of the run whose id is in the sorted list
 /// `features`. `index` is the run's feature index, and `position` is the position in the list.
 template <class Visit>
-void for_each_common_feature(const sgd::RunConstants& constants, const std::vector<std::uint32_t>& features,
-                    const Visit& visit) {
+void for_each_common_feature(const sgd::RunConstants& constants,
+                             const std::vector<std::uint32_t>& features, const Visit& visit) {
   for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
     const auto found = std::ranges::lower_bound(features, constants.feature_ids[index]);
     if (found == features.end() || *found != constants.feature_ids[index]) continue;
@@ -96,13 +97,13 @@ struct GradientStats {
   Eigen::ArrayXd absolute_sum, square_sum;
   /// The net pull up or down that remains after the scores have moved that way by kHarmlessShift.
   Eigen::ArrayXd upward, downward;
-  Eigen::ArrayXd predicted;  ///< the fraction of rows for which each output is predicted
+  Eigen::ArrayXd predicted;      ///< the fraction of rows for which each output is predicted
   std::vector<double> mean_row;  ///< the mean value of each feature
 };
 
 /// Returns −∂ℓ/∂s of each output under the one-vs-rest loss, with all margins raised by `shift`.
-Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score, const Eigen::ArrayXd& sign,
-                            double shift) {
+Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score,
+                                  const Eigen::ArrayXd& sign, double shift) {
   return sign * (sign * score + shift).unaryExpr([loss](double margin) {
     return static_cast<double>(sgd::negative_derivative(loss, static_cast<float>(margin)));
   });
@@ -123,7 +124,8 @@ Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eig
     slopes[true_class] += 1;
     return slopes;
   }
-  const double true_score = std::exchange(score[true_class], -std::numeric_limits<double>::infinity());
+  const double true_score =
+      std::exchange(score[true_class], -std::numeric_limits<double>::infinity());
   Eigen::Index rival = 0;
   const auto margin = static_cast<float>(true_score - score.maxCoeff(&rival));
   slopes[true_class] += static_cast<double>(sgd::negative_derivative(loss, margin));
@@ -134,7 +136,7 @@ Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eig
 /// Measures the gradients at `weights` on the first kMaxProbeRows rows.
 /// REQUIRES: rule.loss is a classification loss.
 GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRule& rule,
-                      const sgd::TrainingRows& rows, bool has_one_class_per_row) {
+                                const sgd::TrainingRows& rows, bool has_one_class_per_row) {
   const std::uint32_t outputs = weights.output_count();
   const std::uint64_t count = std::min(rows.row_count(), kMaxProbeRows);
   GradientStats stats(weights);
@@ -178,7 +180,7 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
     stats.square_sum += slopes.square();
   }
   stats.mean_square /= static_cast<double>(count) * rule.loss_scale * rule.loss_scale *
-                          sgd::compute_design_effect(rows.labels());
+                       sgd::compute_design_effect(rows.labels());
   return stats;
 }
 
@@ -186,7 +188,7 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
 /// all pull the score of `output` in one direction, as rows of a single class do. Returns 0 if the
 /// new rows are balanced. See docs/algorithm.md, "Training that continues".
 double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weights,
-                          const sgd::UpdateRule& rule, std::uint32_t output) {
+                            const sgd::UpdateRule& rule, std::uint32_t output) {
   // Tuned by experiment on text and tabular data (bench/days.py --one-class).
   constexpr double kCurvature = 1;
   constexpr double kNoiseStddevs = 3;
@@ -198,7 +200,8 @@ double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weig
   // Prior rows resist a shift only near the decision boundary. They do not resist a class that they
   // lack.
   const double fraction = stats.predicted[output];
-  const double curvature = kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
+  const double curvature =
+      kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
   double compliance = rule.has_bias ? 1 / sgd::kMaxBiasDamping : 0;
   double limit = 0x1p26;  // leaves headroom for A and the sums to grow
   for (std::size_t j = 0; j < stats.mean_row.size(); ++j) {
@@ -214,7 +217,7 @@ double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weig
 /// Returns the mean squared gradient of each output at `weights`, raised where the weights need a
 /// stronger anchor. See InitialWeights::mean_squared_gradient.
 std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sgd::RunSpec& spec,
-                                   const sgd::TrainingRows& rows) {
+                                           const sgd::TrainingRows& rows) {
   // The second derivative of the squared loss does not depend on the residuals.
   if (sgd::is_regression(spec.settings.loss)) return {1.0};
   const sgd::UpdateRule rule = spec.rule();
@@ -231,7 +234,7 @@ std::vector<double> compute_squared_slopes(const sgd::Weights& weights, const sg
 /// Returns true if `weights` have more than twice the loss of a constant prediction on the first
 /// 100 rows. Returns false if there are fewer rows.
 bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& rule,
-                    const sgd::TrainingRows& rows) {
+                            const sgd::TrainingRows& rows) {
   constexpr std::uint64_t kSampleRows = 100;
   if (rows.row_count() < kSampleRows) return false;
   const auto sample_loss = [&](const sgd::Weights& model) {
@@ -239,20 +242,20 @@ bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& 
   };
   return sample_loss(weights) >
          2 * sample_loss({.w = std::vector<double>(weights.w.size()),
-                      .bias = std::vector<double>(weights.output_count(), rule.target.centre)});
+                          .bias = std::vector<double>(weights.output_count(), rule.target.centre)});
 }
 
 /// Converts the `state` saved by --keep-state to the run's feature order and units, and stores it
 /// in `start`.
 void import_training_state(const sgd::TrainingState& state, const OutputMap& map,
-               const sgd::RunConstants& constants, sgd::InitialWeights& start) {
+                           const sgd::RunConstants& constants, sgd::InitialWeights& start) {
   if (state.feature.empty()) return;
   const std::size_t outputs = state.subgradient.empty() ? 0 : map.source.size();
   start.preconditioner.resize(constants.preconditioner.size());
   start.weights.subgradient.resize(constants.preconditioner.size() * outputs);
   for_each_common_feature(constants, state.feature, [&](std::size_t index, std::size_t position) {
-    start.preconditioner[index] = sgd::TrainingState::to_scale(static_cast<double>(state.scale[position]) *
-                                                      constants.total_scale(index));
+    start.preconditioner[index] = sgd::TrainingState::to_scale(
+        static_cast<double>(state.scale[position]) * constants.total_scale(index));
     for (std::size_t c = 0; c < outputs; ++c) {
       start.weights.subgradient[index * outputs + c] =
           static_cast<float>(map.sign) * state.subgradient[position * outputs + map.source[c]];
@@ -294,15 +297,17 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
   if (!learn.train.empty() && model->is_regression() != sgd::is_regression(learn.loss)) {
     return init_failure(kBadData, path,
-                   model->is_regression() ? "it predicts numbers; use --loss squared or --loss huber"
-                                       : "it predicts classes; use a classification --loss, such as hinge");
+                        model->is_regression()
+                            ? "it predicts numbers; use --loss squared or --loss huber"
+                            : "it predicts classes; use a classification --loss, such as hinge");
   }
   if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (!model->recipe.empty()) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
-      return init_failure(kUsage, path,
-                     fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
+      return init_failure(
+          kUsage, path,
+          fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
     learn.recipe_text = model->recipe;
   }
@@ -323,7 +328,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
 }
 
 DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::RunSettings& settings,
-                             TrainingData& data) {
+                                    TrainingData& data) {
   const sgd::LinearModel& model = initial.model;
   sgd::RunSpec spec;
   spec.settings = settings;
@@ -333,10 +338,11 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   const sgd::UpdateRule rule = spec.rule();
   const OutputMap map(model, constants.labels);
   if (map.source.empty()) {
-    return init_failure(kBadData, initial.path,
-                   fmt::format("the model has the labels {}, but the training rows have {}; they "
-                               "must be the same",
-                               format_labels(model.labels), format_labels(constants.labels.labels)));
+    return init_failure(
+        kBadData, initial.path,
+        fmt::format("the model has the labels {}, but the training rows have {}; they "
+                    "must be the same",
+                    format_labels(model.labels), format_labels(constants.labels.labels)));
   }
   if (!model.intercept.empty() && !settings.bias) {
     return init_failure(kUsage, initial.path, "it has an intercept; add --bias");
@@ -366,9 +372,9 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   spec.prior_preconditioner = start.preconditioner;
   start.mean_squared_gradient = compute_squared_slopes(start.weights, spec, data.train->rows);
   if (!sgd::make_initial_sums(start, spec.rule())) {
-    return init_failure(
-        kBadData, initial.path,
-        "its weights are too large to continue training; use a model that was trained on similar rows");
+    return init_failure(kBadData, initial.path,
+                        "its weights are too large to continue training; use a model that was "
+                        "trained on similar rows");
   }
   data.initial = std::make_shared<const sgd::InitialWeights>(std::move(start));
   return {};

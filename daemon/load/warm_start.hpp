@@ -4,9 +4,9 @@
 #include <string>
 
 #include "daemon/load/training_data.hpp"
+#include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/job/run_spec.hpp"
 
 namespace hogwild::daemon {
 
@@ -39,6 +39,7 @@ struct WarmStartModel {
 /// exit code 2 if the model has an intercept but `settings` has none.
 /// REQUIRES: settings.init and data.train are set.
 [[nodiscard]] DataResult<void> prepare_warm_start(const WarmStartModel& initial,
-                                           const sgd::RunSettings& settings, TrainingData& data);
+                                                  const sgd::RunSettings& settings,
+                                                  TrainingData& data);
 
 }  // namespace hogwild::daemon

@@ -6,19 +6,19 @@
 namespace hogwild::daemon {
 
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
-               std::initializer_list<LogField> fields) {
+                      std::initializer_list<LogField> fields) {
   print_to(stream, "{}\n",
-      format_json_line({.time = wall_now(),
-                 .level = level,
-                 .event = event,
-                 .fields = {fields.begin(), fields.size()}}));
+           format_json_line({.time = wall_now(),
+                             .level = level,
+                             .event = event,
+                             .fields = {fields.begin(), fields.size()}}));
   std::fflush(stream);
 }
 
 int report_error(std::string_view command, std::string_view message, int exit_code) {
   if (use_json_errors) {
     print_json_event(stderr, LogLevel::kMinimal, "error",
-              {{"command", command}, {"exit_code", exit_code}, {"reason", message}});
+                     {{"command", command}, {"exit_code", exit_code}, {"reason", message}});
   } else {
     print_to(stderr, "hogwild {}: {}\n", command, message);
   }

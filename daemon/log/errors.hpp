@@ -10,7 +10,7 @@ namespace hogwild::daemon {
 
 /// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
-               std::initializer_list<LogField> fields);
+                      std::initializer_list<LogField> fields);
 
 /// True if report_error() prints JSON (`--log-format json`). main() sets it before a command runs.
 inline bool use_json_errors = false;

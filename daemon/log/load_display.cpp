@@ -24,7 +24,8 @@ std::string format_load_progress(const sgd::LoadProgress& progress, double secon
   const double gigabytes = static_cast<double>(progress.bytes) * 1e-9;
   const double total_gigabytes = static_cast<double>(progress.total_bytes) * 1e-9;
   const double million_rows = static_cast<double>(progress.rows) * 1e-6;
-  if (const double million_shuffled = static_cast<double>(progress.laid_out_rows) * 1e-6; million_shuffled > 0) {
+  if (const double million_shuffled = static_cast<double>(progress.laid_out_rows) * 1e-6;
+      million_shuffled > 0) {
     return fmt::format("shuffling: {:.1f} of {:.1f} million rows", million_shuffled, million_rows);
   }
   if (gigabytes == 0 && million_rows == 0) return fmt::format("loading: {:.0f} s", seconds);
@@ -43,7 +44,8 @@ LoadDisplay::LoadDisplay() {
         std::unique_lock lock(mutex);
         std::condition_variable_any sleeper;
         bool has_line = false;
-        while (!sleeper.wait_for(lock, stop, kRefreshInterval, [&stop] { return stop.stop_requested(); })) {
+        while (!sleeper.wait_for(lock, stop, kRefreshInterval,
+                                 [&stop] { return stop.stop_requested(); })) {
           const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
           // Return to the start of the line, print, and erase the rest of the line.
           print_to(stderr, "\r{}\x1b[K", format_load_progress(progress_, time.count()));

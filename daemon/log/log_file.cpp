@@ -25,7 +25,8 @@ std::filesystem::path partial_path(const std::filesystem::path& path) {
 /// Opens `path` for appending. Does not follow a symlink, which another user who owns the directory
 /// could point at any of our files.
 int open_to_append(const std::filesystem::path& path, int extra_flags) {
-  return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | extra_flags, 0666);
+  return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | extra_flags,
+                0666);
 }
 
 }  // namespace
@@ -107,7 +108,8 @@ void LogFile::flush() {
     const std::string_view written(pending_.data(), pending_.size() - rest.size());
     const std::size_t partial_line_bytes = written.size() - (written.rfind('\n') + 1);
     const off_t end = ::lseek(descriptor_, 0, SEEK_END);
-    if (partial_line_bytes > 0) static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(partial_line_bytes)));
+    if (partial_line_bytes > 0)
+      static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(partial_line_bytes)));
   }
   pending_.clear();
 }

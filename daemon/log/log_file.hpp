@@ -52,7 +52,7 @@ class LogFile {
   std::uint64_t max_bytes_;
   std::filesystem::path path_;
   int descriptor_ = -1;
-  std::string pending_;  // Lines not yet written.
+  std::string pending_;      // Lines not yet written.
   std::uint64_t bytes_ = 0;  // The total size of written and pending lines.
   std::uint64_t dropped_before_open_ = 0;
   std::uint64_t dropped_lines_ = 0;

@@ -21,7 +21,7 @@ struct LogOptions {
   int level = 1;  ///< The highest LogLevel to print, 0 to 3.
   LogFormat format = LogFormat::kText;
   std::filesystem::path file;  ///< The log file; standard error if empty.
-  std::string prefix{};  ///< Prepended to each console line.
+  std::string prefix{};        ///< Prepended to each console line.
   /// True if progress is shown by `hogwild watch`, so the console omits the lines that it covers.
   bool is_watched = false;
   /// True if a watcher process on the same terminal prints the run's result and upload errors.
@@ -30,10 +30,10 @@ struct LogOptions {
 
 /// The verbosity of the log (--log-level). Each level includes the lower levels.
 enum class LogLevel : std::uint8_t {
-  kMinimal = 0,  ///< Warnings, the final result and upload links.
+  kMinimal = 0,      ///< Warnings, the final result and upload links.
   kEvaluations = 1,  ///< Evaluations. The oldest node also logs joins and deaths.
-  kMembership = 2,  ///< Joins, leaves, suspicions and elections.
-  kTraffic = 3,  ///< Rounds, and every send and receive.
+  kMembership = 2,   ///< Joins, leaves, suspicions and elections.
+  kTraffic = 3,      ///< Rounds, and every send and receive.
 };
 inline constexpr std::size_t kLogLevelCount = 4;
 

@@ -14,9 +14,9 @@
 #include <ranges>
 #include <utility>
 
-#include "daemon/os/clocks.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/log_file.hpp"
+#include "daemon/os/clocks.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -116,20 +116,21 @@ Logging::~Logging() {
   pool_.reset();  // Join the writer thread first, because queued lines refer to the loggers.
 }
 
-void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
-                  std::span<const LogField> fields) {
+void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
+                  std::string_view event, std::span<const LogField> fields) {
   if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
     dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter.
     return;
   }
   const LogRecord record{wall_now(), level, event, fields};
-  const auto line = format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
+  const auto line =
+      format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
   queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
   logger.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
 }
 
 void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,
-                             const SensitiveText& text) {
+                            const SensitiveText& text) {
   const LogField field{key, std::string_view(text)};
   log(*console_logger_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
 }

@@ -70,7 +70,7 @@ class Logging {
   /// Logs `event` with the field `key`=`text` to the console only, because the log files may be
   /// uploaded and /v1/logs needs no token. At kMinimal the line is shown as a warning.
   void log_sensitive(LogLevel level, std::string_view event, std::string_view key,
-                      const SensitiveText& text);
+                     const SensitiveText& text);
   /// Returns true if lines at `level` reach the console. Use it to skip building expensive lines.
   [[nodiscard]] bool is_enabled(LogLevel level) const;
   /// Changes the level for the console and `filtered_logs.txt`.

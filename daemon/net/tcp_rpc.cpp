@@ -100,7 +100,7 @@ struct TcpRpc::SharedState {
   tcp::acceptor acceptor;
   RequestHandler handler{};
   std::list<InboundConnection> connections{};  ///< Oldest first.
-  bool is_destroyed = false;  ///< True after ~TcpRpc(). No callback may run then.
+  bool is_destroyed = false;                   ///< True after ~TcpRpc(). No callback may run then.
 
   asio::awaitable<void> accept(Self self) {
     while (acceptor.is_open()) {
@@ -114,7 +114,8 @@ struct TcpRpc::SharedState {
       const auto from = socket.remote_endpoint(error);
       // A rejected client may retry.
       if (error || !evict_if_full(to_host_prefix(from.address()))) continue;
-      const auto client = connections.insert(connections.end(), {tcp_stream(std::move(socket)), from});
+      const auto client =
+          connections.insert(connections.end(), {tcp_stream(std::move(socket)), from});
       asio::co_spawn(acceptor.get_executor(), serve(self, client), asio::detached);
     }
   }
@@ -123,7 +124,8 @@ struct TcpRpc::SharedState {
   /// oldest connection that has not completed its request, so that idle clients cannot lock others
   /// out. Returns false if there is no such connection.
   bool evict_if_full(const asio::ip::address& host) {
-    const auto host_count = static_cast<std::size_t>(std::ranges::count(connections, host, &InboundConnection::host));
+    const auto host_count =
+        static_cast<std::size_t>(std::ranges::count(connections, host, &InboundConnection::host));
     const bool is_host_full = !host.is_loopback() && host_count >= kMaxInboundConnectionsPerHost;
     if (!is_host_full && connections.size() < kMaxInboundConnections) return true;
     const auto oldest = std::ranges::find_if(connections, [&](const InboundConnection& connection) {
@@ -135,22 +137,25 @@ struct TcpRpc::SharedState {
     return true;
   }
 
-  asio::awaitable<void> serve([[maybe_unused]] Self self, std::list<InboundConnection>::iterator client) {
+  asio::awaitable<void> serve([[maybe_unused]] Self self,
+                              std::list<InboundConnection>::iterator client) {
     const auto close = [client](std::list<InboundConnection>* all) { all->erase(client); };
-    const std::unique_ptr<std::list<InboundConnection>, decltype(close)> cleanup(&connections, close);
+    const std::unique_ptr<std::list<InboundConnection>, decltype(close)> cleanup(&connections,
+                                                                                 close);
     const auto deadline = Clock::now() + kRequestReadTimeout;
     client->stream.expires_at(deadline);
     Bytes request;
     const auto error = co_await read_framed(client->stream, kMaxTcpRequestBytes, deadline, request);
     client->awaits_request = false;
-    const Bytes response = error || is_destroyed ? Bytes() : handler(to_endpoint(client->from), request);
+    const Bytes response =
+        error || is_destroyed ? Bytes() : handler(to_endpoint(client->from), request);
     client->stream.expires_after(kResponseWriteTimeout);
     if (!response.empty()) co_await write_framed(client->stream, response);
   }
 
   asio::awaitable<void> send_request([[maybe_unused]] Self self, tcp::endpoint to, Bytes message,
-                            std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
-                            ResponseCallback callback) {
+                                     std::chrono::nanoseconds timeout,
+                                     std::uint32_t max_response_bytes, ResponseCallback callback) {
     const auto begin = Clock::now();
     const auto deadline = begin + timeout;
     tcp_stream stream(acceptor.get_executor());
@@ -166,8 +171,8 @@ struct TcpRpc::SharedState {
     if (is_destroyed) co_return;
     if (!error) co_return callback(std::span<const std::byte>(response));
     callback(std::unexpected(error == boost::beast::error::timeout      ? TcpFailure::kTimeout
-                          : error == asio::error::connection_refused ? TcpFailure::kRefused
-                                                                     : TcpFailure::kClosed));
+                             : error == asio::error::connection_refused ? TcpFailure::kRefused
+                                                                        : TcpFailure::kClosed));
   }
 };
 
@@ -193,11 +198,11 @@ void TcpRpc::start(RequestHandler handler) {
 }
 
 void TcpRpc::request(const membership::Endpoint& to, Bytes message,
-                         std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
-                         ResponseCallback callback) {
+                     std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
+                     ResponseCallback callback) {
   asio::co_spawn(shared_->acceptor.get_executor(),
-                 shared_->send_request(shared_, {to_address(to), to.port}, std::move(message), timeout,
-                              max_response_bytes, std::move(callback)),
+                 shared_->send_request(shared_, {to_address(to), to.port}, std::move(message),
+                                       timeout, max_response_bytes, std::move(callback)),
                  asio::detached);
 }
 

@@ -25,7 +25,8 @@ class TcpRpc {
  public:
   using Bytes = std::vector<std::byte>;
   /// Computes the response to a request. An empty result closes the connection without a response.
-  using RequestHandler = std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
+  using RequestHandler =
+      std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
   /// Receives the response to a request, or the failure. The bytes are valid only during the call.
   using ResponseCallback =
       std::function<void(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;

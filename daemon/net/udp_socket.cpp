@@ -96,7 +96,9 @@ struct FaultInjector {
   std::mt19937_64 random{spec.seed};
   std::deque<DelayedDatagram> delayed{};
 
-  bool chance(double probability) { return probability > 0 && std::bernoulli_distribution(probability)(random); }
+  bool chance(double probability) {
+    return probability > 0 && std::bernoulli_distribution(probability)(random);
+  }
 
   void operator()(const membership::Endpoint& from, std::span<const std::byte> datagram) {
     if (!chance(spec.drop)) {
@@ -118,7 +120,8 @@ struct FaultInjector {
 }  // namespace
 
 struct UdpSocket::ReceiveBatch {
-  ReceiveBatch(std::size_t count, std::size_t size) : bytes(count * size), slots(count), messages(count) {
+  ReceiveBatch(std::size_t count, std::size_t size)
+      : bytes(count * size), slots(count), messages(count) {
     for (std::size_t i = 0; i < count; ++i) slots[i].bytes = {&bytes[i * size], size};
   }
 
@@ -127,8 +130,8 @@ struct UdpSocket::ReceiveBatch {
   std::vector<mmsghdr> messages;
 };
 
-UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& bind, int buffer_bytes,
-                 bool use_gro)
+UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& bind,
+                     int buffer_bytes, bool use_gro)
     : socket_(context), is_v6_(bind.address().is_v6()) {
   socket_.open(bind.protocol());
   socket_.bind(bind);
@@ -147,15 +150,15 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   const int none = 0;
   has_segmentation_ = ::setsockopt(handle, SOL_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
-  const bool is_coalesced =
-      use_gro && ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
+  const bool is_coalesced = use_gro && ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
   batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
                         : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
 }
 
 UdpSocket::~UdpSocket() = default;
 
-void UdpSocket::start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable) {
+void UdpSocket::start(const FaultSpec& fault, ReceiveHandler receive,
+                      UnreachableHandler unreachable) {
   receive_ = fault.is_enabled() ? FaultInjector{fault, std::move(receive)} : std::move(receive);
   unreachable_ = std::move(unreachable);
   wait_readable();
@@ -200,7 +203,7 @@ void UdpSocket::receive_some() {
 }
 
 void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
-                   std::size_t segment_bytes) {
+                     std::size_t segment_bytes) {
   if (!socket_.is_open()) return;
   if (!is_v6_ && !to.is_v4()) {  // An IPv4 socket cannot reach an IPv6 address.
     counters_.send_failures_total += (datagrams.size() + segment_bytes - 1) / segment_bytes;
@@ -234,11 +237,13 @@ void UdpSocket::flush_backlog() {
 }
 
 std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
-                                              std::span<const std::byte> datagrams,
-                                              std::size_t segment_bytes) {
-  const ip::udp::endpoint destination(is_v6_ ? ip::address_v6(to.address) : to_address(to), to.port);
+                                                std::span<const std::byte> datagrams,
+                                                std::size_t segment_bytes) {
+  const ip::udp::endpoint destination(is_v6_ ? ip::address_v6(to.address) : to_address(to),
+                                      to.port);
   const std::size_t max_bytes =
-      std::min(kMaxSegmentsPerSend, std::max<std::size_t>(kMaxBytesPerSend / segment_bytes, 1)) * segment_bytes;
+      std::min(kMaxSegmentsPerSend, std::max<std::size_t>(kMaxBytesPerSend / segment_bytes, 1)) *
+      segment_bytes;
   while (!datagrams.empty()) {
     const auto batch =
         datagrams.first(std::min(datagrams.size(), has_segmentation_ ? max_bytes : segment_bytes));
@@ -252,7 +257,8 @@ std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
       has_segmentation_ = false;  // The route does not support it. Send datagrams singly.
       continue;
     }
-    if (!is_sent) counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;
+    if (!is_sent)
+      counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;
     datagrams = datagrams.subspan(batch.size());
   }
   return datagrams;

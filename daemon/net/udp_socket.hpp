@@ -46,7 +46,8 @@ struct UdpCounters {
 class UdpSocket {
  public:
   /// Receives one datagram. The bytes are valid only during the call.
-  using ReceiveHandler = std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
+  using ReceiveHandler =
+      std::function<void(const membership::Endpoint& from, std::span<const std::byte>)>;
   /// Receives the destination of an earlier datagram that caused an ICMP "port unreachable" error.
   using UnreachableHandler = std::function<void(const membership::Endpoint& to)>;
 
@@ -54,7 +55,7 @@ class UdpSocket {
   /// the requested size of each kernel buffer; a privileged process can exceed the system's limit.
   /// `use_gro` lets the kernel coalesce received datagrams, which needs 512 KiB of buffers.
   UdpSocket(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
-          int buffer_bytes, bool use_gro);
+            int buffer_bytes, bool use_gro);
   ~UdpSocket();
 
   /// Starts to receive. Calls `receive` for each datagram, after injecting the drops, duplicates

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/node/api/backend.hpp"
+#include "daemon/node/node.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/node/node.hpp"
-#include "daemon/node/api/backend.hpp"
 #include "daemon/training/state_evaluation.hpp"
 
 namespace hogwild::daemon {
@@ -34,12 +34,13 @@ void Node::on_member_event(const membership::MemberEvent& event) {
       event.type == Type::kJoined || event.type == Type::kFailed || event.type == Type::kReturned;
   const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
   context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
-                  {{"name", member},
-                   {"id", membership::to_string(event.member.profile.id)},
-                   {"incarnation", event.member.incarnation},
-                   {"gossip", membership::to_string(event.member.profile.gossip)},
-                   {"evidence", event.evidence}});
-  results_.record_member_change({http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
+                     {{"name", member},
+                      {"id", membership::to_string(event.member.profile.id)},
+                      {"incarnation", event.member.incarnation},
+                      {"gossip", membership::to_string(event.member.profile.gossip)},
+                      {"evidence", event.evidence}});
+  results_.record_member_change(
+      {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->publish_member(event, name);
   seeds_.save_members();
   if (event.type == Type::kNameConflict) {
@@ -58,15 +59,16 @@ void Node::on_refusal(const RefusalEvent& refusal) {
   const auto from = membership::to_string(refusal.from);
   if (refusal.is_remote) {
     context_.log.warning("refused_by_peer",
-                      {{"peer", from},
-                       {"reason", to_string(refusal.reason)},
-                       {"means", describe_refusal(refusal.reason, refusal.version)}});
+                         {{"peer", from},
+                          {"reason", to_string(refusal.reason)},
+                          {"means", describe_refusal(refusal.reason, refusal.version)}});
     return;
   }
   const auto index = static_cast<std::size_t>(refusal.reason);
-  context_.log.warning("traffic_refused", {{"peer", from},
-                                        {"reason", to_string(refusal.reason)},
-                                        {"total", context_.core->traffic().refused_total[index]}});
+  context_.log.warning("traffic_refused",
+                       {{"peer", from},
+                        {"reason", to_string(refusal.reason)},
+                        {"total", context_.core->traffic().refused_total[index]}});
 }
 
 void Node::on_run_event(sgd::RunEvent& event) {
@@ -133,13 +135,16 @@ void Node::on_run_event(sgd::RunEvent& event) {
       break;
     case Type::kRefused:
       // The reason may quote class names from --class-weight, which are user data.
-      log.log_sensitive(
-          LogLevel::kMinimal, "refused_by_run", "reason",
-          event.detail + "; start this node with the settings and data of the run, or with another --cluster or --state");
+      log.log_sensitive(LogLevel::kMinimal, "refused_by_run", "reason",
+                        event.detail +
+                            "; start this node with the settings and data of the run, or with "
+                            "another --cluster or --state");
       context_.leave(kRefused, "refused");
       break;
     case Type::kSwitchedRun:
-      log.warning("run_given_up", {{"for", event.detail}, {"reason", "two separate runs met, and the other run continues"}});
+      log.warning("run_given_up",
+                  {{"for", event.detail},
+                   {"reason", "two separate runs met, and the other run continues"}});
       break;
     case Type::kFellBehind:
       log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
@@ -149,19 +154,19 @@ void Node::on_run_event(sgd::RunEvent& event) {
                                      {"hint", "this node follows without training"}});
       break;
     case Type::kLeaderBypassed:
-      log.warning(
-          "nominee_passed_over",
-          {{"node", peer},
-           {"reason",
-            "the leader made no progress on evaluating, finishing or uploading; this node takes over"}});
+      log.warning("nominee_passed_over", {{"node", peer},
+                                          {"reason",
+                                           "the leader made no progress on evaluating, finishing "
+                                           "or uploading; this node takes over"}});
       break;
     case Type::kWorkLost:
       log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});
       break;
     case Type::kDigestMismatch:
-      log.warning("digest_mismatch",
-                  {{"with", peer},
-                   {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
+      log.warning(
+          "digest_mismatch",
+          {{"with", peer},
+           {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
       break;
     case Type::kRoundCommitted: {
       const sgd::RoundSummary& round = run.round_driver().last_round();
@@ -174,8 +179,9 @@ void Node::on_run_event(sgd::RunEvent& event) {
       break;
     }
     case Type::kCoordinatorChanged:
-      log.event(LogLevel::kMembership, "coordinator",
-                {{"name", peer}, {"term", run.rounds()->last_commit().term}, {"why", event.detail}});
+      log.event(
+          LogLevel::kMembership, "coordinator",
+          {{"name", peer}, {"term", run.rounds()->last_commit().term}, {"why", event.detail}});
       break;
     case Type::kCoordinatorLost:
       log.event(LogLevel::kMembership, "coordinator_lost", {{"name", peer}, {"why", event.detail}});
@@ -190,15 +196,15 @@ void Node::on_run_joined() {
   const sgd::RunSpec& info = *context_.run().spec();
   context_.rule = std::make_shared<const sgd::UpdateRule>(info.rule());
   context_.log.event(LogLevel::kMembership, "run_joined",
-                  {{"run", sgd::hex(info.id)},
-                   {"rows", info.constants.rows},
-                   {"features", info.constants.preconditioner.size()},
-                   {"updates", context_.run().replica()->sums().updates()},
-                   {"seed", info.settings.seed}});
+                     {{"run", sgd::hex(info.id)},
+                      {"rows", info.constants.rows},
+                      {"features", info.constants.preconditioner.size()},
+                      {"updates", context_.run().replica()->sums().updates()},
+                      {"seed", info.settings.seed}});
   if (context_.options.mode == NodeMode::kIdle) return;
   if (const auto opened = results_.open(); !opened) {
     context_.log.warning("out_unusable",
-                      {{"reason", opened.error()}, {"hint", "give this node another --out"}});
+                         {{"reason", opened.error()}, {"hint", "give this node another --out"}});
     return context_.leave(kFailed, "out");
   }
   loader_.on_run_joined();
@@ -237,15 +243,15 @@ void Node::log_evaluation() {
   const double updates = static_cast<double>(point.updates) - static_cast<double>(previous.updates);
   const bool is_regression = sgd::is_regression(context_.run().spec()->settings.loss);
   context_.log.event(LogLevel::kEvaluations, "evaluation",
-                  {{"t_seconds", point.t_seconds},
-                   {"epoch", static_cast<double>(point.updates) / rows},
-                   {"updates", point.updates},
-                   {"train_loss", point.train_loss},
-                   {"test_loss", point.test_loss},
-                   {is_regression ? "test_rmse" : "test_accuracy",
-                    is_regression ? point.test_rmse : point.test_accuracy},
-                   {"lambda", context_.run().spec()->settings.lambda},
-                   {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
+                     {{"t_seconds", point.t_seconds},
+                      {"epoch", static_cast<double>(point.updates) / rows},
+                      {"updates", point.updates},
+                      {"train_loss", point.train_loss},
+                      {"test_loss", point.test_loss},
+                      {is_regression ? "test_rmse" : "test_accuracy",
+                       is_regression ? point.test_rmse : point.test_accuracy},
+                      {"lambda", context_.run().spec()->settings.lambda},
+                      {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
 }
 
 }  // namespace hogwild::daemon

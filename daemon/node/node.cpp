@@ -10,12 +10,12 @@
 #include <cstdio>
 #include <random>
 
+#include "daemon/node/api/backend.hpp"
+#include "daemon/node/context/run_options.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/os/version.hpp"
-#include "daemon/node/api/backend.hpp"
-#include "daemon/node/context/run_options.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -60,11 +60,12 @@ int find_terminal() {
 
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
            std::shared_ptr<const WarmStartModel> initial_model)
-    : context_(std::move(options), log, membership::NodeId::from_words(random_uint64(), random_uint64())),
+    : context_(std::move(options), log,
+               membership::NodeId::from_words(random_uint64(), random_uint64())),
       loader_(context_, initial_model),
       results_(context_, checkpointer_, [this] { backend_->publish_result(); }),
-      backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_, trainer_,
-                                             checkpointer_, results_)),
+      backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
+                                             trainer_, checkpointer_, results_)),
       terminal_(find_terminal()),
       suspended_time_(total_suspended_time()) {
   open_ports();
@@ -163,24 +164,25 @@ int Node::run() {
 void Node::log_start() {
   if (context_.options.on_start) context_.options.on_start(context_.options);
   const auto& self = context_.members().self().profile;
-  context_.log.event(LogLevel::kMinimal, "started",
-                  {{"name", context_.options.name},
-                   {"id", membership::to_string(context_.id)},
-                   {"gossip", membership::to_string(self.gossip)},
-                   {"http", context_.options.http_url()},
-                   {"cluster", context_.options.cluster},
-                   {"version", version()},
-                   {"process", ::getpid()},
-                   {"sealed_with", context_.core->channel().is_encrypted()
-                                       ? format_key_id(context_.core->channel().keys().front().id)
-                                       : "nothing"}});
+  context_.log.event(
+      LogLevel::kMinimal, "started",
+      {{"name", context_.options.name},
+       {"id", membership::to_string(context_.id)},
+       {"gossip", membership::to_string(self.gossip)},
+       {"http", context_.options.http_url()},
+       {"cluster", context_.options.cluster},
+       {"version", version()},
+       {"process", ::getpid()},
+       {"sealed_with", context_.core->channel().is_encrypted()
+                           ? format_key_id(context_.core->channel().keys().front().id)
+                           : "nothing"}});
   if (!backend_->generated_token_file().empty()) {
     context_.log.event(LogLevel::kEvaluations, "token_made",
-                    {{"file", backend_->generated_token_file().string()}});
+                       {{"file", backend_->generated_token_file().string()}});
   } else if (context_.options.http_token_file.empty()) {
     context_.log.warning("changes_refused",
-                      {{"reason", "no private directory for a token"},
-                       {"hint", "--http-token-file FILE allows stop and leave"}});
+                         {{"reason", "no private directory for a token"},
+                          {"hint", "--http-token-file FILE allows stop and leave"}});
   }
   for (const std::string& notice : context_.options.notices)
     context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
@@ -193,8 +195,9 @@ void Node::run_turn() {
   const Instant now = Clock::now();
   const auto suspended = total_suspended_time();
   if (suspended - suspended_time_ > kMinSuspendTime) {
-    context_.log.event(LogLevel::kMembership, "host_slept",
-                    {{"seconds", std::chrono::duration<double>(suspended - suspended_time_).count()}});
+    context_.log.event(
+        LogLevel::kMembership, "host_slept",
+        {{"seconds", std::chrono::duration<double>(suspended - suspended_time_).count()}});
     context_.core->on_host_resumed(now, context_.outbox);
     suspended_time_ = suspended;
   }
@@ -262,8 +265,9 @@ void Node::handle_exit_signal(int signal) {
   // On Ctrl-C, a single node without --state stops its run and exports the current model, which
   // would otherwise be lost. In all other cases the node simply leaves.
   const sgd::Replica* const replica = context_.run().replica();
-  if (signal == SIGINT && context_.options.state.empty() && context_.is_alone() && replica != nullptr &&
-      replica->sums().updates() > 0 && backend_->request_stop("interrupted")) {
+  if (signal == SIGINT && context_.options.state.empty() && context_.is_alone() &&
+      replica != nullptr && replica->sums().updates() > 0 &&
+      backend_->request_stop("interrupted")) {
     context_.exit_code = kInterrupted;
     context_.options.on_finish = OnFinish::kExit;
     return;
@@ -283,7 +287,8 @@ void Node::check_shutdown(Instant now) {
   if (run.phase() == sgd::Phase::kDone && !context_.is_leaving) {
     results_.step(now);
     const bool keeps_serving = context_.options.on_finish == OnFinish::kServe;
-    if (results_.is_reported() && run.can_exit(now) && !keeps_serving) context_.leave(kDone, "finished");
+    if (results_.is_reported() && run.can_exit(now) && !keeps_serving)
+      context_.leave(kDone, "finished");
   }
   if (context_.is_leaving && context_.core->has_left(now) && !results_.is_exporting() &&
       !checkpointer_.flush_before_exit()) {

@@ -28,13 +28,13 @@
 #include <optional>
 #include <string>
 
-#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/seeds.hpp"
 #include "daemon/node/context/transport.hpp"
-#include "daemon/node/services/trainer.hpp"
+#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
 #include "daemon/node/services/results.hpp"
-#include "daemon/node/context/seeds.hpp"
+#include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
 
 namespace hogwild::daemon {
@@ -109,7 +109,7 @@ class Node {
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
   // Event loop
   boost::asio::steady_timer timer_{context_.io};
-  std::optional<Instant> timer_deadline_;  ///< Empty while timer_ is not armed.
+  std::optional<Instant> timer_deadline_;    ///< Empty while timer_ is not armed.
   std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
   std::uint64_t logged_updates_ = 0;  ///< The update count of the last logged evaluation.

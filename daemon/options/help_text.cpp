@@ -52,8 +52,9 @@ constexpr int kMaxUngroupedOptions = 15;
 std::string format_usage_line(const CommandSpec& command) {
   std::string line = fmt::format("hogwild {}", command.name);
   for (const auto& positional : command.positionals) {
-    line += positional.is_required_by(command.command) ? fmt::format(" {}", positional.value.placeholder)
-                                                 : fmt::format(" [{}]", positional.value.placeholder);
+    line += positional.is_required_by(command.command)
+                ? fmt::format(" {}", positional.value.placeholder)
+                : fmt::format(" [{}]", positional.value.placeholder);
   }
   if (!command.data_option.empty()) line += " [DATA]";
   return line;
@@ -62,9 +63,11 @@ std::string format_usage_line(const CommandSpec& command) {
 }  // namespace
 
 std::string format_option_help(const OptionSpec& option, Command command) {
-  const auto default_value = option.default_value.empty() ? option.default_description : option.default_value;
+  const auto default_value =
+      option.default_value.empty() ? option.default_description : option.default_value;
   std::string text(option.help);
-  text += option.is_required_by(command) ? " [required" : fmt::format(" [default: {}", default_value);
+  text +=
+      option.is_required_by(command) ? " [required" : fmt::format(" [default: {}", default_value);
   for (const std::string& constraint : {format_choices(option), format_range(option)}) {
     if (!constraint.empty()) text += "; " + constraint;
   }
@@ -94,7 +97,8 @@ std::string format_command_help(const CommandSpec& command) {
   std::string_view examples = command.examples;
   while (!examples.empty()) text += fmt::format("    {}\n", http::take_until(examples, '\n'));
   if (!command.examples.empty()) text += '\n';
-  for (const auto& positional : command.positionals) text += format_entry(positional.value.placeholder, positional.help);
+  for (const auto& positional : command.positionals)
+    text += format_entry(positional.value.placeholder, positional.help);
   if (!command.data_option.empty()) {
     text += format_entry("DATA", fmt::format("Shorthand for --{} DATA.", command.data_option));
   }
@@ -109,8 +113,9 @@ std::string format_command_help(const CommandSpec& command) {
     if (!heading.empty()) {
       text += fmt::format("{}{}\n", text.ends_with("\n\n") ? "" : "\n", std::exchange(heading, {}));
     }
-    const auto head = option.is_switch() ? fmt::format("--{}", option.name)
-                                         : fmt::format("--{} {}", option.name, option.value.placeholder);
+    const auto head = option.is_switch()
+                          ? fmt::format("--{}", option.name)
+                          : fmt::format("--{} {}", option.name, option.value.placeholder);
     text += format_entry(head, format_option_help(option, command.command));
   }
   return text;

@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "daemon/options/option_table.hpp"
-#include "http/util/json.hpp"
 #include "http/api/types.hpp"
 #include "http/url.hpp"
+#include "http/util/json.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
 /// Parsers that convert the text of an option to a value, and helpers that bind a parser to a
@@ -59,7 +59,8 @@ inline double to_range_units(Duration time) { return std::chrono::duration<doubl
 /// Returns `value` if it is within the range of `option`. If it is nullopt (parsing failed),
 /// returns the error "expected `description`".
 template <typename T>
-ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value, const std::string& description) {
+ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value,
+                           const std::string& description) {
   if (!value) return std::unexpected("expected " + description);
   if (!option.range) return *value;
   const ValueRange& range = *option.range;
@@ -75,7 +76,8 @@ inline std::optional<std::uint64_t> parse_count(std::string_view text) {
 }
 
 /// Returns `text` if `is_valid`, otherwise the error "expected `description`".
-inline ParseResult<std::string> accept_if(bool is_valid, std::string_view text, const std::string& description) {
+inline ParseResult<std::string> accept_if(bool is_valid, std::string_view text,
+                                          const std::string& description) {
   return is_valid ? ParseResult<std::string>(text) : std::unexpected("expected " + description);
 }
 
@@ -87,7 +89,7 @@ inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::
     return std::unexpected("expected a number of updates from 1, such as 1000i");
   }
   const auto time = check_range(option, http::parse_duration(text),
-                             "a number of updates such as 1000i, or a time such as 1s");
+                                "a number of updates such as 1000i, or a time such as 1s");
   if (!time) return std::unexpected(time.error());
   const auto milliseconds = static_cast<std::uint64_t>(*time / std::chrono::milliseconds(1));
   return sgd::Interval{.amount = std::max<std::uint64_t>(1, milliseconds)};
@@ -101,9 +103,9 @@ inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view te
     std::string_view value = http::take_until(text, ',');
     const std::string_view key = http::take_until(value, '=');
     double* const probability = key == "drop"      ? &fault.drop
-                          : key == "dup"     ? &fault.duplicate
-                          : key == "reorder" ? &fault.reorder
-                                             : nullptr;
+                                : key == "dup"     ? &fault.duplicate
+                                : key == "reorder" ? &fault.reorder
+                                                   : nullptr;
     const double number = parse_finite_double(value).value_or(-1);
     if (probability != nullptr && number >= 0 && number < 1) {
       *probability = number;
@@ -141,7 +143,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     return check_range(option, parse_finite_double(text), "a number such as 0.5 or 1e-4");
   } else if constexpr (std::same_as<T, Duration>) {
     return check_range(option, http::parse_duration(text),
-                    "a time with its unit, such as 5ms, 60s or 2m");
+                       "a time with its unit, such as 5ms, 60s or 2m");
   } else if constexpr (std::same_as<T, sgd::Interval>) {
     return parse_interval(option, text);
   } else if constexpr (std::same_as<T, HostPort>) {
@@ -256,7 +258,8 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
 }
 
 /// Parses --lambda: one value, or a comma-separated list of distinct values to search.
-inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option, std::string_view text) {
+inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option,
+                                                      std::string_view text) {
   constexpr std::size_t kMaxLambdas = 1000;
   std::vector<double> lambdas;
   for (bool has_more = true; has_more;) {
@@ -273,7 +276,8 @@ inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option, 
 }
 
 /// Parses one value of --class-weight and adds it to `values`.
-inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text, Options& values) {
+inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text,
+                                          Options& values) {
   return values.learn.class_weight.add(text);
 }
 
@@ -288,9 +292,10 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
   std::vector<std::string> names;
   while (!text.empty()) names.emplace_back(http::take_until(text, ','));
   std::ranges::sort(names);
-  const bool are_names =
-      !names.empty() && !names.front().empty() &&
-      std::ranges::any_of(names, [](const std::string& name) { return !parse_finite_double(name); });
+  const bool are_names = !names.empty() && !names.front().empty() &&
+                         std::ranges::any_of(names, [](const std::string& name) {
+                           return !parse_finite_double(name);
+                         });
   if (!are_names || names.size() < 2 || names.size() > sgd::kMaxOutputs ||
       std::ranges::adjacent_find(names) != names.end()) {
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
@@ -302,7 +307,8 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
 }
 
 /// Parses --instructions. Fails if this CPU does not support the instruction set.
-inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&, std::string_view text) {
+inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&,
+                                                           std::string_view text) {
   if (text == "auto") return sgd::best_instruction_set();
   const auto path = sgd::parse_instruction_set(text);
   if (!path) return std::unexpected("expected auto, portable or avx2");
@@ -325,8 +331,7 @@ inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::st
   if (bare.is_address() && !bare.is_any_address()) return bare;
   auto address = parse_host_port(text, 0);
   if (!address || !address->is_any_address()) return address;
-  return std::unexpected(
-      "expected an address that other nodes can reach, not a wildcard address");
+  return std::unexpected("expected an address that other nodes can reach, not a wildcard address");
 }
 
 /// Parses `HOST[:PORT]` for --join. The port defaults to kDefaultGossipPort.
@@ -341,7 +346,8 @@ inline ParseResult<std::string> parse_host_name(const OptionSpec&, std::string_v
 }
 
 /// Parses a bandwidth such as `200Mbit` into bits per second, and checks the option's range.
-inline ParseResult<std::uint64_t> parse_bandwidth_option(const OptionSpec& option, std::string_view text) {
+inline ParseResult<std::uint64_t> parse_bandwidth_option(const OptionSpec& option,
+                                                         std::string_view text) {
   return check_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
 }
 
@@ -355,8 +361,8 @@ inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_
 }
 
 /// Parses `NAME=KIND` for --columns. NAME may itself contain `=`.
-inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(const OptionSpec& option,
-                                                                 std::string_view text) {
+inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(
+    const OptionSpec& option, std::string_view text) {
   const std::size_t equals = text.rfind('=');
   const auto kind = parse_value<sgd::ColumnKind>(option, text.substr(equals + 1));
   if (equals != std::string_view::npos && kind) {
@@ -379,7 +385,8 @@ inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string
 }
 
 /// Parses the `--json` switch of `data info`.
-inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option, std::string_view text) {
+inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
+                                                   std::string_view text) {
   const auto is_json = parse_value<bool>(option, text);
   if (!is_json) return std::unexpected(is_json.error());
   return *is_json ? OutputFormat::kJson : OutputFormat::kText;
@@ -412,7 +419,7 @@ inline ParseResult<std::string> parse_synthetic_source(const OptionSpec&, std::s
 /// Validates that the output file of `data convert` has a supported extension.
 inline ParseResult<std::string> parse_convert_output(const OptionSpec&, std::string_view text) {
   return accept_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
-                 text, "a name that ends in .hwd, .svm or .svm.gz");
+                   text, "a name that ends in .hwd, .svm or .svm.gz");
 }
 
 }  // namespace hogwild::daemon

@@ -76,9 +76,10 @@ struct OptionCollector {
       const bool is_nearer = distance < std::min({nearest.first, name.size(), option.name.size()});
       if (is_nearer && option.belongs_to(command.command)) nearest = {distance, option.name};
     }
-    errors.add_if(nearest.second.empty(), "{}: unknown option for hogwild {}", source, command.name);
+    errors.add_if(nearest.second.empty(), "{}: unknown option for hogwild {}", source,
+                  command.name);
     errors.add_if(!nearest.second.empty(), "{}: unknown, did you mean {}{}?", source,
-                      source.starts_with('-') ? "--" : "", nearest.second);
+                  source.starts_with('-') ? "--" : "", nearest.second);
     return nullptr;
   }
 
@@ -114,9 +115,9 @@ struct OptionCollector {
     for (auto& [name, given] : options) {
       if (given.values.size() < 2 || given.option->target.repeatable) continue;
       errors.add("{}: given {} times, expected once{}", given.source, given.values.size(),
-                     given.option->value.kind == ValueKind::kData
-                         ? "; to read several files: cat FILE... | hogwild ... --train -"
-                         : "");
+                 given.option->value.kind == ValueKind::kData
+                     ? "; to read several files: cat FILE... | hogwild ... --train -"
+                     : "");
       given.values.resize(1);
     }
   }
@@ -150,14 +151,15 @@ struct OptionCollector {
       const std::string key(http::take_until(value, '='));
       // Compose and systemd pass unset variables as empty ones.
       if (!key.starts_with("HOGWILD_") || value.empty()) continue;
-      const auto option = std::ranges::find(
-          option_table(), key, [](const OptionSpec& each) { return environment_variable_name(each.name); });
+      const auto option = std::ranges::find(option_table(), key, [](const OptionSpec& each) {
+        return environment_variable_name(each.name);
+      });
       if (option == option_table().end()) {
         // Kubernetes sets such variables to announce a service such as hogwild-http.
         const bool is_service_link = value.starts_with("tcp://") || value.starts_with("udp://") ||
                                      key.contains("_SERVICE_") || key.contains("_PORT_");
         errors.add_if(!is_service_link, "{} in the environment: no option has this name",
-                          sanitize_for_message(key));
+                      sanitize_for_message(key));
       } else if (option->belongs_to(command.command) && !overridden.contains(option->name)) {
         add_value(value, options[option->name] = {&*option, key});
       }
@@ -169,8 +171,7 @@ struct OptionCollector {
     std::string text(kMaxLength + 1, '\0');
     std::ifstream file(path, std::ios::binary);  // It may be a pipe.
     if (!file.read(text.data(), std::ssize(text)).eof()) {
-      return errors.add("--config {}: {}", path,
-                            file ? "larger than 1 MiB" : std::strerror(errno));
+      return errors.add("--config {}: {}", path, file ? "larger than 1 MiB" : std::strerror(errno));
     }
     text.resize(static_cast<std::size_t>(file.gcount()));
     toml::table table;
@@ -182,7 +183,8 @@ struct OptionCollector {
     }
     const auto overridden = overriding_options();
     for (const auto& [name, node] : table) {
-      const auto source = fmt::format("{} in {}:{}", sanitize_for_message(name), path, node.source().begin.line);
+      const auto source =
+          fmt::format("{} in {}:{}", sanitize_for_message(name), path, node.source().begin.line);
       RawOption given{find(name, source), source};
       if (given.option == nullptr) continue;
       if (name == "config") {
@@ -202,7 +204,8 @@ struct OptionCollector {
     auto expected = command.positionals;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
-        errors.add_if(!has_unknown_flag, "'{}': unexpected argument", sanitize_for_message(positional));
+        errors.add_if(!has_unknown_flag, "'{}': unexpected argument",
+                      sanitize_for_message(positional));
         continue;
       }
       given.push_back({&expected[0], std::string(expected[0].value.placeholder), {positional}});
@@ -210,7 +213,7 @@ struct OptionCollector {
     }
     for (const OptionSpec& positional : expected) {
       errors.add_if(positional.is_required_by(command.command) && !has_unknown_flag,
-                        "{} is missing: {}", positional.value.placeholder, positional.help);
+                    "{} is missing: {}", positional.value.placeholder, positional.help);
     }
     return given;
   }
@@ -223,8 +226,10 @@ std::string sanitize_for_message(std::string_view text) {
   return http::to_printable(text.substr(0, kMaxLength)) + (text.size() > kMaxLength ? "..." : "");
 }
 
-std::vector<RawOption> collect_options(const CommandSpec& command, std::span<const std::string> arguments,
-                                 std::span<const std::string> environment, UsageErrors& errors) {
+std::vector<RawOption> collect_options(const CommandSpec& command,
+                                       std::span<const std::string> arguments,
+                                       std::span<const std::string> environment,
+                                       UsageErrors& errors) {
   OptionCollector collector{command, errors};
   collector.read_arguments(arguments);
   collector.reject_repeated_options();

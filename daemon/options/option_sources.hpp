@@ -30,8 +30,7 @@ struct UsageErrors : std::vector<std::string> {
 struct RawOption {
   const OptionSpec* option = nullptr;
   /// The place, for error messages: `--lambda`, `HOGWILD_LAMBDA`, `lambda in run.toml:3` or `OUT`.
-  std::string
-      source;
+  std::string source;
   std::vector<std::string> values{};
 };
 
@@ -41,9 +40,9 @@ struct RawOption {
 /// Empty variables and variables for other commands are ignored. Adds unknown options and syntax
 /// errors to `errors`, but does not validate values.
 [[nodiscard]] std::vector<RawOption> collect_options(const CommandSpec& command,
-                                               std::span<const std::string> arguments,
-                                               std::span<const std::string> environment,
-                                               UsageErrors& errors);
+                                                     std::span<const std::string> arguments,
+                                                     std::span<const std::string> environment,
+                                                     UsageErrors& errors);
 
 /// Makes user input safe to print in an error message: replaces control characters with '?', and
 /// truncates the text after 200 bytes.

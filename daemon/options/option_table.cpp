@@ -350,43 +350,44 @@ constexpr OptionSpec kOptions[] = {
 
 /// Returns the OptionSpec for a positional argument.
 constexpr OptionSpec positional(ValueSpec value, std::string_view help, OptionTarget target,
-                          CommandMask required_by = 0, std::optional<ValueRange> range = {}) {
+                                CommandMask required_by = 0, std::optional<ValueRange> range = {}) {
   return {{}, value, 0, {}, {}, help, target, range, required_by};
 }
 
 constexpr OptionSpec kDataArgument =
     positional(kDataValue, "A file, a directory, 'part-*.gz', -, synth:… or lyrl2004:….",
-         member_target<&Options::data>(), kData);
+               member_target<&Options::data>(), kData);
 constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
     positional(kOutValue, "Output file: .hwd (a binary cache, fastest to load), .svm or .svm.gz.",
-         parsed_target<parse_convert_output, &Options::output>(), kData)};
+               parsed_target<parse_convert_output, &Options::output>(), kData)};
 constexpr OptionSpec kSynthArguments[] = {
     positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
-         parsed_target<parse_synthetic_source, &Options::data>(), kData),
+               parsed_target<parse_synthetic_source, &Options::data>(), kData),
     positional(kOutValue, "Output file [standard output].", member_target<&Options::output>())};
-constexpr OptionSpec kReportArguments[] = {positional("DIR",
-                                            "The --out directory of a finished run.",
-                                            member_target<&Options::out>(), kReportCommand)};
+constexpr OptionSpec kReportArguments[] = {
+    positional("DIR", "The --out directory of a finished run.", member_target<&Options::out>(),
+               kReportCommand)};
 constexpr OptionSpec kClientArguments[] = {
     positional("HOST:PORT", "HTTP endpoint of the node [a node on this machine].", {add_node})};
 constexpr OptionSpec kLeaveArguments[] = {
     positional("HOST:PORT", "HTTP endpoint of the node [127.0.0.1:7421].", {add_node})};
-constexpr OptionSpec kWatchArguments[] = {
-    positional("HOST:PORT...",
-         "HTTP endpoints to try in order; other members are discovered [a node on this machine].",
-         {add_node, {}, true})};
+constexpr OptionSpec kWatchArguments[] = {positional(
+    "HOST:PORT...",
+    "HTTP endpoints to try in order; other members are discovered [a node on this machine].",
+    {add_node, {}, true})};
 constexpr OptionSpec kLocalArguments[] = {
     positional("MODE",
-         "async: nodes do not wait for each other. sync: nodes train in rounds [async].",
-         parsed_target<parse_training_mode, &Options::mode>()),
+               "async: nodes do not wait for each other. sync: nodes train in rounds [async].",
+               parsed_target<parse_training_mode, &Options::mode>()),
     positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(), 0,
-         ValueRange{1, 1000}),
-    positional("LEVEL",
-         "Verbosity. 0: the result. 1: also evaluations, joins and deaths. 2: also membership "
-         "changes and elections. 3: also rounds, and every send and receive [1].",
-         member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
+               ValueRange{1, 1000}),
+    positional(
+        "LEVEL",
+        "Verbosity. 0: the result. 1: also evaluations, joins and deaths. 2: also membership "
+        "changes and elections. 3: also rounds, and every send and receive [1].",
+        member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
 
 constexpr CommandSpec kCommands[] = {
     {kNodeCommand,
@@ -397,12 +398,12 @@ constexpr CommandSpec kCommands[] = {
      "hogwild node --join 10.0.0.1:7420 --key-file cluster.key  # join it; fetch settings and "
      "data\n"
      "hogwild node --mode idle --join 10.0.0.1:7420             # join without training\n"},
-    {kLocalCommand, "local", "run a cluster on this machine and print the result",
-     kLocalArguments,
+    {kLocalCommand, "local", "run a cluster on this machine and print the result", kLocalArguments,
      "hogwild local                                        # four nodes, generated data\n"
      "hogwild local sync 8 --train train.svm --test test.svm\n"
      "hogwild local async 4 2 --max-time 60s --rate 20000  # slow; log membership changes\n"},
-    {kDemoCommand, "demo", "run a slowed-down local cluster to watch, until Ctrl-C", kLocalArguments,
+    {kDemoCommand, "demo", "run a slowed-down local cluster to watch, until Ctrl-C",
+     kLocalArguments,
      "hogwild demo\n"
      "hogwild demo sync 8 --max-time 300s\n"
      "hogwild demo --train customers.csv --label churned --test 10%\n"},
@@ -423,8 +424,10 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict new.csv --model my.model --probabilities\n",
      "data"},
     {kDataInfoCommand, "data info", "describe a data set", kInfoArguments},
-    {kDataConvertCommand, "data convert", "convert a data set to another format", kConvertArguments},
-    {kDataSynthCommand, "data synth", "generate a synthetic data set in svmlight format", kSynthArguments},
+    {kDataConvertCommand, "data convert", "convert a data set to another format",
+     kConvertArguments},
+    {kDataSynthCommand, "data synth", "generate a synthetic data set in svmlight format",
+     kSynthArguments},
     {kStatusCommand, "status", "show the status of a node", kClientArguments},
     {kMembersCommand, "members", "list the cluster members known to a node", kClientArguments},
     {kWatchCommand, "watch", "follow a run's progress until it ends", kWatchArguments,
@@ -440,7 +443,8 @@ constexpr CommandSpec kCommands[] = {
 
 std::string format_bound(const OptionSpec& option, double bound) {
   const ValueKind kind = option.value.kind;
-  if (kind == ValueKind::kBandwidth) return http::format_bandwidth(static_cast<std::uint64_t>(bound));
+  if (kind == ValueKind::kBandwidth)
+    return http::format_bandwidth(static_cast<std::uint64_t>(bound));
   if (kind != ValueKind::kDuration) return http::format_rounded(bound);
   return http::format_duration(
       std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
@@ -467,8 +471,8 @@ std::string environment_variable_name(std::string_view option_name) {
   return key;
 }
 
-http::Config make_config_response(const NodeOptions& options, const boost::json::object& run_settings,
-                       bool has_run) {
+http::Config make_config_response(const NodeOptions& options,
+                                  const boost::json::object& run_settings, bool has_run) {
   const auto source_kind = [&](std::string_view name) -> const char* {
     const std::string source = options.option_source(name);
     if (source == environment_variable_name(name)) return "environment";
@@ -477,7 +481,8 @@ http::Config make_config_response(const NodeOptions& options, const boost::json:
   http::Config config;
   for (const OptionSpec& option : kOptions) {
     const auto to_json = option.target.to_json;
-    if (to_json == nullptr || !option.belongs_to(kNodeCommand) || run_settings.contains(option.name))
+    if (to_json == nullptr || !option.belongs_to(kNodeCommand) ||
+        run_settings.contains(option.name))
       continue;
     config.add(option.name, to_json(option, options), source_kind(option.name));
   }
@@ -493,7 +498,7 @@ std::string format_range(const OptionSpec& option) {
   if (range.max >= kNoUpperBound) return fmt::format("{} or more", min);
   const auto max = format_bound(option, range.max);
   return range.is_min_exclusive ? fmt::format("above {}, up to {}", min, max)
-                           : fmt::format("{} to {}", min, max);
+                                : fmt::format("{} to {}", min, max);
 }
 
 std::string format_choices(const OptionSpec& option) {

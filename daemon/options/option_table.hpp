@@ -48,7 +48,7 @@ using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std
 /// Binds an option to its member of Options: how to parse and store a value, and how to report it.
 /// The helpers in daemon/options/option_parsers.hpp create targets.
 struct OptionTarget {
-  OptionSetter set = nullptr;  ///< Never null in the option table.
+  OptionSetter set = nullptr;                      ///< Never null in the option table.
   std::span<const std::string_view> choices = {};  ///< The valid values of an enum option.
   bool repeatable = false;  ///< True if the option may be given more than once.
   /// Returns the option's value for GET /v1/config. Null if that endpoint omits the option.
@@ -84,7 +84,7 @@ struct CommandSpec {
   std::string_view name;  ///< The name as typed, such as `data info`.
   std::string_view summary;
   std::span<const OptionSpec> positionals = {};  ///< The positional arguments, in order.
-  std::string_view examples = {};  ///< Example commands for --help, one per line.
+  std::string_view examples = {};                ///< Example commands for --help, one per line.
   /// The option whose value may also be given as a positional argument; may be empty.
   std::string_view data_option = {};
 };
@@ -102,8 +102,9 @@ struct CommandSpec {
 /// Builds the response to GET /v1/config: the node's options, then `run_settings`, each with its
 /// source. If `has_run`, the run settings have the source "cluster". Otherwise they are the
 /// settings that this node would start a run with, and have their local source.
-[[nodiscard]] http::Config make_config_response(const NodeOptions& options, const boost::json::object& run_settings,
-                                     bool has_run);
+[[nodiscard]] http::Config make_config_response(const NodeOptions& options,
+                                                const boost::json::object& run_settings,
+                                                bool has_run);
 /// Formats the option's range for help and errors, such as `1ms to 1h`. Returns "" if it has none.
 [[nodiscard]] std::string format_range(const OptionSpec& option);
 /// Formats the option's valid values, such as `text or json`. Returns "" if it is not an enum.

@@ -8,16 +8,16 @@
 #include <algorithm>
 #include <array>
 
-#include "daemon/os/output_file.hpp"
-#include "daemon/os/version.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
+#include "daemon/os/output_file.hpp"
+#include "daemon/os/version.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/parse_values.hpp"
-#include "sgd/data/load.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/base/strings.hpp"
+#include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -105,11 +105,12 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
   if (a.option == "init" && b.option == "model") return false;
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
-  return std::ranges::any_of(sgd::list_files(a.is_written ? b.path : a.path), [&](const auto& file) {
-    return is_same_file(file, output) ||
-           (output.extension() == sgd::kWeightSuffix &&
-            is_same_file(file + std::string(sgd::kWeightSuffix), output));
-  });
+  return std::ranges::any_of(
+      sgd::list_files(a.is_written ? b.path : a.path), [&](const auto& file) {
+        return is_same_file(file, output) ||
+               (output.extension() == sgd::kWeightSuffix &&
+                is_same_file(file + std::string(sgd::kWeightSuffix), output));
+      });
 }
 
 /// Checks that no output overwrites an input or another output, and that no pipe is read twice.
@@ -128,12 +129,12 @@ void validate_files(const std::vector<RawOption>& given, Command command, UsageE
     const FileArgument file{source, option->name, values[0], is_written};
     const std::string extension = sgd::to_lower(file.path.extension().string());
     errors.add_if(is_written && is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"}),
-                      "{} '{}': cannot write this format; for a table, use .csv", source,
-                      sanitize_for_message(values[0]));
+                  "{} '{}': cannot write this format; for a table, use .csv", source,
+                  sanitize_for_message(values[0]));
     for (const FileArgument& other : earlier) {
       errors.add_if(is_conflict(other, file),
-                        "{} and {} name the same file, '{}'; expected two files", other.source,
-                        source, sanitize_for_message((is_written ? file : other).path.string()));
+                    "{} and {} name the same file, '{}'; expected two files", other.source, source,
+                    sanitize_for_message((is_written ? file : other).path.string()));
     }
     earlier.push_back(file);
   }
@@ -159,9 +160,9 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
-                      learn.recipe.empty()
-                          ? "applies only to CSV or text input; add --from text or --from csv"
-                          : "--recipe already defines this; use only one of them");
+                  learn.recipe.empty()
+                      ? "applies only to CSV or text input; add --from text or --from csv"
+                      : "--recipe already defines this; use only one of them");
   }
 }
 
@@ -172,27 +173,26 @@ void validate_learning(const Options& options, UsageErrors& errors) {
     errors.add_if(
         has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
         "--lambda: several values need test rows to compare them; expected --test DATA or --cv K");
-  errors.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
-                      "--init: expected one --lambda and no --cv with it");
+    errors.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
+                  "--init: expected one --lambda and no --cv with it");
   } else {
     errors.add_if(has_lambdas,
-                      "--lambda: nodes take one value; compare several with hogwild train --cv 5");
+                  "--lambda: nodes take one value; compare several with hogwild train --cv 5");
   }
   validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
                                      {"class-weight", !learn.class_weight.empty()},
                                      {"labels", !learn.shape.labels.empty()}}) {
-    errors.add_if(
-        is_set && sgd::is_regression(learn.loss),
-        "--{} and --loss {}: this loss is for regression, which has no classes; use only one of them", name,
-        sgd::to_string(learn.loss));
+    errors.add_if(is_set && sgd::is_regression(learn.loss),
+                  "--{} and --loss {}: this loss is for regression, which has no classes; use only "
+                  "one of them",
+                  name, sgd::to_string(learn.loss));
   }
-  errors.add_if(
-      !learn.raw.classes.empty() && !is_csv_or_text(learn.train, learn),
-      "--labels: class names need CSV or text input; use numbers such as -1,1");
+  errors.add_if(!learn.raw.classes.empty() && !is_csv_or_text(learn.train, learn),
+                "--labels: class names need CSV or text input; use numbers such as -1,1");
   errors.add_if(learn.holdout_fraction() && learn.train.empty(),
-                    "--test {}: a percentage needs training data; add --train, or use --test DATA",
-                    learn.test);
+                "--test {}: a percentage needs training data; add --train, or use --test DATA",
+                learn.test);
 }
 
 void validate_network(const Options& options, UsageErrors& errors) {
@@ -206,9 +206,9 @@ void validate_network(const Options& options, UsageErrors& errors) {
   const bool is_same_host =
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
   errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
-                    "--http '{}': --gossip uses this port, too; expected another one", http.text());
+                "--http '{}': --gossip uses this port, too; expected another one", http.text());
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
-                    "--http-cert and --http-key: use both or neither");
+                "--http-cert and --http-key: use both or neither");
 }
 
 void validate_shard(const Options& options, UsageErrors& errors) {
@@ -221,14 +221,12 @@ void validate_shard(const Options& options, UsageErrors& errors) {
       learn.class_weight.to_string() == "balanced",
       "--shard and --class-weight balanced: no node knows the class counts of all shards; "
       "give explicit weights");
-  errors.add_if(
-      !learn.init.empty(),
-      "--shard and --init: no node has the features of all shards before the run begins; "
-      "use only one of them");
-  errors.add_if(
-      learn.probabilities && learn.loss != sgd::Loss::kLogistic,
-      "--shard and --probabilities: no node has rows from all shards for calibration; "
-      "use --loss logistic, which needs none");
+  errors.add_if(!learn.init.empty(),
+                "--shard and --init: no node has the features of all shards before the run begins; "
+                "use only one of them");
+  errors.add_if(learn.probabilities && learn.loss != sgd::Loss::kLogistic,
+                "--shard and --probabilities: no node has rows from all shards for calibration; "
+                "use --loss logistic, which needs none");
   errors.add_if(
       learn.holdout_fraction().has_value(),
       "--shard and --test {}: no node has rows from all shards; use the same test DATA on "
@@ -239,8 +237,8 @@ void validate_shard(const Options& options, UsageErrors& errors) {
       "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "
       "recipe for all, see hogwild data convert --fit");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
-                    "{}: expected --train with this node's shard of the data",
-                    options.option_source("shard"));
+                "{}: expected --train with this node's shard of the data",
+                options.option_source("shard"));
 }
 
 /// Checks that a node's model outputs are regular files. Several nodes can each replace the same
@@ -261,11 +259,12 @@ void validate_model_files(const Options& options, UsageErrors& errors) {
 void validate_termination(const Options& options, UsageErrors& errors) {
   const StopOptions& stop = options.stop;
   const bool has_no_test_data = !options.learn.train.empty() && options.learn.test.empty() &&
-                           options.join.empty() && options.expect == 1;
-  errors.add_if(stop.min_loss && has_no_test_data && !stop.epochs && !stop.updates && !stop.max_time,
-                    "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
+                                options.join.empty() && options.expect == 1;
+  errors.add_if(
+      stop.min_loss && has_no_test_data && !stop.epochs && !stop.updates && !stop.max_time,
+      "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
   errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
-                    "--mode idle: no node would train; expected async or sync");
+                "--mode idle: no node would train; expected async or sync");
 }
 
 /// Rejects options that contradict each other.
@@ -282,7 +281,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
     validate_recipe(options, options.data, errors);
   }
   errors.add_if(options.scores && options.learn.probabilities,
-                    "--scores and --probabilities: use only one of them");
+                "--scores and --probabilities: use only one of them");
 }
 
 /// Sets the defaults that depend on the command or on other options.
@@ -315,7 +314,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
   for (const OptionSpec& option : option_table()) {
-    if (!option.default_value.empty()) option.target.set(option, option.default_value, options).value();
+    if (!option.default_value.empty())
+      option.target.set(option, option.default_value, options).value();
   }
   for (const auto& [option, source, values] : given) {
     for (const std::string& text : values) {
@@ -333,8 +333,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   for (const OptionSpec& option : option_table()) {
     const bool is_given = std::ranges::count(given, &option, &RawOption::option) > 0;
     errors.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
-                      option.name, option.value.placeholder,
-                      option.help.substr(0, option.help.find_first_of(":;.")));
+                  option.name, option.value.placeholder,
+                  option.help.substr(0, option.help.find_first_of(":;.")));
   }
   validate_files(given, command.command, errors);
   apply_dependent_defaults(options);
@@ -375,7 +375,8 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
     return wants_help ? make_print_command(format_command_help(*command))
                       : parse_command(*command, arguments, environment, cpus);
   }
-  if (is_help_command || (wants_help && arguments[0] == "data")) return make_print_command(format_general_help());
+  if (is_help_command || (wants_help && arguments[0] == "data"))
+    return make_print_command(format_general_help());
   return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
 }
 

@@ -28,17 +28,17 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/os/cpu_limits.hpp"
 #include "daemon/log/log_line.hpp"
-#include "http/util/format.hpp"
+#include "daemon/os/cpu_limits.hpp"
 #include "http/url.hpp"
-#include "sgd/data/training/declared_schema.hpp"
+#include "http/util/format.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/learn/rule/class_weight.hpp"
-#include "sgd/learn/kernels/kernels.hpp"
-#include "sgd/learn/rule/loss.hpp"
+#include "sgd/data/training/declared_schema.hpp"
 #include "sgd/job/settings.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/rule/class_weight.hpp"
+#include "sgd/learn/rule/loss.hpp"
 
 namespace hogwild::daemon {
 
@@ -108,14 +108,14 @@ struct LearnOptions {
   double l1 = 0;  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
   sgd::DeclaredSchema shape{};  ///< The values of --features and --labels.
-  std::filesystem::path init;  ///< The model to warm-start from; may be empty.
+  std::filesystem::path init;   ///< The model to warm-start from; may be empty.
   /// The maximum number of training rows that the `init` model counts as (--forget).
   std::optional<std::uint64_t> forget{};
   /// True if the model file also stores the gradient sums, so that --init can continue from them.
   bool keep_state = false;
   /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
   std::vector<std::uint32_t> extra_features{};
-  bool bias = true;  ///< True to learn an intercept.
+  bool bias = true;            ///< True to learn an intercept.
   bool probabilities = false;  ///< True to calibrate or to predict probabilities.
   /// The recipe file to apply to the input, or that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
@@ -149,7 +149,7 @@ struct NodeOptions {
   StopOptions stop;
   LogOptions log;
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
-  HostPort gossip;  ///< The listen address for other nodes, TCP and UDP.
+  HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
   std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
   HostPort http;
   std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
@@ -159,19 +159,19 @@ struct NodeOptions {
   NodeMode mode = NodeMode::kAsync;
   sgd::Interval loss_interval;
   sgd::Interval broadcast_interval;
-  bool shard = false;  ///< True if the training data is this node's private shard.
-  bool split = false;  ///< True if each node loads only its share of the same files.
-  unsigned expect = 1;  ///< The number of members to wait for before training starts.
+  bool shard = false;          ///< True if the training data is this node's private shard.
+  bool split = false;          ///< True if each node loads only its share of the same files.
+  unsigned expect = 1;         ///< The number of members to wait for before training starts.
   std::optional<double> rate;  ///< The limit on this node's updates per second.
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
   /// How long the node waits for a response from a seed before it warns that it cannot join.
   std::chrono::seconds join_warning_delay{1};
   OnFinish on_finish = OnFinish::kExit;
-  std::filesystem::path out;  ///< The output directory; ./hogwild-out/NAME if empty.
-  std::filesystem::path model;  ///< An extra path for the model, besides `out`; may be empty.
+  std::filesystem::path out;      ///< The output directory; ./hogwild-out/NAME if empty.
+  std::filesystem::path model;    ///< An extra path for the model, besides `out`; may be empty.
   std::filesystem::path weights;  ///< The path of --weights-csv; may be empty.
-  std::filesystem::path state;  ///< The checkpoint directory; nothing is saved if empty.
+  std::filesystem::path state;    ///< The checkpoint directory; nothing is saved if empty.
   Duration checkpoint_interval{};
   /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
   std::string upload;
@@ -179,7 +179,7 @@ struct NodeOptions {
   std::filesystem::path ca_file;
   std::filesystem::path http_token_file;
   std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
-  std::filesystem::path http_cert;  ///< If empty, the HTTP server does not use TLS.
+  std::filesystem::path http_cert;      ///< If empty, the HTTP server does not use TLS.
   std::filesystem::path http_key;
   /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
   [[nodiscard]] std::string http_url() const {
@@ -208,17 +208,17 @@ struct Options : NodeOptions {
   std::string text;  ///< The text that kPrintCommand prints.
   std::filesystem::path config;
   // train, predict, data, report
-  std::string data;  ///< The source of the input data.
+  std::string data;              ///< The source of the input data.
   std::filesystem::path output;  ///< Standard output if empty.
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
-  std::filesystem::path fit;  ///< The file to write the fitted recipe to; may be empty.
-  unsigned folds = 0;  ///< The number of cross-validation folds; 0 disables it.
+  std::filesystem::path fit;     ///< The file to write the fitted recipe to; may be empty.
+  unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
   bool scores = false;
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
-  bool is_tls = false;  ///< True if the endpoints use HTTPS.
-  std::string reason;  ///< The stop reason. If empty, the node uses its default.
+  bool is_tls = false;          ///< True if the endpoints use HTTPS.
+  std::string reason;           ///< The stop reason. If empty, the node uses its default.
   // local, demo
   unsigned node_count = 4;
   // keygen: the key file for each step of a key rotation. At most one may be set.

@@ -8,7 +8,7 @@
 namespace hogwild::daemon {
 
 std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::path& root,
-                                                  std::string_view controller) {
+                                                      std::string_view controller) {
   const auto mounts = root / "sys/fs/cgroup";
   std::vector<std::filesystem::path> groups;
   std::ifstream file(root / "proc/self/cgroup");

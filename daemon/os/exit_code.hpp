@@ -5,12 +5,12 @@ namespace hogwild::daemon {
 /// The exit codes of the program. Scripts depend on these values.
 enum ExitCode : int {
   kDone = 0,
-  kFailed = 1,  ///< A runtime error.
-  kUsage = 2,  ///< An invalid command line or configuration.
-  kBadData = 3,  ///< Invalid data or an invalid model.
-  kRefused = 4,  ///< The cluster rejected the node or the request.
+  kFailed = 1,         ///< A runtime error.
+  kUsage = 2,          ///< An invalid command line or configuration.
+  kBadData = 3,        ///< Invalid data or an invalid model.
+  kRefused = 4,        ///< The cluster rejected the node or the request.
   kInterrupted = 130,  ///< SIGINT.
-  kTerminated = 143,  ///< SIGTERM, before the work was done.
+  kTerminated = 143,   ///< SIGTERM, before the work was done.
   /// The run has a result, but its model diverged. Only child processes of hogwild exit with this
   /// code, so that their parent can tell it from other failures. main() turns it into kFailed.
   kDiverged = 100,

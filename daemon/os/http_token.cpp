@@ -73,7 +73,7 @@ void remove_stale_tokens(const std::filesystem::path& directory) {
 /// Writes `text` to a new file in `directory` that only this user can read, and locks the file
 /// until this process exits. Returns the path, or nullopt on failure.
 std::optional<std::filesystem::path> write_private_file(const std::filesystem::path& directory,
-                                                   const std::string& text) {
+                                                        const std::string& text) {
   std::string path = directory / "http-token-XXXXXX";
   const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);  // Mode 0600; follows no symlink.
   if (descriptor < 0) return std::nullopt;
@@ -98,7 +98,7 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
 }
 
 std::optional<std::filesystem::path> create_token_file(const std::filesystem::path& state_directory,
-                                                     std::uint16_t http_port) {
+                                                       std::uint16_t http_port) {
   const std::string text = new_token(http_port) + '\n';
   if (!state_directory.empty()) {
     if (const auto written = write_private_file(state_directory, text)) {
@@ -120,7 +120,8 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
   return path;
 }
 
-std::optional<std::string> read_node_token(const std::filesystem::path& file, std::uint16_t http_port) {
+std::optional<std::string> read_node_token(const std::filesystem::path& file,
+                                           std::uint16_t http_port) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(file, error)) return std::nullopt;  // A pipe would block.
   auto token = read_token(file);

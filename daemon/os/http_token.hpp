@@ -23,6 +23,6 @@ namespace hogwild::daemon {
 /// the file is unreadable or holds no token generated for that port. This check keeps another
 /// program on the port from tricking a client into sending the contents of an arbitrary file.
 [[nodiscard]] std::optional<std::string> read_node_token(const std::filesystem::path& file,
-                                                   std::uint16_t http_port);
+                                                         std::uint16_t http_port);
 
 }  // namespace hogwild::daemon

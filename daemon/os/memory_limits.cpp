@@ -104,14 +104,16 @@ sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {
   const auto new_file = [directory = or_temp_directory(std::move(directory))] {
     const int file = open_anonymous_file(directory, 0600);
     if (file >= 0) return file;
-    throw std::system_error(errno, std::generic_category(),
-                            "cannot spill rows that do not fit into memory to " + directory.string());
+    throw std::system_error(
+        errno, std::generic_category(),
+        "cannot spill rows that do not fit into memory to " + directory.string());
   };
-  return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2, .create_file = new_file};
+  return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2,
+          .create_file = new_file};
 }
 
 std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSource& source,
-                                                       std::filesystem::path directory) {
+                                                               std::filesystem::path directory) {
   directory = or_temp_directory(std::move(directory));
   sgd::SpillPolicy policy = make_spill_policy(directory);
   const std::uint64_t row_bytes = sgd::estimate_row_bytes(source, policy.memory_bytes);
@@ -119,36 +121,41 @@ std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSo
   const std::uint64_t disk_bytes = 2 * row_bytes;  // The spill file, plus the final layout.
   const std::uint64_t free = free_disk_bytes(directory).value_or(kUnlimited);
   if (row_bytes <= policy.memory_bytes || disk_bytes <= free) return policy;
-  return std::unexpected(fmt::format(
-      "the rows of {} take about {} MiB, and {} MiB of memory are available for them; spilling them "
-      "needs {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
-      source.text, row_bytes >> 20U, policy.memory_bytes >> 20U, disk_bytes >> 20U, directory.string(),
-      free >> 20U));
+  return std::unexpected(
+      fmt::format("the rows of {} take about {} MiB, and {} MiB of memory are available for them; "
+                  "spilling them "
+                  "needs {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
+                  source.text, row_bytes >> 20U, policy.memory_bytes >> 20U, disk_bytes >> 20U,
+                  directory.string(), free >> 20U));
 }
 
-std::expected<void, std::string> validate_disk_space(const std::string& description, std::uint64_t needed_bytes) {
+std::expected<void, std::string> validate_disk_space(const std::string& description,
+                                                     std::uint64_t needed_bytes) {
   const std::filesystem::path directory = or_temp_directory({});
   if (::access(directory.c_str(), W_OK | X_OK) != 0) {
-    return std::unexpected(fmt::format("{} is kept in {}, which is not writable; set TMPDIR", description,
-                       directory.string()));
+    return std::unexpected(fmt::format("{} is kept in {}, which is not writable; set TMPDIR",
+                                       description, directory.string()));
   }
   const std::uint64_t available = free_disk_bytes(directory).value_or(0);
   if (needed_bytes <= available) return {};
-  return std::unexpected(fmt::format("{} takes {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
-                     description, (needed_bytes >> 20U) + 1, directory.string(), available >> 20U));
+  return std::unexpected(
+      fmt::format("{} takes {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
+                  description, (needed_bytes >> 20U) + 1, directory.string(), available >> 20U));
 }
 
-std::expected<void, std::string> validate_memory(const std::string& purpose, std::uint64_t needed_bytes,
-                             std::uint64_t available) {
+std::expected<void, std::string> validate_memory(const std::string& purpose,
+                                                 std::uint64_t needed_bytes,
+                                                 std::uint64_t available) {
   if (needed_bytes <= available) return {};
   constexpr double kMebibyte = 1 << 20;
-  return std::unexpected(fmt::format("{} needs {:.0f} MiB of memory, and {:.0f} MiB are available", purpose,
-                     static_cast<double>(needed_bytes) / kMebibyte,
-                     static_cast<double>(available) / kMebibyte));
+  return std::unexpected(fmt::format("{} needs {:.0f} MiB of memory, and {:.0f} MiB are available",
+                                     purpose, static_cast<double>(needed_bytes) / kMebibyte,
+                                     static_cast<double>(available) / kMebibyte));
 }
 
 std::jthread start_memory_watchdog() {
-  const std::uint64_t limit = private_resident_bytes() + std::min(available_memory_bytes(), kUnlimited / 2);
+  const std::uint64_t limit =
+      private_resident_bytes() + std::min(available_memory_bytes(), kUnlimited / 2);
   return std::jthread([limit](const std::stop_token& stop) {
     constexpr std::uint64_t kMaxGrowthBytesPerMs = 8U << 20U;
     const std::uint64_t reserve = (4U << 20U) + limit / 200;
@@ -160,7 +167,8 @@ std::jthread start_memory_watchdog() {
       std::uint64_t remaining = limit - std::min(limit, resident);
       if (remaining < reserve) remaining = available_memory_bytes();  // Others may have freed some.
       if (remaining < reserve) {
-        print_to(stderr,
+        print_to(
+            stderr,
             "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
             "MiB are available; add memory, or use fewer features or threads\n",
             resident >> 20U, remaining >> 20U);

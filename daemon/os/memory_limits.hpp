@@ -30,12 +30,14 @@ namespace hogwild::daemon {
 
 /// Checks that the temporary directory (TMPDIR or /var/tmp) is writable and has `needed_bytes`
 /// free. `description` names the data in the error message.
-[[nodiscard]] std::expected<void, std::string> validate_disk_space(const std::string& description, std::uint64_t needed_bytes);
+[[nodiscard]] std::expected<void, std::string> validate_disk_space(const std::string& description,
+                                                                   std::uint64_t needed_bytes);
 
 /// Checks that `needed_bytes` does not exceed `available` bytes of memory. The error message gives
 /// `purpose` and both sizes.
-[[nodiscard]] std::expected<void, std::string> validate_memory(const std::string& purpose, std::uint64_t needed_bytes,
-                                           std::uint64_t available);
+[[nodiscard]] std::expected<void, std::string> validate_memory(const std::string& purpose,
+                                                               std::uint64_t needed_bytes,
+                                                               std::uint64_t available);
 
 /// Starts a thread that prints an error and exits with code 1 just before memory runs out, where
 /// the OOM killer would give no explanation. It covers needs that cannot be estimated in advance,

@@ -19,7 +19,8 @@ namespace hogwild::daemon {
 /// disk or a closed pipe must not abort training. If a command's result goes to standard output,
 /// main() checks that stream at exit.
 template <typename... Arguments>
-void print_to(std::FILE* stream, fmt::format_string<Arguments...> format, Arguments&&... arguments) {
+void print_to(std::FILE* stream, fmt::format_string<Arguments...> format,
+              Arguments&&... arguments) {
   const std::string text = fmt::format(format, std::forward<Arguments>(arguments)...);
   static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
 }
@@ -31,7 +32,7 @@ inline std::string format_count(std::uint64_t count, std::string_view noun) {
 
 /// Returns the error "PATH: ACTION: REASON", where REASON is the message for the current errno.
 inline std::unexpected<std::string> file_error(const std::filesystem::path& path,
-                                                 std::string_view action) {
+                                               std::string_view action) {
   return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
 }
 

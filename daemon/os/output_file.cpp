@@ -36,9 +36,7 @@ fs::path make_sibling_name(const fs::path& path) {
 }
 
 /// Returns true if the file is owned by this user or by root.
-bool is_trusted(const struct stat& info) {
-  return info.st_uid == ::geteuid() || info.st_uid == 0;
-}
+bool is_trusted(const struct stat& info) { return info.st_uid == ::geteuid() || info.st_uid == 0; }
 
 std::optional<struct stat> try_lstat(const fs::path& path) {
   struct stat info {};
@@ -93,18 +91,20 @@ fs::path resolve_trusted_links(fs::path path) {
 
 int open_anonymous_file(const fs::path& directory, mode_t mode) {
   const int anonymous = ::open(directory.c_str(), O_RDWR | O_TMPFILE | O_CLOEXEC, mode);
-  if (anonymous >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)) return anonymous;
+  if (anonymous >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL))
+    return anonymous;
   const fs::path name = make_sibling_name(directory / "output");
   const int named = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (named >= 0) ::unlink(name.c_str());
   return named;
 }
 
-std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(const fs::path& path,
-                                                                         CompressionMode compression, mode_t mode) {
+std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(
+    const fs::path& path, CompressionMode compression, mode_t mode) {
   std::unique_ptr<OutputFile> file(
       new OutputFile(path.empty() || path == "/dev/stdout" ? "-" : path));
-  if (auto opened = file->open_descriptor(mode); !opened) return std::unexpected(std::move(opened.error()));
+  if (auto opened = file->open_descriptor(mode); !opened)
+    return std::unexpected(std::move(opened.error()));
   if (compression == CompressionMode::kByExtension && path.extension() == ".gz") {
     file->gzip_ = ::gzdopen(::fcntl(file->descriptor_, F_DUPFD_CLOEXEC, 0), "wb6");
     if (file->gzip_ == nullptr) return file->write_error();
@@ -119,7 +119,8 @@ std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
   }
   target_ = resolve_trusted_links(path_);
   const int append_flag = target_.empty() ? O_APPEND : 0;
-  if (const auto existing = try_lstat(target_); target_.empty() || (existing && is_written_in_place(*existing))) {
+  if (const auto existing = try_lstat(target_);
+      target_.empty() || (existing && is_written_in_place(*existing))) {
     target_.clear();
     descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CLOEXEC | append_flag);
     if (descriptor_ < 0) return write_error();

@@ -36,7 +36,8 @@ class OutputFile {
   /// starts, to detect an unwritable path early. A new file gets `mode` minus the umask. All errors
   /// of this class have the form "PATH: cannot be written: REASON".
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
-      const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone, mode_t mode = 0666);
+      const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone,
+      mode_t mode = 0666);
   /// Opens `path` for writing like open(), but returns null if `path` is empty.
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_optional(
       const std::filesystem::path& path) {
@@ -67,9 +68,9 @@ class OutputFile {
   [[nodiscard]] bool copy_to(const std::filesystem::path& path) const;
   [[nodiscard]] std::unexpected<std::string> write_error() const;
 
-  std::filesystem::path path_;  ///< The path as the user gave it.
+  std::filesystem::path path_;    ///< The path as the user gave it.
   std::filesystem::path target_;  ///< With symlinks resolved; empty if written directly.
-  bool can_replace_ = true;  ///< False if the target must be overwritten in place.
+  bool can_replace_ = true;       ///< False if the target must be overwritten in place.
   int descriptor_ = -1;
   gzFile_s* gzip_ = nullptr;
 };

@@ -56,7 +56,8 @@ void notify_systemd(std::string_view lines) {
 }
 
 std::optional<std::chrono::microseconds> watchdog_interval() {
-  const auto limit = http::parse_integer<std::int64_t>(http::get_env("WATCHDOG_USEC"), 1, INT64_MAX);
+  const auto limit =
+      http::parse_integer<std::int64_t>(http::get_env("WATCHDOG_USEC"), 1, INT64_MAX);
   const std::string_view watched = http::get_env("WATCHDOG_PID");
   if (!limit || (!watched.empty() && watched != std::to_string(::getpid()))) return std::nullopt;
   return std::chrono::microseconds(*limit / 2);

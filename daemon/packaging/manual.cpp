@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/os/version.hpp"
 #include "daemon/options/option_table.hpp"
+#include "daemon/os/version.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -41,8 +41,8 @@ std::string render_man_page() {
     page += fmt::format(".B hogwild {}\n", command.name);
     for (const OptionSpec& positional : command.positionals) {
       const std::string value = escape_roff(positional.value.placeholder);
-      page +=
-          positional.is_required_by(command.command) ? ".I " + value + "\n" : ".RI [ " + value + " ]\n";
+      page += positional.is_required_by(command.command) ? ".I " + value + "\n"
+                                                         : ".RI [ " + value + " ]\n";
     }
     page += ".RI [ OPTION ...]\n.br\n";
   }
@@ -57,11 +57,13 @@ std::string render_man_page() {
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".SH HOGWILD {}\n{}\n", command.name, escape_roff(command.summary));
     for (const OptionSpec& positional : command.positionals) {
-      page += fmt::format(".TP\n.I {}\n{}\n", escape_roff(positional.value.placeholder), escape_roff(positional.help));
+      page += fmt::format(".TP\n.I {}\n{}\n", escape_roff(positional.value.placeholder),
+                          escape_roff(positional.help));
     }
     for (const OptionSpec* option : command_options(command)) {
       page += fmt::format(".TP\n.BI \\-\\-{} \" {}\"\n{}\n", escape_roff(option->name),
-                          escape_roff(option->value.placeholder), escape_roff(format_option_help(*option, command.command)));
+                          escape_roff(option->value.placeholder),
+                          escape_roff(format_option_help(*option, command.command)));
     }
   }
   page +=
@@ -161,14 +163,14 @@ std::string render_zsh_completion() {
     for (const OptionSpec* option : command_options(command)) {
       std::string value;
       if (!option->target.choices.empty()) {
-        value =
-            fmt::format(":{}:({})", escape_zsh(option->value.placeholder), fmt::join(option->target.choices, " "));
+        value = fmt::format(":{}:({})", escape_zsh(option->value.placeholder),
+                            fmt::join(option->target.choices, " "));
       } else if (!option->is_switch()) {
         value = fmt::format(":{}:_files", escape_zsh(option->value.placeholder));
       }
-      cases += fmt::format(
-          "      '{}--{}[{}]{}'\n", option->target.repeatable ? "*" : "", option->name,
-          escape_zsh(option->help.substr(0, option->help.find_first_of(".:"))), value);
+      cases +=
+          fmt::format("      '{}--{}[{}]{}'\n", option->target.repeatable ? "*" : "", option->name,
+                      escape_zsh(option->help.substr(0, option->help.find_first_of(".:"))), value);
     }
     cases += "      '*:file:_files') ;;\n";
   }

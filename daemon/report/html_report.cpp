@@ -13,17 +13,17 @@
 #include <vector>
 
 #include "daemon/report/svg_chart.hpp"
-#include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
 #include "http/url.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
+using http::format_display;
 using http::format_fixed;
 using http::format_percent;
-using http::format_display;
 using http::to_display;
 
 constexpr std::size_t kMaxTableRows = 500;  // report.json has the remaining rows.
@@ -67,7 +67,7 @@ summary { cursor: pointer; font-weight: 600; margin-top: 1.2rem; } a { color: va
 /// The columns of val_stats.csv and train_stats.csv, which have one row per evaluation.
 enum StatsColumn : std::size_t { kSeconds, kUpdates, kLoss, kAccuracy, kRmse, kColumnCount };
 constexpr std::array<std::string_view, kColumnCount> kColumnNames{"t_seconds", "updates", "loss",
-                                                              "accuracy", "rmse"};
+                                                                  "accuracy", "rmse"};
 using StatsRows = std::vector<std::array<double, kColumnCount>>;
 
 /// Parses a statistics file. Missing columns and invalid numbers become NaN.
@@ -103,19 +103,20 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
   std::string text = "<div class=\"tiles\">\n";
   if (!report.has_test_data()) {
     text +=
-        render_card(format_display("Test {}", http::primary_metric_name(report.setting("loss"))), "-", http::kNoTestData);
+        render_card(format_display("Test {}", http::primary_metric_name(report.setting("loss"))),
+                    "-", http::kNoTestData);
   } else if (measures.rmse) {
     text += render_card("Test RMSE", to_display(measures.rmse),
-                 format_display("always predicting the mean: {}; MAE of the model: {}", measures.mean_rmse,
-                        measures.mae));
+                        format_display("always predicting the mean: {}; MAE of the model: {}",
+                                       measures.mean_rmse, measures.mae));
   } else if (left_early) {
-    text +=
-        render_card("Test accuracy", format_percent(test.back()[kAccuracy]), "at the last evaluation");
+    text += render_card("Test accuracy", format_percent(test.back()[kAccuracy]),
+                        "at the last evaluation");
   } else {
     text += render_card("Test accuracy", format_percent(result.test_accuracy),
-                 measures.majority_accuracy ? "always predicting the largest class: " +
-                                                  format_percent(measures.majority_accuracy)
-                                            : "");
+                        measures.majority_accuracy ? "always predicting the largest class: " +
+                                                         format_percent(measures.majority_accuracy)
+                                                   : "");
   }
   std::string saved;
   if (result.best_row && *result.best_row < test.size() && report.run && report.run->rows > 0) {
@@ -125,19 +126,20 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
   text +=
       measures.rmse
           ? render_card("Explained variance", format_percent(measures.r2), saved)
-          : render_card("Test loss", format_fixed(left_early ? test.back()[kLoss] : result.test_loss, 5), saved);
+          : render_card("Test loss",
+                        format_fixed(left_early ? test.back()[kLoss] : result.test_loss, 5), saved);
   const double updates = result.updates ? static_cast<double>(*result.updates) : NAN;
   const double seconds = left_early ? test.back()[kSeconds] : result.elapsed_seconds.value_or(NAN);
-  text +=
-      render_card("Speed",
-           seconds > 0 && result.updates ? http::format_si(updates / seconds) + " rows/s" : "-",
-           http::format_si(updates) + " rows in " + http::format_elapsed(seconds));
+  text += render_card(
+      "Speed", seconds > 0 && result.updates ? http::format_si(updates / seconds) + " rows/s" : "-",
+      http::format_si(updates) + " rows in " + http::format_elapsed(seconds));
   const auto dead = std::ranges::count(report.nodes, "dead", &ReportedNode::state);
-  text += render_card("Nodes",
-               report.nodes.empty()
-                   ? "-"
-                   : format_display("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
-               left_early ? "this node left before the end" : "");
+  text += render_card(
+      "Nodes",
+      report.nodes.empty()
+          ? "-"
+          : format_display("{} of {}", std::ssize(report.nodes) - dead, report.nodes.size()),
+      left_early ? "this node left before the end" : "");
   return text + "</div>\n";
 }
 
@@ -151,7 +153,8 @@ std::vector<ChartEvent> to_chart_events(const NodeReport& report) {
                              : event == "member_failed"   ? "died"
                              : event == "member_left"     ? "left"
                                                           : "";
-    if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMaxTableRows) continue;
+    if (!std::isfinite(change.t_seconds) || verb.empty() || events.size() == kMaxTableRows)
+      continue;
     events.push_back({change.t_seconds, change.name + " " + verb, event == "member_failed"});
   }
   return events;
@@ -178,9 +181,10 @@ std::string render_charts(const NodeReport& report, const StatsRows& test, Stats
   const std::string text =
       report.rmse()
           ? render_svg_chart({"RMSE over time", "seconds", "RMSE", curves(kRmse, 1), false, events})
-          : render_svg_chart({"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
-                render_svg_chart({"Accuracy over time", "seconds", "accuracy, %", curves(kAccuracy, 100),
-                           false, events});
+          : render_svg_chart(
+                {"Loss over time", "seconds", "loss", curves(kLoss, 1), true, events}) +
+                render_svg_chart({"Accuracy over time", "seconds", "accuracy, %",
+                                  curves(kAccuracy, 100), false, events});
   if (text.empty()) return "<p class=\"soft\">There are too few evaluations to draw charts.</p>\n";
   return "<div class=\"charts\">\n" + text + "</div>\n";
 }
@@ -208,12 +212,14 @@ std::string render_struct_table(const std::vector<Row>& items, std::string_view 
   http::for_each_member<Row>([&](auto member) {
     if (member.name == hidden) return;
     head += render_header_cell("col", member.name);
-    for (std::size_t i = 0; i < rows.size(); ++i) rows[i] += render_cell(to_display(items[i].*member.pointer));
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      rows[i] += render_cell(to_display(items[i].*member.pointer));
   });
   const std::size_t omitted = items.size() - rows.size();
   return render_table(head, rows) +
-         (omitted == 0 ? ""
-                    : fmt::format("<p class=\"soft\">{} more rows are in report.json.</p>\n", omitted));
+         (omitted == 0
+              ? ""
+              : fmt::format("<p class=\"soft\">{} more rows are in report.json.</p>\n", omitted));
 }
 
 /// Renders the scalar fields of a JSON object as a table of names and values.
@@ -221,7 +227,8 @@ std::string render_key_values(std::string_view title, const json::value& object)
   if (!object.is_object()) return {};
   std::vector<std::string> rows;
   for (const auto& [key, value] : object.get_object()) {
-    if (value.is_primitive()) rows.push_back(render_header_cell("row", key) + render_cell(to_display(value)));
+    if (value.is_primitive())
+      rows.push_back(render_header_cell("row", key) + render_cell(to_display(value)));
   }
   return fmt::format("<h2>{}</h2>\n{}", title, render_table("", rows));
 }
@@ -237,7 +244,8 @@ std::string render_label_metrics(const MetricsReport& measures) {
   for (std::size_t i = 0; i < labels.size(); ++i) {
     head += render_header_cell("col", to_display(labels[i].label));
     rows.push_back(render_header_cell("row", to_display(labels[i].label)));
-    for (const std::uint64_t count : (*measures.confusion)[i]) rows.back() += render_cell(to_display(count));
+    for (const std::uint64_t count : (*measures.confusion)[i])
+      rows.back() += render_cell(to_display(count));
   }
   return text + render_table(head, rows);
 }
@@ -248,8 +256,9 @@ std::string render_details(const NodeReport& report) {
   if (result.measures) text += render_label_metrics(*result.measures);
   return text + render_key_values("Result", http::to_json(result)) +
          render_key_values("Metrics", http::to_json(result.measures)) +
-         render_key_values("Sampling", http::to_json(result.sampling)) + render_key_values("Settings", report.settings) +
-         "<h2>Membership changes</h2>\n" + render_struct_table(report.members, "t_seconds") + "</details>\n";
+         render_key_values("Sampling", http::to_json(result.sampling)) +
+         render_key_values("Settings", report.settings) + "<h2>Membership changes</h2>\n" +
+         render_struct_table(report.members, "t_seconds") + "</details>\n";
 }
 
 /// Renders links to the other output files, and to their uploaded copies.
@@ -271,7 +280,8 @@ std::string render_file_list(const NodeReport& report, std::span<const http::Rep
 }  // namespace
 
 std::string render_html_report(const NodeReport& report, std::string_view val_stats,
-                        std::string_view train_stats, std::span<const http::ReportFile> files) {
+                               std::string_view train_stats,
+                               std::span<const http::ReportFile> files) {
   const ReportedResult& result = report.result;
   const std::string id = report.run ? report.run->id : "-";
   std::string title = report.node.state == "finished" ? "Finished" : "Not finished";
@@ -288,14 +298,15 @@ std::string render_html_report(const NodeReport& report, std::string_view val_st
       "<p class=\"soft\">{}</p>\n",
       escape_html(id), kStyle, title,
       escape_html(format_display("run {}, seen from {}; stop reason: {}; {} loss, lambda {}", id,
-                       report.node.name, result.stop_reason, report.setting("loss"),
-                       report.setting("lambda"))));
+                                 report.node.name, result.stop_reason, report.setting("loss"),
+                                 report.setting("lambda"))));
   if (result.partial)
     text += "<p><strong>Partial: not every node confirmed this model.</strong></p>\n";
   if (result.advice) text += "<p><strong>Note: " + escape_html(*result.advice) + "</strong></p>\n";
   const StatsRows test = parse_stats_csv(val_stats);
-  return text + render_summary_cards(report, test) + render_charts(report, test, parse_stats_csv(train_stats)) +
-         "<h2>Nodes</h2>\n" + render_struct_table(report.nodes, "id") + render_file_list(report, files) +
+  return text + render_summary_cards(report, test) +
+         render_charts(report, test, parse_stats_csv(train_stats)) + "<h2>Nodes</h2>\n" +
+         render_struct_table(report.nodes, "id") + render_file_list(report, files) +
          render_details(report) + "</body>\n</html>\n";
 }
 

@@ -12,7 +12,7 @@ namespace hogwild::daemon {
 /// `val_stats` and `train_stats` are the contents of the two CSV files. Missing or malformed values
 /// are omitted. `files` lists the files in the same directory, which the page links to.
 [[nodiscard]] std::string render_html_report(const NodeReport& report, std::string_view val_stats,
-                                      std::string_view train_stats,
-                                      std::span<const http::ReportFile> files);
+                                             std::string_view train_stats,
+                                             std::span<const http::ReportFile> files);
 
 }  // namespace hogwild::daemon

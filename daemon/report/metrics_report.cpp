@@ -50,7 +50,8 @@ std::string format_label_table(const sgd::Metrics& metrics, std::span<const std:
 }
 
 /// Formats the confusion matrix, with true labels as rows and predicted labels as columns.
-std::string format_confusion_matrix(const sgd::Metrics& metrics, std::span<const std::string> labels) {
+std::string format_confusion_matrix(const sgd::Metrics& metrics,
+                                    std::span<const std::string> labels) {
   const std::size_t width = label_column_width(labels);
   std::string text = fmt::format("{:>{}}", "true/pred", width);
   for (const std::string& label : labels) text += fmt::format(" {:>{}}", label, width);
@@ -68,7 +69,7 @@ std::string format_confusion_matrix(const sgd::Metrics& metrics, std::span<const
 }  // namespace
 
 std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
-                                              std::span<const float> model_labels) {
+                                                 std::span<const float> model_labels) {
   if (metrics.rows == 0) return std::nullopt;
   MetricsReport report;
   report.rows = metrics.rows;
@@ -83,8 +84,9 @@ std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
   auto& label_reports = report.labels.emplace();
   for (std::size_t i = 0; i < std::min(metrics.labels.size(), kMaxJsonLabels); ++i) {
     const sgd::LabelCounts& counts = metrics.labels[i];
-    label_reports.push_back({labels[i], counts.actual, counts.predicted, sgd::compute_precision(counts),
-                    sgd::compute_recall(counts), sgd::compute_f1(counts)});
+    label_reports.push_back({labels[i], counts.actual, counts.predicted,
+                             sgd::compute_precision(counts), sgd::compute_recall(counts),
+                             sgd::compute_f1(counts)});
   }
   if (!metrics.is_multilabel) {
     report.majority_accuracy = metrics.majority_accuracy();
@@ -112,12 +114,12 @@ std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
 }
 
 std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> model_labels,
-                          std::span<const std::string> names) {
+                           std::span<const std::string> names) {
   if (metrics.rows == 0) return {};
   if (const sgd::RegressionScores& scores = metrics.regression; metrics.is_regression()) {
     return fmt::format("RMSE {}, MAE {}, R2 {:.4f}; always predicting the mean has RMSE {}\n",
-                       http::format_rounded(scores.rmse), http::format_rounded(scores.mae), scores.r2,
-                       http::format_rounded(scores.mean_rmse));
+                       http::format_rounded(scores.rmse), http::format_rounded(scores.mae),
+                       scores.r2, http::format_rounded(scores.mean_rmse));
   }
   std::vector<std::string> labels;
   for (const float label : all_labels(metrics, model_labels)) {
@@ -135,7 +137,7 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
                         labels[most_frequent_label(metrics)],
                         http::format_percent(metrics.majority_accuracy(), "%"));
     text += metrics.is_binary() ? "; ROC AUC " + http::format_fixed(metrics.roc_auc, 4)
-                                 : fmt::format("; macro-F1 {:.4f}", metrics.macro_f1());
+                                : fmt::format("; macro-F1 {:.4f}", metrics.macro_f1());
   }
   if (std::isfinite(metrics.log_loss))
     text += "; log loss " + http::format_fixed(metrics.log_loss, 4);
@@ -143,13 +145,13 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
 }
 
 std::string format_evaluation_row(const http::HistoryRow& row, bool is_regression, bool is_first,
-                            std::optional<double> micro_f1) {
+                                  std::optional<double> micro_f1) {
   using http::format_fixed;
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
   const auto [metric_name, metric_value] =
       is_regression ? std::pair("test_rmse", http::format_rounded(row.test_rmse))
-      : micro_f1 ? std::pair("micro_f1", format_fixed(micro_f1, 4))
-                 : std::pair("accuracy", http::format_percent(row.test_accuracy, "%"));
+      : micro_f1    ? std::pair("micro_f1", format_fixed(micro_f1, 4))
+                    : std::pair("accuracy", http::format_percent(row.test_accuracy, "%"));
   const std::string heading = fmt::format(kLine, "time_s", "epoch", "updates", "Mnnz/s",
                                           "train_loss", "test_loss", metric_name);
   return (is_first ? heading : "") +

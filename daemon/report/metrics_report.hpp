@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "http/util/json.hpp"
 #include "http/api/types.hpp"
+#include "http/util/json.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::daemon {
@@ -15,12 +15,12 @@ namespace hogwild::daemon {
 /// true, the header line precedes it. The last column is the RMSE for a regression, `micro_f1` if
 /// that is given, and otherwise the accuracy.
 [[nodiscard]] std::string format_evaluation_row(const http::HistoryRow& row, bool is_regression,
-                                          bool is_first, std::optional<double> micro_f1 = {});
+                                                bool is_first, std::optional<double> micro_f1 = {});
 
 /// Holds the test metrics of one class or label, as they appear in JSON reports.
 struct LabelReport {
   double label = 0;
-  std::uint64_t rows = 0;  ///< The number of test rows that have this label (the support).
+  std::uint64_t rows = 0;       ///< The number of test rows that have this label (the support).
   std::uint64_t predicted = 0;  ///< The number of test rows for which this label was predicted.
   double precision = 0;
   double recall = 0;
@@ -54,13 +54,13 @@ BOOST_DESCRIBE_STRUCT(MetricsReport, (),
 /// Converts `metrics` to their JSON form, or returns std::nullopt if no rows were evaluated.
 /// `model_labels` are the model's labels in ascending order.
 [[nodiscard]] std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
-                                                            std::span<const float> model_labels);
+                                                               std::span<const float> model_labels);
 
 /// Formats `metrics` as text for a terminal, with a table of labels and a confusion matrix if there
 /// are at most 12 classes. Returns an empty string if no rows were evaluated. `model_labels` are
 /// the model's labels in ascending order. `names`, if given, are the names of the labels 1, 2, ….
 [[nodiscard]] std::string format_metrics(const sgd::Metrics& metrics,
-                                        std::span<const float> model_labels,
-                                        std::span<const std::string> names = {});
+                                         std::span<const float> model_labels,
+                                         std::span<const std::string> names = {});
 
 }  // namespace hogwild::daemon

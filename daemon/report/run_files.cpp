@@ -30,7 +30,7 @@ std::string stored_name(std::string_view name, std::string_view log_suffix) {
 }  // namespace
 
 std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory,
-                                            std::string_view log_suffix) {
+                                             std::string_view log_suffix) {
   std::vector<http::ReportFile> files;
   for (const std::string_view name : kRunFiles) {
     std::error_code error;
@@ -61,7 +61,7 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
 }
 
 UploadPlan plan_upload(const std::filesystem::path& directory, std::string_view log_suffix,
-                     bool with_model, ReportGenerator html, ReportGenerator json) {
+                       bool with_model, ReportGenerator html, ReportGenerator json) {
   UploadPlan upload;
   for (const auto& [name, bytes, link, error] : list_run_files(directory, log_suffix)) {
     const bool should_upload =
@@ -84,7 +84,8 @@ std::string format_val_stats_csv(const std::vector<sgd::HistoryPoint>& history) 
     text += fmt::format("{},{},{},{}", format_csv_number(point.t_seconds), point.updates,
                         format_csv_number(point.test_loss), format_csv_number(point.test_accuracy));
     if (is_regression) {
-      text += fmt::format(",{},{}", format_csv_number(point.test_rmse), format_csv_number(point.test_r2));
+      text += fmt::format(",{},{}", format_csv_number(point.test_rmse),
+                          format_csv_number(point.test_r2));
     }
     text += '\n';
   }
@@ -96,15 +97,16 @@ std::string format_train_stats_csv(const std::vector<sgd::HistoryPoint>& history
   std::uint64_t previous_updates = 0;
   for (const sgd::HistoryPoint& point : history) {
     text += fmt::format("{},{},{},{},{}\n", format_csv_number(point.t_seconds), point.updates,
-                        format_csv_number(point.train_loss), format_csv_number(point.train_accuracy),
-                        point.updates - previous_updates);
+                        format_csv_number(point.train_loss),
+                        format_csv_number(point.train_accuracy), point.updates - previous_updates);
     previous_updates = point.updates;
   }
   return text;
 }
 
-std::expected<void, std::string> validate_model_path(const std::filesystem::path& path, std::uint64_t feature_count,
-                            std::uint64_t output_count) {
+std::expected<void, std::string> validate_model_path(const std::filesystem::path& path,
+                                                     std::uint64_t feature_count,
+                                                     std::uint64_t output_count) {
   if (path.empty() || path.extension() == ".bin") return {};
   const auto valid = sgd::validate_liblinear_size(feature_count, output_count);
   if (valid) return {};
@@ -158,8 +160,9 @@ std::expected<int, DirectoryError> lock_directory(const std::filesystem::path& d
   const int lock = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (lock >= 0 && ::flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     ::close(lock);
-    return std::unexpected(DirectoryError{
-        .message = directory.string() + ": another process uses this directory", .is_in_use = true});
+    return std::unexpected(
+        DirectoryError{.message = directory.string() + ": another process uses this directory",
+                       .is_in_use = true});
   }
   return lock;
 }

@@ -16,8 +16,8 @@ namespace {
 namespace json = boost::json;
 
 /// The settings for which 0 means "not set".
-constexpr std::array<std::string_view, 5> kOptionalSettings{"epochs", "max-time", "updates", "min-loss",
-                                                    "features"};
+constexpr std::array<std::string_view, 5> kOptionalSettings{"epochs", "max-time", "updates",
+                                                            "min-loss", "features"};
 
 /// Converts the text of a setting to the JSON type that fits it.
 json::value setting_to_json(std::string_view name, const std::string& text) {
@@ -26,13 +26,15 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   const json::string_view string = text;
   // They only look numeric.
   if (name == "seed" || name == "init" || name == "recipe") return string;
-  if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end()) return {};
-  if (const auto time = http::parse_duration(text)) return json::string(http::format_duration(*time));
+  if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end())
+    return {};
+  if (const auto time = http::parse_duration(text))
+    return json::string(http::format_duration(*time));
   const auto number = http::parse_finite_double(text);
   if (!number) return string;
   if (name == "max-time") {
-    return json::string(
-        http::format_duration(duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
+    return json::string(http::format_duration(
+        duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
   }
   // Keep whole numbers as JSON integers.
   if (const auto count = http::parse_integer<std::int64_t>(text, 0, INT64_MAX)) return *count;
@@ -91,7 +93,8 @@ std::optional<std::string> final_advice(const sgd::RunSpec& run, const sgd::Fina
 std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica) {
   const sgd::BlockCounts& counts = replica.block_counts();
   if (counts.blocks_per_epoch() == 0) return std::nullopt;
-  return {{counts.closed_epochs(), counts.blocks_per_epoch(), counts.missed_blocks(), counts.repeated_blocks()}};
+  return {{counts.closed_epochs(), counts.blocks_per_epoch(), counts.missed_blocks(),
+           counts.repeated_blocks()}};
 }
 
 json::object settings_to_json(const sgd::RunSettings& settings) {
@@ -110,7 +113,8 @@ void NodeReport::add_node(ReportedNode member) {
   nodes.insert(position, std::move(member));
 }
 
-std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links, std::string_view name) {
+std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links,
+                                     std::string_view name) {
   for (const auto& [file, link] : links.value_or(sgd::UploadLinks())) {
     if (file == name) return link;
   }
@@ -123,22 +127,24 @@ NodeReport make_node_report(const sgd::Run& run) {
   if (run.spec() == nullptr) return report;
   const sgd::RunSpec& info = *run.spec();
   const sgd::RunConstants& constants = info.constants;
-  report.run = {
-      sgd::hex(info.id),
-      constants.rows,
-      constants.preconditioner.size(),
-      constants.labels.labels.size(),
-      constants.labels.is_multilabel,
-      sgd::hex(constants.train_fingerprint),
-      constants.test_fingerprint == 0 ? std::nullopt : std::optional(sgd::hex(constants.test_fingerprint)),
-      std::ldexp(1.0, constants.scale_exponent)};
+  report.run = {sgd::hex(info.id),
+                constants.rows,
+                constants.preconditioner.size(),
+                constants.labels.labels.size(),
+                constants.labels.is_multilabel,
+                sgd::hex(constants.train_fingerprint),
+                constants.test_fingerprint == 0
+                    ? std::nullopt
+                    : std::optional(sgd::hex(constants.test_fingerprint)),
+                std::ldexp(1.0, constants.scale_exponent)};
   if (const auto& resumed = run.joined()->resumed) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }
   // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
   sgd::RunSettings settings = info.settings;
-  settings.class_weight = settings.class_weight.with_numeric_labels(sgd::parse_class_names(info.recipe));
+  settings.class_weight =
+      settings.class_weight.with_numeric_labels(sgd::parse_class_names(info.recipe));
   report.settings = settings_to_json(settings);
   report.result = make_result(run);
   return report;

@@ -32,7 +32,7 @@ namespace hogwild::daemon {
 /// Returns a warning about the final model of a run, such as divergence, missing rows or a poor
 /// fit, with a suggested remedy. Returns std::nullopt if there is no problem.
 [[nodiscard]] std::optional<std::string> final_advice(const sgd::RunSpec& run,
-                                                    const sgd::FinalRecord& record);
+                                                      const sgd::FinalRecord& record);
 
 /// Returns how many blocks of rows the finished epochs missed or repeated. Returns std::nullopt if
 /// the run does not count blocks, as with --shard.
@@ -47,23 +47,23 @@ namespace hogwild::daemon {
 
 /// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.
 [[nodiscard]] std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links,
-                                                 std::string_view name);
+                                                   std::string_view name);
 
 /// A cluster member, as listed under `nodes` in report.json.
 struct ReportedNode {
   std::string id;
   std::string name;
-  std::string state;  ///< "alive", "suspect", "dead" or "left".
+  std::string state;   ///< "alive", "suspect", "dead" or "left".
   std::string gossip;  ///< The member's gossip address, as HOST:PORT.
 };
 BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip))
 
 /// A membership event, such as a join or a failure, as listed under `members` in report.json.
 struct MemberChange {
-  std::string time;  ///< The wall-clock time, in RFC 3339 format.
-  std::string name;  ///< The name of the member.
-  std::string event;  ///< The name of the log event, such as "member_failed".
-  std::string evidence;  ///< A human-readable reason for the change.
+  std::string time;                  ///< The wall-clock time, in RFC 3339 format.
+  std::string name;                  ///< The name of the member.
+  std::string event;                 ///< The name of the log event, such as "member_failed".
+  std::string evidence;              ///< A human-readable reason for the change.
   double t_seconds = sgd::kUnknown;  ///< Seconds since the run started; NaN before the run.
 };
 BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
@@ -73,9 +73,9 @@ struct ReportedRun {
   std::string id;
   std::uint64_t rows = 0;  ///< The number of training rows.
   std::uint64_t features = 0;
-  std::uint64_t labels = 0;  ///< The number of distinct labels.
-  bool multilabel = false;  ///< True if a row may have several labels.
-  std::string train_fingerprint;  ///< A hash of the training data, in hex.
+  std::uint64_t labels = 0;                     ///< The number of distinct labels.
+  bool multilabel = false;                      ///< True if a row may have several labels.
+  std::string train_fingerprint;                ///< A hash of the training data, in hex.
   std::optional<std::string> test_fingerprint;  ///< Empty without test data.
   double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
   std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
@@ -92,16 +92,16 @@ struct ReportedResult {
   double test_accuracy = sgd::kUnknown;
   double test_loss = sgd::kUnknown;
   http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
-  std::optional<MetricsReport> measures;  ///< Detailed test metrics. Empty without test data.
+  std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
   double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
   std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
-  std::optional<std::string> advice;  ///< A warning about the model; see final_advice().
+  std::optional<std::string> advice;      ///< A warning about the model; see final_advice().
   bool diverged = false;
   std::optional<http::SamplingInfo> sampling;
-  bool partial = false;  ///< True if some members did not confirm the final state.
+  bool partial = false;                ///< True if some members did not confirm the final state.
   std::vector<std::string> unreached;  ///< The names of those members.
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
@@ -118,7 +118,7 @@ BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state))
 
 /// Describes this node's upload of the output files. This is the `upload` object of report.json.
 struct ReportedUpload {
-  std::string to;  ///< The URL from --upload.
+  std::string to;                             ///< The URL from --upload.
   std::map<std::string, std::string> errors;  ///< Error messages, keyed by file name.
 };
 BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
@@ -126,14 +126,14 @@ BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
 /// The content of report.json: one node's account of a run, its result and its members.
 struct NodeReport {
   ReportingNode node;
-  std::string version;  ///< The version of hogwild.
+  std::string version;             ///< The version of hogwild.
   std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
-  boost::json::value settings;  ///< The run's settings; see settings_to_json().
+  boost::json::value settings;     ///< The run's settings; see settings_to_json().
   ReportedResult result;
-  std::vector<ReportedNode> nodes;  ///< All known members, sorted by name.
-  std::vector<MemberChange> members;  ///< The membership events, oldest first.
+  std::vector<ReportedNode> nodes;        ///< All known members, sorted by name.
+  std::vector<MemberChange> members;      ///< The membership events, oldest first.
   std::optional<sgd::UploadLinks> links;  ///< The URL of each uploaded file, by file name.
-  std::optional<ReportedUpload> upload;  ///< Empty unless this node tried to upload.
+  std::optional<ReportedUpload> upload;   ///< Empty unless this node tried to upload.
 
   /// Inserts `member` into `nodes`, which stays sorted by name in natural order.
   void add_node(ReportedNode member);
@@ -141,7 +141,9 @@ struct NodeReport {
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::to_display(http::get_member(settings, name));
   }
-  [[nodiscard]] bool has_test_data() const { return (run && run->test_fingerprint) || result.measures; }
+  [[nodiscard]] bool has_test_data() const {
+    return (run && run->test_fingerprint) || result.measures;
+  }
   /// Returns the test RMSE, or std::nullopt unless the run is a regression with test data.
   [[nodiscard]] std::optional<double> rmse() const {
     return result.measures ? result.measures->rmse : std::nullopt;

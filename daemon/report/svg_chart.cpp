@@ -100,7 +100,8 @@ std::string render_curve(const Series& series, std::size_t index, const Axis& x,
   std::string path;
   std::string markers;
   for (const auto& [x_value, value] : series.points) {
-    const std::string position = fmt::format("{:.1f} {:.1f}", x.position(x_value), y.position(value));
+    const std::string position =
+        fmt::format("{:.1f} {:.1f}", x.position(x_value), y.position(value));
     path += (path.empty() ? "M" : "L") + position;
     if (series.points.size() > kMaxMarkers) continue;
     markers += fmt::format(
@@ -123,7 +124,8 @@ std::string render_events(const std::vector<ChartEvent>& events, const Axis& x) 
     svg += fmt::format(
         "<g class=\"event{0}\"><title>{1}</title>"
         "<line x1=\"{2:.1f}\" x2=\"{2:.1f}\" y1=\"{3}\" y2=\"{4}\"/>",
-        event.is_failure ? " bad" : "", escape_html(event.text), position, kMarginTop, kHeight - kMarginBottom);
+        event.is_failure ? " bad" : "", escape_html(event.text), position, kMarginTop,
+        kHeight - kMarginBottom);
     // With the larger phone font.
     const double width = 9.5 * static_cast<double>(event.text.size());
     const double start = std::min(position + 4, kWidth - kMarginRight - width);
@@ -185,8 +187,8 @@ std::string render_svg_chart(const Chart& chart) {
   const double margin = std::max({span * 0.05, (std::abs(y_range.max) * 0.05 - span) / 2, 1e-9});
   const Axis x(x_range.min, x_range.max, kMarginLeft, kWidth - kMarginRight, false);
   const Axis y(is_logarithmic ? y_range.min / 1.05 : y_range.min - margin,
-               is_logarithmic ? y_range.max * 1.05 : y_range.max + margin, kHeight - kMarginBottom, kMarginTop,
-               is_logarithmic);
+               is_logarithmic ? y_range.max * 1.05 : y_range.max + margin, kHeight - kMarginBottom,
+               kMarginTop, is_logarithmic);
 
   std::string svg =
       fmt::format("<svg viewBox=\"0 0 {} {}\" role=\"img\" aria-label=\"{}\"><title>{}</title>\n",
@@ -195,18 +197,19 @@ std::string render_svg_chart(const Chart& chart) {
     svg += fmt::format(
         "<line class=\"grid\" x1=\"{}\" x2=\"{}\" y1=\"{:.1f}\" y2=\"{:.1f}\"/>"
         "<text class=\"y\" x=\"{}\" y=\"{:.1f}\">{}</text>\n",
-        kMarginLeft, kWidth - kMarginRight, y.position(tick), y.position(tick), kMarginLeft - 6, y.position(tick) + 4,
-        http::format_axis_tick(tick));
+        kMarginLeft, kWidth - kMarginRight, y.position(tick), y.position(tick), kMarginLeft - 6,
+        y.position(tick) + 4, http::format_axis_tick(tick));
   }
   for (const double tick : x.ticks(6)) {
     svg += fmt::format(
         "<line class=\"tick\" x1=\"{0:.1f}\" x2=\"{0:.1f}\" y1=\"{1}\" y2=\"{2}\"/>"
         "<text class=\"x\" x=\"{0:.1f}\" y=\"{3}\">{4}</text>\n",
-        x.position(tick), kHeight - kMarginBottom, kHeight - kMarginBottom + 4, kHeight - kMarginBottom + 19,
-        http::format_axis_tick(tick));
+        x.position(tick), kHeight - kMarginBottom, kHeight - kMarginBottom + 4,
+        kHeight - kMarginBottom + 19, http::format_axis_tick(tick));
   }
   svg += fmt::format("<text class=\"x\" x=\"{}\" y=\"{}\">{}</text>\n",
-                     (kMarginLeft + kWidth - kMarginRight) / 2, kHeight - 3, escape_html(chart.x_label));
+                     (kMarginLeft + kWidth - kMarginRight) / 2, kHeight - 3,
+                     escape_html(chart.x_label));
   svg += fmt::format("<text class=\"title\" x=\"{}\" y=\"16\">{}</text>\n", kMarginLeft,
                      escape_html(chart.y_label + (is_logarithmic ? " (logarithmic)" : "")));
   double legend = kWidth - kMarginRight;

@@ -64,9 +64,11 @@ bool are_representative(std::uint64_t local_rows, const sgd::RunSpec& spec) {
 TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunSpec& spec,
                                    const sgd::UpdateRule& rule, const sgd::TrainingRows& rows,
                                    unsigned threads) {
-  return average_over_local_rows(spec, rows, [&](const sgd::TrainingRows& segment, sgd::RowSpan span) {
-    return sgd::evaluate(weights, segment, span, rule.loss, threads, rule.class_weight).mean_loss;
-  });
+  return average_over_local_rows(
+      spec, rows, [&](const sgd::TrainingRows& segment, sgd::RowSpan span) {
+        return sgd::evaluate(weights, segment, span, rule.loss, threads, rule.class_weight)
+            .mean_loss;
+      });
 }
 
 bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
@@ -89,7 +91,7 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
     // A good model may fit one shard badly, such as a shard that holds only a rare class. So assume
     // that the other rows have no loss, and that the zero model has a typical loss on them.
     loss *= std::max(kMinShardFraction, static_cast<double>(model.loss.rows) /
-                                        static_cast<double>(spec.trained_rows()));
+                                            static_cast<double>(spec.trained_rows()));
     baseline = std::max(baseline, rule.loss_scale);
   }
   const double objective = penalty + loss;

@@ -3,9 +3,9 @@
 #include <cstdint>
 
 #include "daemon/load/training_data.hpp"
-#include "sgd/learn/rule/weights.hpp"
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/rule/weights.hpp"
 
 /// The check that keeps `train` and nodes from reporting a diverged model as a success.
 /// See docs/results.md, "A diverged model".
@@ -20,7 +20,8 @@ struct TrainingLoss {
 /// Returns the mean loss of `weights` on the training rows, in one pass over them. Skips rows that
 /// are reserved for calibration, and segments that --split has not read on this node.
 [[nodiscard]] TrainingLoss measure_training_loss(const sgd::Weights& weights,
-                                                 const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
+                                                 const sgd::RunSpec& spec,
+                                                 const sgd::UpdateRule& rule,
                                                  const sgd::TrainingRows& rows, unsigned threads);
 
 /// The model at the end of a run, with the facts that has_diverged() needs about it.
@@ -38,6 +39,7 @@ struct FinalModel {
 /// zero model fails.
 /// REQUIRES: if model.loss.rows > 0, `data` has the training rows that the loss was measured on.
 [[nodiscard]] bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec,
-                                const sgd::UpdateRule& rule, const TrainingData* data, unsigned threads);
+                                const sgd::UpdateRule& rule, const TrainingData* data,
+                                unsigned threads);
 
 }  // namespace hogwild::daemon

@@ -44,9 +44,10 @@ struct FoldMetrics {
   FoldScores loss{result, &sgd::Evaluation::mean_loss};
   /// The RMSE for regression, or the accuracy for classification.
   FoldScores primary{result, [](const auto& fold) {
-                 return fold.regression ? fold.regression->rmse : fold.accuracy();
-               }};
-  FoldScores mae{result, [](const auto& fold) { return fold.regression ? fold.regression->mae : 0; }};
+                       return fold.regression ? fold.regression->rmse : fold.accuracy();
+                     }};
+  FoldScores mae{result,
+                 [](const auto& fold) { return fold.regression ? fold.regression->mae : 0; }};
   FoldScores r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
 };
 
@@ -57,7 +58,8 @@ sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
 }  // namespace
 
 std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
-                                 const sgd::Kernels& kernels, const GridSearchPlan& plan) {
+                                              const sgd::Kernels& kernels,
+                                              const GridSearchPlan& plan) {
   const sgd::TrainingRows& rows = data.train->rows;
   const unsigned models = std::max(1U, plan.folds);  // per lambda
   std::vector<GridSearchResult> results;
@@ -101,7 +103,8 @@ const GridSearchResult* find_best_result(std::span<const GridSearchResult> resul
   return best;
 }
 
-std::string format_search_results(std::span<const GridSearchResult> results, const GridSearchResult* best) {
+std::string format_search_results(std::span<const GridSearchResult> results,
+                                  const GridSearchResult* best) {
   const bool is_regression = FoldMetrics{results.front()}.is_regression;
   std::string text = fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}\n", "lambda", "loss", "spread",
                                  is_regression ? "RMSE" : "accuracy", "spread",
@@ -112,24 +115,28 @@ std::string format_search_results(std::span<const GridSearchResult> results, con
   for (const GridSearchResult& result : results) {
     const FoldMetrics metrics{result};
     const std::string more =
-        is_regression ? fmt::format(" {:>9} {:>7.4f}", format_score(metrics.mae.mean), metrics.r2.mean) : "";
-    text += fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
-                        http::format_fixed(metrics.loss.mean, 5), http::format_fixed(metrics.loss.stddev, 5),
-                        format_score(metrics.primary.mean), format_score(metrics.primary.stddev), more,
-                        &result == best ? "  best" : "");
+        is_regression
+            ? fmt::format(" {:>9} {:>7.4f}", format_score(metrics.mae.mean), metrics.r2.mean)
+            : "";
+    text +=
+        fmt::format("{:>10} {:>10} {:>10} {:>9} {:>9}{}{}\n", result.lambda,
+                    http::format_fixed(metrics.loss.mean, 5),
+                    http::format_fixed(metrics.loss.stddev, 5), format_score(metrics.primary.mean),
+                    format_score(metrics.primary.stddev), more, &result == best ? "  best" : "");
   }
   return text;
 }
 
-json::object search_results_to_json(std::span<const GridSearchResult> results, const GridSearchResult* best,
-                         unsigned folds) {
+json::object search_results_to_json(std::span<const GridSearchResult> results,
+                                    const GridSearchResult* best, unsigned folds) {
   json::array settings;
   for (const GridSearchResult& result : results) {
     const FoldMetrics metrics{result};
-    json::object setting{{"lambda", result.lambda},
-                         {"loss", metrics.loss.mean},
-                         {"loss_spread", metrics.loss.stddev},
-                         {"losses", json::array(metrics.loss.values.begin(), metrics.loss.values.end())}};
+    json::object setting{
+        {"lambda", result.lambda},
+        {"loss", metrics.loss.mean},
+        {"loss_spread", metrics.loss.stddev},
+        {"losses", json::array(metrics.loss.values.begin(), metrics.loss.values.end())}};
     setting[metrics.is_regression ? "rmse" : "accuracy"] = metrics.primary.mean;
     setting[metrics.is_regression ? "rmse_spread" : "accuracy_spread"] = metrics.primary.stddev;
     setting[metrics.is_regression ? "rmses" : "accuracies"] =

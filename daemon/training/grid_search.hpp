@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "daemon/training/local_trainer.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/training/local_trainer.hpp"
 
 namespace hogwild::daemon {
 
@@ -16,7 +16,7 @@ struct GridSearchPlan {
   /// The number of cross-validation folds. If it is 0, each model is trained on all training rows
   /// and scored on the test rows.
   unsigned folds = 0;
-  LocalLimits limits;  ///< when to stop training each model
+  LocalLimits limits;    ///< when to stop training each model
   unsigned threads = 1;  ///< the number of models to train in parallel
 };
 
@@ -34,8 +34,10 @@ struct GridSearchResult {
 /// Each model is trained by a single thread, so with a fixed seed the scores are reproducible for
 /// any plan.threads. The threads share the rows, but each needs the memory for one model.
 /// REQUIRES: `data` has at least plan.folds training rows, or has test rows if plan.folds is 0.
-[[nodiscard]] std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
-                                               const sgd::Kernels& kernels, const GridSearchPlan& plan);
+[[nodiscard]] std::vector<GridSearchResult> run_grid_search(const TrainingData& data,
+                                                            const sgd::RunSpec& spec,
+                                                            const sgd::Kernels& kernels,
+                                                            const GridSearchPlan& plan);
 
 /// Returns the result with the lowest mean loss, preferring the largest lambda in a tie. Returns
 /// null if no result has a finite loss.
@@ -45,9 +47,10 @@ struct GridSearchResult {
 /// line of `best`.
 /// REQUIRES: `results` is not empty. `best` points into `results` or is null.
 [[nodiscard]] std::string format_search_results(std::span<const GridSearchResult> results,
-                                      const GridSearchResult* best);
+                                                const GridSearchResult* best);
 /// Returns grid search results as the "search" object of report.json. `best` may be null.
 [[nodiscard]] boost::json::object search_results_to_json(std::span<const GridSearchResult> results,
-                                              const GridSearchResult* best, unsigned folds);
+                                                         const GridSearchResult* best,
+                                                         unsigned folds);
 
 }  // namespace hogwild::daemon

@@ -9,8 +9,8 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -40,9 +40,10 @@ std::uint64_t max_updates(const LocalLimits& limits, std::uint64_t rows) {
 
 }  // namespace
 
-LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded, sgd::UpdateRule rule,
-                           LocalLimits limits, std::uint64_t seed, const sgd::Kernels& kernels,
-                           unsigned threads, Pinning pinning, const sgd::SumsSnapshot* initial)
+LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
+                           sgd::UpdateRule rule, LocalLimits limits, std::uint64_t seed,
+                           const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
+                           const sgd::SumsSnapshot* initial)
     : excluded_(excluded),
       row_count_(rows.row_count() - excluded.count()),
       is_small_(sgd::default_epochs(rows.nonzero_count(), rows.output_count()) >
@@ -55,8 +56,8 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
       pending_(sums_.layout()),
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,
-            sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads}, nullptr,
-            select_cpus_for_pinning(pinning, threads)) {
+            sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads},
+            nullptr, select_cpus_for_pinning(pinning, threads)) {
   // The rule's update limit assumes all rows, but a cross-validation fold trains on fewer.
   if (rule_.total_updates > 0) rule_.total_updates = static_cast<double>(max_updates_);
   if (initial != nullptr) sums_.install(*initial);
@@ -64,7 +65,8 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
 }
 
 void LocalTrainer::fill_queue(std::uint64_t epoch) {
-  const std::uint64_t epochs_that_fit = queue_capacity(row_count_) / max_ranges_per_epoch(row_count_);
+  const std::uint64_t epochs_that_fit =
+      queue_capacity(row_count_) / max_ranges_per_epoch(row_count_);
   const std::uint64_t last = std::min(epoch, pushed_updates_ / row_count_ + epochs_that_fit);
   const std::uint64_t end = last < max_updates_ / row_count_ ? last * row_count_ : max_updates_;
   while (pushed_updates_ < end) {
@@ -105,7 +107,8 @@ void LocalTrainer::run_workers() {
       pool_->stop();
       ended.wait();
     }
-  } while (ended.wait_for(std::min(kInterruptPollInterval, seconds_left())) != std::future_status::ready);
+  } while (ended.wait_for(std::min(kInterruptPollInterval, seconds_left())) !=
+           std::future_status::ready);
   pending_.publish_to(sums_);
   update_train_time();
 }

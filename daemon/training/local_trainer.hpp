@@ -19,8 +19,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "daemon/os/cpu_limits.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/os/cpu_limits.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 
@@ -29,21 +29,21 @@ namespace hogwild::daemon {
 /// The stopping limits for training on one machine. Training ends at the first limit that is
 /// reached. A limit of 0 is disabled.
 struct LocalLimits {
-  double epochs = 0;  ///< passes over the training rows; may be fractional
+  double epochs = 0;          ///< passes over the training rows; may be fractional
   std::uint64_t updates = 0;  ///< rows trained on, counting repeats
-  double max_time_s = 0;  ///< training time, excluding evaluations
+  double max_time_s = 0;      ///< training time, excluding evaluations
   /// If not null, training ends soon after this flag becomes true.
   const std::atomic<bool>* is_interrupted = nullptr;
 };
 
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
-  double train_s = 0;  ///< total training time, excluding evaluations
-  std::uint64_t updates = 0;  ///< total rows trained on
+  double train_s = 0;          ///< total training time, excluding evaluations
+  std::uint64_t updates = 0;   ///< total rows trained on
   std::uint64_t nonzeros = 0;  ///< total nonzero values in those rows
   /// The mean loss of the rows in the last call, each measured just before its update.
   double train_loss = 0;
-  bool is_done = false;  ///< true if training has ended, for any reason
+  bool is_done = false;         ///< true if training has ended, for any reason
   bool has_overflowed = false;  ///< true if training ended because the sums overflowed
 };
 

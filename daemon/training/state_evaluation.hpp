@@ -14,7 +14,8 @@ namespace hogwild::daemon {
 /// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
 /// Makes passes over the rows with `threads` threads, so do not call it on the network thread.
 [[nodiscard]] sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
-                                                   const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
+                                                   const sgd::RunSpec& spec,
+                                                   const sgd::UpdateRule& rule,
                                                    const TrainingData* data, unsigned threads);
 
 }  // namespace hogwild::daemon

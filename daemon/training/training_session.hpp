@@ -19,8 +19,8 @@ class TrainingSession {
   /// Workers call `wake` to wake the network thread: when one of them needs a flush, when all have
   /// finished a round, and when all have exited.
   TrainingSession(const sgd::TrainingRows& rows, const sgd::UpdateRule& rule,
-                  const sgd::SharedSums& sums, const sgd::Kernels& kernels,
-                  unsigned threads, Pinning pinning, bool is_sync, std::function<void()> wake)
+                  const sgd::SharedSums& sums, const sgd::Kernels& kernels, unsigned threads,
+                  Pinning pinning, bool is_sync, std::function<void()> wake)
       : pending(sums.layout()),
         queue(kQueueCapacity),
         control{.wake = wake},
@@ -31,8 +31,8 @@ class TrainingSession {
   /// The capacity of `queue`, in row ranges.
   static constexpr std::size_t kQueueCapacity = 1024;
 
-  sgd::PendingDelta pending;  ///< gradients that the workers have not yet published
-  sgd::RowQueue queue;  ///< row ranges that wait for a worker
+  sgd::PendingDelta pending;   ///< gradients that the workers have not yet published
+  sgd::RowQueue queue;         ///< row ranges that wait for a worker
   sgd::WorkerControl control;  ///< settings and signals for the workers
   std::unique_ptr<sgd::RoundBarrier> barrier;  ///< replaces `queue` in sync mode; otherwise null
   bool is_stopping = false;

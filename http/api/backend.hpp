@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "http/body.hpp"
 #include "http/api/prometheus.hpp"
 #include "http/api/types.hpp"
+#include "http/body.hpp"
 #include "http/url.hpp"
 
 namespace hogwild::http {
@@ -42,7 +42,8 @@ struct PredictionQuery {
 };
 
 /// The result of a Backend call: a value, or the error to send to the client.
-template <typename T> using ApiResult = std::expected<T, ApiError>;
+template <typename T>
+using ApiResult = std::expected<T, ApiError>;
 /// The bytes of an exported model file, or an error.
 using ExportResult = ApiResult<SharedBytes>;
 /// The predictions as text with one line per input row, or an error.

@@ -7,9 +7,9 @@
 #include <boost/beast/http/error.hpp>
 #include <boost/json.hpp>
 
-#include "http/util/json.hpp"
-#include "http/util/format.hpp"
 #include "http/url.hpp"
+#include "http/util/format.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -19,7 +19,8 @@ namespace beast = boost::beast;
 constexpr std::size_t kMaxTargetBytes = 4 * 1024;
 
 Response make_too_large_response(const Request& request) {
-  return make_error_response(413, fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes(request)));
+  return make_error_response(
+      413, fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes(request)));
 }
 
 /// Returns the quality value in parameters such as "; q=0.5": 1 if absent, 0 if not a number.
@@ -68,7 +69,8 @@ std::optional<Response> check_header(const Request& request, std::uint64_t conte
   const auto differs = [&](std::string_view name, std::string_view supported) {
     return request.count(name) > 0 && !ascii_iequal(request[name], supported);
   };
-  if (request.target().size() > kMaxTargetBytes) return make_error_response(414, "the path and query are too long");
+  if (request.target().size() > kMaxTargetBytes)
+    return make_error_response(414, "the path and query are too long");
   // With any other coding, it is unclear where the next request begins (RFC 9112, 6.1).
   if (differs("Transfer-Encoding", "chunked")) {
     return make_error_response(501, "only the transfer coding chunked is supported");
@@ -123,7 +125,7 @@ Response apply_etag(Response response, std::string_view tag, std::string_view if
 }
 
 std::string_view negotiate_content_type(std::string_view accept,
-                                std::initializer_list<std::string_view> offered) {
+                                        std::initializer_list<std::string_view> offered) {
   return *std::ranges::max_element(offered, {}, [accept](std::string_view type) {
     const std::string kind(type.substr(0, type.find('/')));
     return find_quality({take_until(type, ';'), kind + "/*", "*/*"}, accept);

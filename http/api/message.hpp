@@ -39,7 +39,8 @@ inline constexpr std::uint32_t kMaxHeaderBytes = 8 * 1024;
 [[nodiscard]] std::size_t max_body_bytes(const Request& request);
 /// Returns the 4xx response for a request that the HTTP parser rejected with `error`. `request`
 /// holds whatever was parsed before the error.
-[[nodiscard]] Response make_parse_error_response(const boost::system::error_code& error, const Request& request);
+[[nodiscard]] Response make_parse_error_response(const boost::system::error_code& error,
+                                                 const Request& request);
 /// Checks the target length, Transfer-Encoding, Expect and Content-Length of a request before its
 /// body is read. Returns the error response, or std::nullopt if the request is acceptable.
 [[nodiscard]] std::optional<Response> check_header(const Request& request,
@@ -55,12 +56,12 @@ inline constexpr std::uint32_t kMaxHeaderBytes = 8 * 1024;
 /// Returns `response` with the ETag `tag`. If the request's `if_none_match` header matches the tag
 /// (weak comparison, RFC 9110, 13.1.2), the result is 304 Not Modified with an empty body.
 [[nodiscard]] Response apply_etag(Response response, std::string_view tag,
-                              std::string_view if_none_match);
+                                  std::string_view if_none_match);
 
 /// Returns the media type in `offered` that the Accept header `accept` prefers (RFC 9110, 12.5.1).
 /// In a tie, or if no type is acceptable, the earliest wins. REQUIRES: `offered` is not empty.
-[[nodiscard]] std::string_view negotiate_content_type(std::string_view accept,
-                                              std::initializer_list<std::string_view> offered);
+[[nodiscard]] std::string_view negotiate_content_type(
+    std::string_view accept, std::initializer_list<std::string_view> offered);
 
 /// Returns true if the Accept-Encoding header allows gzip (RFC 9110, 12.5.3).
 [[nodiscard]] bool accepts_gzip(std::string_view accept_encoding);

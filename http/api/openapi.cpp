@@ -4,8 +4,8 @@
 #include <boost/json.hpp>
 #include <utility>
 
-#include "http/util/json.hpp"
 #include "http/api/routes.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -78,7 +78,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"contributors", "The number of members whose work the last round included."},
     {"coordinator", "The member that coordinates the rounds; null in asynchronous runs."},
     {"digest", "A checksum that is equal on nodes that know the same members in the same states."},
-    {"divergence", "The number of deltas that a live member has and this node has not applied yet."},
+    {"divergence",
+     "The number of deltas that a live member has and this node has not applied yet."},
     {"epoch", "Passes of the whole cluster over the training rows."},
     {"epochs", "The number of finished epochs."},
     {"evaluator", "The leader: the member that evaluates the model and ends the run."},
@@ -109,20 +110,24 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"repeated_blocks", "Blocks that were trained on more than once."},
     {"result", "The outcome of the run; null until the run has ended on this node."},
     {"resumed_from", "The id of the run whose checkpoint this run resumed."},
-    {"roc_auc", "The area under the ROC curve, with ties counted as half; null unless there are two classes."},
+    {"roc_auc",
+     "The area under the ROC curve, with ties counted as half; null unless there are two classes."},
     {"roles", "The member's roles in the run: coordinator, evaluator."},
     {"rounds", "The state of the synchronous rounds; null in asynchronous runs."},
     {"rows_missing", "With --shard: rows whose nodes are gone or not ready."},
-    {"run", "The settings of the run; its fields are null until this node has created or joined a run."},
+    {"run",
+     "The settings of the run; its fields are null until this node has created or joined a run."},
     {"sampling", "How evenly the finished epochs covered the training data; null with --shard."},
     {"waiting_ratio",
-     "The fraction of time in which workers wait for the network. Above 0.2, more nodes will not help."},
+     "The fraction of time in which workers wait for the network. Above 0.2, more nodes will not "
+     "help."},
     {"staleness_seconds", "Time since the peer's last datagram."},
     {"state_digest", "A checksum of the replica. It is equal on all finished nodes of a run."},
     {"started_at", "The start of the run, from which t_seconds in the history is measured."},
     {"stragglers_total", "Contributions that arrived after their round."},
     {"suspected_by", "Names of the members that suspect this member."},
-    {"updates_per_second", "Rows processed per second by the cluster, or by the member in /v1/members."},
+    {"updates_per_second",
+     "Rows processed per second by the cluster, or by the member in /v1/members."},
     {"updates_total", "Rows processed by the cluster."},
 };
 
@@ -162,7 +167,8 @@ json::object make_schema() {
     for_each_member<T>([&](auto member) {
       using Member = std::remove_cvref_t<decltype(std::declval<T>().*member.pointer)>;
       json::object schema = make_schema<Member>();
-      if (const auto text = find_description(member.name); !text.empty()) schema["description"] = text;
+      if (const auto text = find_description(member.name); !text.empty())
+        schema["description"] = text;
       properties[member.name] = std::move(schema);
       required.emplace_back(member.name);
     });
@@ -214,12 +220,15 @@ json::object describe_operation(const Route& route) {
       {"summary", route.summary},
       {"parameters", describe_parameters(route)},
       {"responses",
-       {{"2XX", {{"description", "OK"}, {"content", describe_content(route)}}}, {"default", error_response}}}};
+       {{"2XX", {{"description", "OK"}, {"content", describe_content(route)}}},
+        {"default", error_response}}}};
   if (route.is_mutating()) operation["security"] = {{{"token", json::array()}}};
   if (route.method != "GET" && route.method != "DELETE") {
     const auto type = route.is_mutating() ? kJsonType : "text/plain";
     operation["requestBody"] = {
-        {"description", route.is_mutating() ? "The parameters as a JSON object, as an alternative to the query." : "The rows to predict."},
+        {"description", route.is_mutating()
+                            ? "The parameters as a JSON object, as an alternative to the query."
+                            : "The rows to predict."},
         {"content", {{type, json::object()}}}};
   }
   return operation;

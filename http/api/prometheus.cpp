@@ -43,7 +43,7 @@ MetricsWriter& MetricsWriter::sample(double value, Labels labels) {
 }
 
 MetricsWriter& MetricsWriter::histogram(std::string_view name, std::string_view help,
-                                  const Histogram& histogram) {
+                                        const Histogram& histogram) {
   begin_metric(name, "histogram", help);
   const auto& [bounds, counts, sum] = histogram;
   std::uint64_t total = 0;
@@ -52,20 +52,24 @@ MetricsWriter& MetricsWriter::histogram(std::string_view name, std::string_view 
     const std::string bound = format_sample_value(i < bounds.size() ? bounds[i] : INFINITY);
     append_line("_bucket", std::to_string(total), {{"le", bound}});
   }
-  return append_line("_sum", format_sample_value(sum), {}).append_line("_count", std::to_string(total), {});
+  return append_line("_sum", format_sample_value(sum), {})
+      .append_line("_count", std::to_string(total), {});
 }
 
-MetricsWriter& MetricsWriter::begin_metric(std::string_view name, std::string_view kind, std::string_view help) {
+MetricsWriter& MetricsWriter::begin_metric(std::string_view name, std::string_view kind,
+                                           std::string_view help) {
   name_ = name;
   pending_header_ = fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, kind);
   return *this;
 }
 
-MetricsWriter& MetricsWriter::append_line(std::string_view suffix, std::string_view value, Labels labels) {
+MetricsWriter& MetricsWriter::append_line(std::string_view suffix, std::string_view value,
+                                          Labels labels) {
   text_.append(std::exchange(pending_header_, {})).append(name_).append(suffix);
   char separator = '{';
   for (const auto& [label, content] : labels) {
-    text_ += fmt::format("{}{}=\"{}\"", std::exchange(separator, ','), label, escape_label_value(content));
+    text_ += fmt::format("{}{}=\"{}\"", std::exchange(separator, ','), label,
+                         escape_label_value(content));
   }
   text_.append(separator == ',' ? "} " : " ").append(value) += '\n';
   return *this;

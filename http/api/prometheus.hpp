@@ -61,7 +61,8 @@ class MetricsWriter {
     return *this;
   }
   /// Writes a complete histogram metric: the cumulative buckets, the sum and the count.
-  MetricsWriter& histogram(std::string_view name, std::string_view help, const Histogram& histogram);
+  MetricsWriter& histogram(std::string_view name, std::string_view help,
+                           const Histogram& histogram);
 
   /// Returns all lines written so far, and consumes the writer.
   [[nodiscard]] std::string text() && { return std::move(text_); }
@@ -70,7 +71,7 @@ class MetricsWriter {
   MetricsWriter& begin_metric(std::string_view name, std::string_view kind, std::string_view help);
   MetricsWriter& append_line(std::string_view suffix, std::string_view value, Labels labels);
 
-  std::string name_;  // The name of the current metric.
+  std::string name_;            // The name of the current metric.
   std::string pending_header_;  // Its HELP and TYPE lines, until its first sample is written.
   std::string text_;
 };

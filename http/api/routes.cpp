@@ -9,9 +9,9 @@
 #include <optional>
 #include <utility>
 
-#include "http/util/json.hpp"
 #include "http/api/text_views.hpp"
 #include "http/url.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 
@@ -26,7 +26,7 @@ struct ApiCall {
   /// if it is malformed or outside [min, max].
   template <typename Number>
   [[nodiscard]] std::optional<Number> get_integer(std::string_view name, Number min, Number max,
-                                            Number default_value) const {
+                                                  Number default_value) const {
     const auto text = target.find(name);
     return text ? parse_integer(*text, min, max) : default_value;
   }
@@ -47,7 +47,9 @@ Response make_parameter_error(std::string_view name, std::string_view requiremen
   return make_error_response(400, fmt::format("the parameter '{}' must be {}", name, requirement));
 }
 
-Response to_response(const ApiError& error) { return make_error_response(error.status, error.detail); }
+Response to_response(const ApiError& error) {
+  return make_error_response(error.status, error.detail);
+}
 
 // ── Read-only handlers ──
 
@@ -108,14 +110,16 @@ HandlerResult get_members(const ApiCall& call) {
     if (std::ranges::count(kMemberStates, *state) == 0) {
       return make_parameter_error("state", "alive, suspect, dead or left");
     }
-    std::erase_if(list.members, [&](const auto& member) { return enum_name(member.state) != *state; });
+    std::erase_if(list.members,
+                  [&](const auto& member) { return enum_name(member.state) != *state; });
   }
   return render(call, list);
 }
 
 HandlerResult get_history(const ApiCall& call) {
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
-  if (!since) return make_parameter_error("since", "a number of updates, as in a row of the history");
+  if (!since)
+    return make_parameter_error("since", "a number of updates, as in a row of the history");
   History history = call.backend.history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
@@ -130,15 +134,15 @@ HandlerResult get_model(const ApiCall& call) {
   const std::string state = call.backend.model_tag();
   const std::string tag = fmt::format("\"{}-{}\"", state, file);
   Response head = apply_etag({200, guess_content_type(file), {}}, tag,
-                         state.empty() ? "" : call.request["If-None-Match"]);
+                             state.empty() ? "" : call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
   return [&backend = call.backend, head](ResponseCallback respond) {
-    backend.export_model(
-        kFormat, [response = head, respond = std::move(respond)](const ExportResult& bytes) mutable {
-          if (bytes) response.body = *bytes;
-          respond(bytes ? std::move(response) : to_response(bytes.error()));
-        });
+    backend.export_model(kFormat, [response = head, respond = std::move(respond)](
+                                      const ExportResult& bytes) mutable {
+      if (bytes) response.body = *bytes;
+      respond(bytes ? std::move(response) : to_response(bytes.error()));
+    });
   };
 }
 
@@ -188,7 +192,8 @@ Response serve_asset(const Request& request, std::string_view name) {
   const auto asset = std::ranges::find(embedded_files(), name, &EmbeddedFile::name);
   if (asset == embedded_files().end()) return make_error_response(404, "there is no such asset");
   const bool use_gzip = accepts_gzip(request["Accept-Encoding"]);
-  Response response(200, asset->type, std::string(use_gzip ? asset->compressed : asset->uncompressed));
+  Response response(200, asset->type,
+                    std::string(use_gzip ? asset->compressed : asset->uncompressed));
   response.set("Vary", "Accept, Accept-Encoding");
   if (use_gzip) response.set("Content-Encoding", "gzip");
   const auto tag = fmt::format("\"{}{}\"", asset->digest, use_gzip ? "-gzip" : "");
@@ -199,14 +204,16 @@ HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, 
 
 // ── Mutating handlers ──
 
-HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status, const json::value& body) {
+HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status,
+                                   const json::value& body) {
   if (!outcome) return to_response(outcome.error());
   return Response(status, kJsonType, format_json_value(body) + '\n');
 }
 
 HandlerResult post_stop(const ApiCall& call) {
   const auto reason = call.target.find("reason").value_or("requested");
-  if (!is_valid_stop_reason(reason)) return make_parameter_error("reason", "a line of 1 to 200 bytes in UTF-8");
+  if (!is_valid_stop_reason(reason))
+    return make_parameter_error("reason", "a line of 1 to 200 bytes in UTF-8");
   return make_action_response(call.backend.request_stop(reason), 202, {{"stopping", true}});
 }
 
@@ -228,7 +235,8 @@ HandlerResult put_log_level(const ApiCall& call) {
 }
 
 HandlerResult delete_member(const ApiCall& call) {
-  return make_action_response(call.backend.remove_member(call.argument), 200, {{"removed", call.argument}});
+  return make_action_response(call.backend.remove_member(call.argument), 200,
+                              {{"removed", call.argument}});
 }
 
 // ── The route table ──
@@ -318,7 +326,8 @@ std::optional<std::string_view> match_pattern(std::string_view pattern, std::str
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
                                    const AccessPolicy& access) {
   for (const std::string header : {"Host", "Origin", "Authorization"}) {
-    if (request.count(header) > 1) return make_error_response(400, "the " + header + " header appears more than once");
+    if (request.count(header) > 1)
+      return make_error_response(400, "the " + header + " header appears more than once");
   }
   if (request.count("Host") == 0 && request.version() > 10) {
     return make_error_response(400, "the Host header is missing");
@@ -326,22 +335,26 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
   if (!host) return std::nullopt;
   if (auto named = parse_host_port(*host, 0)) {
     if (named->host.ends_with('.')) named->host.pop_back();  // "name." is the same as "name".
-    const auto matches_host = [&](std::string_view name) { return ascii_iequal(name, named->host); };
+    const auto matches_host = [&](std::string_view name) {
+      return ascii_iequal(name, named->host);
+    };
     if (named->is_address() || matches_host("localhost")) return std::nullopt;
     if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
   }
-  return make_error_response(421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
+  return make_error_response(
+      421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
 }
 
 /// Checks the Origin header and the bearer token of a mutating request. Requests from localhost
 /// need the token too, because a local proxy may forward requests from anyone.
 std::optional<Response> check_authorization(const Request& request, std::string_view host,
-                                     const AccessPolicy& access) {
+                                            const AccessPolicy& access) {
   const UrlParts origin(request["Origin"]);
   const bool is_same_origin =
       !origin.scheme.empty() && ascii_iequal(origin.authority, host) && origin.rest.empty();
   if (request.count("Origin") > 0 && !is_same_origin) {
-    return make_error_response(403, "the Origin header names another site; cross-origin changes are not allowed");
+    return make_error_response(
+        403, "the Origin header names another site; cross-origin changes are not allowed");
   }
   if (!access.token) {
     return make_error_response(
@@ -356,8 +369,9 @@ std::optional<Response> check_authorization(const Request& request, std::string_
       CRYPTO_memcmp(given.data(), access.token->data(), given.size()) == 0) {
     return std::nullopt;
   }
-  return make_error_response(401, is_bearer ? "the bearer token is wrong"
-                                : "this request needs the header Authorization: Bearer TOKEN")
+  return make_error_response(401, is_bearer
+                                      ? "the bearer token is wrong"
+                                      : "this request needs the header Authorization: Bearer TOKEN")
       .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
 }
 
@@ -375,7 +389,8 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   };
   auto& query = call.target.query;
   for (const auto& [name, value] : query) {
-    if (!is_known(name)) return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
+    if (!is_known(name))
+      return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
     if (std::ranges::count(query, name, [](const auto& each) { return each.first; }) > 1) {
       return make_parameter_error(name, "given once");
     }
@@ -384,11 +399,13 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const json::value body = parse_json(text);
   if (!body.is_object()) return make_error_response(400, "the body must be empty or a JSON object");
   for (const auto& [name, value] : body.get_object()) {
-    if (!is_known(name)) return make_error_response(400, "unknown field in the JSON body: " + to_printable(name));
-    if (!value.is_string() && !value.is_number()) return make_parameter_error(name, "a string or a number");
+    if (!is_known(name))
+      return make_error_response(400, "unknown field in the JSON body: " + to_printable(name));
+    if (!value.is_string() && !value.is_number())
+      return make_parameter_error(name, "a string or a number");
     if (call.target.find(name)) return make_parameter_error(name, "given once");
-    query.emplace_back(name,
-                       value.is_string() ? std::string(value.get_string()) : format_json_value(value));
+    query.emplace_back(
+        name, value.is_string() ? std::string(value.get_string()) : format_json_value(value));
   }
   return std::nullopt;
 }
@@ -397,24 +414,30 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
 
 RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend) {
   const auto target = parse_target(request.target());
-  if (!target) return {"other", make_error_response(400, "the request target must be a path with valid percent-encoding")};
+  if (!target)
+    return {"other", make_error_response(
+                         400, "the request target must be a path with valid percent-encoding")};
   std::optional<std::string_view> host = target->authority;  // RFC 9112, 3.2.2
   if (!host && request.count("Host") > 0) host = request["Host"];
   if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
 
   // Each path has exactly one method, so the path alone selects the route.
-  const auto found = std::ranges::find_if(
-      kRoutes, [&](const Route& each) { return match_pattern(each.pattern, target->path).has_value(); });
+  const auto found = std::ranges::find_if(kRoutes, [&](const Route& each) {
+    return match_pattern(each.pattern, target->path).has_value();
+  });
   if (found == std::end(kRoutes)) {
     return {"other", make_error_response(404, "there is no such path; GET / lists all paths")};
   }
   const std::string_view method = request.method_string();
   if (found->method != (method == "HEAD" ? "GET" : method)) {
     const std::string allowed(found->method == "GET" ? "GET, HEAD" : found->method);
-    return {found->pattern, make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed)};
+    return {
+        found->pattern,
+        make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed)};
   }
   ApiCall call{request, *target, *match_pattern(found->pattern, target->path), backend};
-  auto error = found->is_mutating() ? check_authorization(request, host.value_or(""), access) : std::nullopt;
+  auto error =
+      found->is_mutating() ? check_authorization(request, host.value_or(""), access) : std::nullopt;
   if (!error) error = check_parameters(*found, call);
   return {found->pattern, error ? std::move(*error) : found->handle(call)};
 }

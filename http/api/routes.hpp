@@ -51,7 +51,8 @@ struct RouteResult {
 ///
 /// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
 /// DeferredResponse.
-[[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend);
+[[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access,
+                                        Backend& backend);
 
 struct ApiCall;
 

@@ -17,7 +17,8 @@ bool EventReader::read(std::string_view chunk, const Handler& handle) {
   constexpr std::size_t kMaxEventBytes = 16U << 20U;
   pending_ += chunk;
   std::size_t begin = 0;
-  for (auto end = pending_.find("\n\n"); end != std::string::npos; end = pending_.find("\n\n", begin)) {
+  for (auto end = pending_.find("\n\n"); end != std::string::npos;
+       end = pending_.find("\n\n", begin)) {
     std::string_view lines = std::string_view(pending_).substr(begin, end - begin);
     std::string_view type;
     std::string_view data;
@@ -40,7 +41,8 @@ void EventLog::publish(std::string_view type, std::string_view data) {
 
 std::uint64_t EventLog::find_resume_position(std::string_view last_event_id) const {
   if (!last_event_id.starts_with(prefix_)) return newest_ + 1;
-  const auto number = parse_integer<std::uint64_t>(last_event_id.substr(prefix_.size()), 0, newest_);
+  const auto number =
+      parse_integer<std::uint64_t>(last_event_id.substr(prefix_.size()), 0, newest_);
   return number.value_or(newest_) + 1;
 }
 

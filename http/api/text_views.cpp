@@ -17,7 +17,9 @@ namespace {
 
 namespace json = boost::json;
 
-std::string join_with_commas(const TableRow& words) { return fmt::to_string(fmt::join(words, ",")); }
+std::string join_with_commas(const TableRow& words) {
+  return fmt::to_string(fmt::join(words, ","));
+}
 
 /// Formats a table cell: arrays comma-separated, objects as key=value, and null as empty text.
 std::string format_cell(const json::value& value) {
@@ -116,86 +118,96 @@ void add_cluster(SummaryBuilder& summary, const ClusterInfo& cluster,
                  const std::optional<RoundsInfo>& rounds) {
   const MemberCounts& members = cluster.members;
   summary.add_row("cluster", {cluster.name, cluster.mode, format_display("{} alive", members.alive),
-                          format_if_nonzero("{} suspect", members.suspect),
-                          format_if_nonzero("{} dead", members.dead), format_if_nonzero("{} left", members.left),
-                          cluster.evaluator ? cluster.evaluator->name + " evaluates" : ""});
+                              format_if_nonzero("{} suspect", members.suspect),
+                              format_if_nonzero("{} dead", members.dead),
+                              format_if_nonzero("{} left", members.left),
+                              cluster.evaluator ? cluster.evaluator->name + " evaluates" : ""});
   if (const auto& leader = cluster.coordinator) {
     summary.add_row("led by", {leader->name, format_display("term {}", leader->term),
-                          format_if_known("since {}", leader->since), leader->reason});
+                               format_if_known("since {}", leader->since), leader->reason});
   }
   if (!rounds) return;
   summary.add_row("rounds", {format_display("{} contributors", rounds->contributors),
-                         format_fixed(rounds->round_seconds * 1e3, 1, " ms each"),
-                         format_display("{} stragglers", rounds->stragglers_total),
-                         format_if_known("waiting: {}", rounds->waiting)});
+                             format_fixed(rounds->round_seconds * 1e3, 1, " ms each"),
+                             format_display("{} stragglers", rounds->stragglers_total),
+                             format_if_known("waiting: {}", rounds->waiting)});
 }
 
 void add_training(SummaryBuilder& summary, const RunOverview& run, const TrainingInfo& training) {
-  summary.add_row("run", {to_display(run.loss),
-                      format_display("lambda {}", run.lambda),
-                      format_display("{} rows", run.rows), format_display("{} features", run.features),
-                      format_display("seed {}", run.seed)});
-  summary.add_row("progress",
-              {"epoch " + format_fixed(training.epoch, 2), format_if_known("round {}", training.round),
-               format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
-               training.updates_per_second ? format_si(*training.updates_per_second) + "/s" : "",
-               training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
-  const std::string primary_metric = training.test_rmse ? format_display("RMSE {}", training.test_rmse)
-                             : training.train_loss && !training.test_loss
-                                 ? format_display("{} {}", primary_metric_name(to_display(run.loss)), kNoTestData)
-                                 : "accuracy " + format_percent(training.test_accuracy);
+  summary.add_row("run",
+                  {to_display(run.loss), format_display("lambda {}", run.lambda),
+                   format_display("{} rows", run.rows), format_display("{} features", run.features),
+                   format_display("seed {}", run.seed)});
+  summary.add_row(
+      "progress",
+      {"epoch " + format_fixed(training.epoch, 2), format_if_known("round {}", training.round),
+       format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
+       training.updates_per_second ? format_si(*training.updates_per_second) + "/s" : "",
+       training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
+  const std::string primary_metric =
+      training.test_rmse ? format_display("RMSE {}", training.test_rmse)
+      : training.train_loss && !training.test_loss
+          ? format_display("{} {}", primary_metric_name(to_display(run.loss)), kNoTestData)
+          : "accuracy " + format_percent(training.test_accuracy);
   summary.add_row("loss", {"train " + format_fixed(training.train_loss, 5),
-                       "test " + format_fixed(training.test_loss, 5),
-                       "best " + format_fixed(training.best_test_loss, 5), primary_metric});
+                           "test " + format_fixed(training.test_loss, 5),
+                           "best " + format_fixed(training.best_test_loss, 5), primary_metric});
   if (const auto& sampling = training.sampling) {
-    summary.add_row("sampling", {format_display("{} epochs of {} blocks", sampling->epochs, sampling->blocks),
-                             format_display("{} missed", sampling->missed_blocks),
-                             format_display("{} trained again", sampling->repeated_blocks)});
+    summary.add_row("sampling",
+                    {format_display("{} epochs of {} blocks", sampling->epochs, sampling->blocks),
+                     format_display("{} missed", sampling->missed_blocks),
+                     format_display("{} trained again", sampling->repeated_blocks)});
   }
   if (training.waiting_ratio > 0.2) {
-    summary.add_row("limit", {format_percent(training.waiting_ratio) +
-                          " of the time workers wait for the network; more nodes will not help"});
+    summary.add_row("limit",
+                    {format_percent(training.waiting_ratio) +
+                     " of the time workers wait for the network; more nodes will not help"});
   }
 }
 
 void add_state(SummaryBuilder& summary, const NodeStatus& status) {
   const NetworkInfo& network = status.network;
   summary.add_row("network",
-              {format_si(static_cast<double>(network.sent_bytes_total), "B sent"),
-               format_si(static_cast<double>(network.received_bytes_total), "B received"),
-               format_display("{} lost", network.datagrams_lost_total),
-               format_display("{} repaired", network.datagrams_repaired_total),
-               format_display("{} rejected", network.datagrams_rejected_total)});
+                  {format_si(static_cast<double>(network.sent_bytes_total), "B sent"),
+                   format_si(static_cast<double>(network.received_bytes_total), "B received"),
+                   format_display("{} lost", network.datagrams_lost_total),
+                   format_display("{} repaired", network.datagrams_repaired_total),
+                   format_display("{} rejected", network.datagrams_rejected_total)});
   summary.add_row("state", {to_display(status.replica.state_digest),
-                        format_display("{} updates to publish", status.replica.pending_updates),
-                        format_display("{} datagrams behind", status.replica.divergence)});
+                            format_display("{} updates to publish", status.replica.pending_updates),
+                            format_display("{} datagrams behind", status.replica.divergence)});
   summary.add_row("missing", {format_if_nonzero("{} rows of shards whose nodes are gone",
-                                     status.run.rows_missing.value_or(0))});
+                                                status.run.rows_missing.value_or(0))});
   if (const auto& saved = status.checkpoint) {
-    summary.add_row("saved", {saved->age_seconds ? format_display("{} updates", saved->updates) : "nothing yet",
-                          saved->age_seconds ? format_elapsed(*saved->age_seconds) + " ago" : "",
-                          format_if_nonzero("{} failed", saved->failed_total)});
+    summary.add_row(
+        "saved", {saved->age_seconds ? format_display("{} updates", saved->updates) : "nothing yet",
+                  saved->age_seconds ? format_elapsed(*saved->age_seconds) + " ago" : "",
+                  format_if_nonzero("{} failed", saved->failed_total)});
   }
 }
 
 void add_result(SummaryBuilder& summary, const ResultInfo& result,
                 const std::optional<std::string>& reason) {
   if (result.rmse) {
-    summary.add_row("metrics", {format_display("RMSE {}", result.rmse), format_display("MAE {}", result.mae),
-                             "R2 " + format_fixed(result.r2, 4),
-                             format_display("always predicting the mean: RMSE {}", result.mean_rmse)});
+    summary.add_row("metrics",
+                    {format_display("RMSE {}", result.rmse), format_display("MAE {}", result.mae),
+                     "R2 " + format_fixed(result.r2, 4),
+                     format_display("always predicting the mean: RMSE {}", result.mean_rmse)});
   }
   if (result.balanced_accuracy) {
-    summary.add_row("metrics",
-                {"majority " + format_percent(result.majority_accuracy),
-                 "balanced " + format_percent(result.balanced_accuracy),
-                 result.f1 ? format_display("F1 {} of {}", format_fixed(result.f1, 4), result.positive) : "",
-                 result.roc_auc ? "ROC AUC " + format_fixed(result.roc_auc, 4) : "",
-                 result.log_loss ? "log loss " + format_fixed(result.log_loss, 4) : ""});
+    summary.add_row(
+        "metrics",
+        {"majority " + format_percent(result.majority_accuracy),
+         "balanced " + format_percent(result.balanced_accuracy),
+         result.f1 ? format_display("F1 {} of {}", format_fixed(result.f1, 4), result.positive)
+                   : "",
+         result.roc_auc ? "ROC AUC " + format_fixed(result.roc_auc, 4) : "",
+         result.log_loss ? "log loss " + format_fixed(result.log_loss, 4) : ""});
   }
   summary.add_row("warning", {result.advice.value_or("")});
   if (!reason) return;
-  summary.add_row("stopped", {*reason, result.partial ? "without " + join_with_commas(result.unreached) : ""});
+  summary.add_row("stopped",
+                  {*reason, result.partial ? "without " + join_with_commas(result.unreached) : ""});
 }
 
 }  // namespace
@@ -214,13 +226,15 @@ std::string format_text(const MemberList& list) {
     std::vector<std::string> notes = member.roles;
     if (member.self) notes.insert(notes.begin(), "this node");
     std::string note = notes.empty() ? " " : join_with_commas(notes);
-    if (!member.suspected_by.empty()) note = "suspected by " + join_with_commas(member.suspected_by);
+    if (!member.suspected_by.empty())
+      note = "suspected by " + join_with_commas(member.suspected_by);
     const bool has_age = list.now && member.since;
     rows.push_back({member.name, std::string(enum_name(member.state)),
                     has_age ? format_age(*list.now - *member.since) : "", note,
-                    member.rtt_seconds ? format_milliseconds(*member.rtt_seconds) : "", member.gossip,
-                    shorten_address(member.http.value_or(""), member.gossip), member.version.value_or(""),
-                    join_with_commas(member.keys), member.id.substr(0, kShortIdDigits)});
+                    member.rtt_seconds ? format_milliseconds(*member.rtt_seconds) : "",
+                    member.gossip, shorten_address(member.http.value_or(""), member.gossip),
+                    member.version.value_or(""), join_with_commas(member.keys),
+                    member.id.substr(0, kShortIdDigits)});
   }
   std::string text = format_table(
       {"name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"}, rows);
@@ -247,7 +261,9 @@ std::string format_text(const Config& config) {
 }
 
 std::string format_history_csv(const History& history) {
-  const auto field = [](std::optional<double> value) { return value ? format_shortest(*value) : ""; };
+  const auto field = [](std::optional<double> value) {
+    return value ? format_shortest(*value) : "";
+  };
   std::string out = "t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2\n";
   for (const HistoryRow& row : history.points) {
     out += fmt::format("{},{},{},{},{},{},{}\n", field(row.t_seconds), row.updates,
@@ -260,8 +276,9 @@ std::string format_history_csv(const History& history) {
 std::string format_status_summary(const NodeStatus& status, std::string_view scheme) {
   SummaryBuilder summary;
   const NodeInfo& node = status.node;
-  summary.add_row("node", {node.name, to_display(node.state), "up " + format_elapsed(node.uptime_seconds),
-                       format_display("{}://{}", scheme, node.http), "hogwild " + node.version});
+  summary.add_row("node",
+                  {node.name, to_display(node.state), "up " + format_elapsed(node.uptime_seconds),
+                   format_display("{}://{}", scheme, node.http), "hogwild " + node.version});
   summary.add_row("waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
   if (status.run.id) {

@@ -53,7 +53,8 @@ inline constexpr std::string_view kNodeStates[] = {"starting",  "loading",   "wa
 /// The JSON names of the MemberState values, in the order of the enum.
 inline constexpr std::string_view kMemberStates[] = {"alive", "suspect", "dead", "left"};
 /// The JSON names of the WaitReason values, in the order of the enum.
-inline constexpr std::string_view kWaitReasons[] = {"loading", "join", "more_nodes", "peers", "run_state", "training_data", "run"};
+inline constexpr std::string_view kWaitReasons[] = {
+    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "run"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
 constexpr std::span<const std::string_view> enum_names(WaitReason) { return kWaitReasons; }
@@ -81,11 +82,11 @@ struct NodeInfo {
   std::optional<std::string> served_model;
   double uptime_seconds = 0;
   std::string gossip;  ///< The HOST:PORT at which other nodes reach this node.
-  std::string http;  ///< The HOST:PORT that the HTTP server is bound to.
+  std::string http;    ///< The HOST:PORT that the HTTP server is bound to.
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
-                      (id, name, version, state, waiting_for, wait_reason, join_error,
-                       served_model, uptime_seconds, gossip, http))
+                      (id, name, version, state, waiting_for, wait_reason, join_error, served_model,
+                       uptime_seconds, gossip, http))
 
 /// The number of cluster members in each state.
 struct MemberCounts {
@@ -102,7 +103,7 @@ struct CoordinatorInfo {
   std::string name;
   std::uint64_t term = 0;  ///< The election term, which increases when the coordinator changes.
   std::optional<WallTime> since{};  ///< The time at which it became the coordinator.
-  std::string reason{};  ///< A human-readable reason why it was chosen.
+  std::string reason{};             ///< A human-readable reason why it was chosen.
 };
 BOOST_DESCRIBE_STRUCT(CoordinatorInfo, (), (id, name, term, since, reason))
 
@@ -128,8 +129,9 @@ BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator, evalua
 struct RunOverview {
   std::optional<std::string> id;
   std::optional<std::string> loss;  ///< The name of the loss function.
-  std::optional<double> lambda;  ///< With several values, the best one so far.
-  std::optional<std::uint64_t> features;  ///< The number of features that occur in the training rows.
+  std::optional<double> lambda;     ///< With several values, the best one so far.
+  std::optional<std::uint64_t>
+      features;                       ///< The number of features that occur in the training rows.
   std::optional<std::uint64_t> rows;  ///< The number of training rows.
   std::optional<std::string> seed;
   /// With --shard, the number of training rows that are unavailable because their nodes are gone.
@@ -148,9 +150,9 @@ BOOST_DESCRIBE_STRUCT(RunOverview, (),
 /// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
 /// each block of rows is trained on once per epoch.
 struct SamplingInfo {
-  std::uint64_t epochs = 0;  ///< The number of finished epochs.
-  std::uint64_t blocks = 0;  ///< The number of blocks per epoch.
-  std::uint64_t missed_blocks = 0;  ///< Blocks that no node trained on in an epoch.
+  std::uint64_t epochs = 0;           ///< The number of finished epochs.
+  std::uint64_t blocks = 0;           ///< The number of blocks per epoch.
+  std::uint64_t missed_blocks = 0;    ///< Blocks that no node trained on in an epoch.
   std::uint64_t repeated_blocks = 0;  ///< Blocks that were trained on more than once in an epoch.
 };
 BOOST_DESCRIBE_STRUCT(SamplingInfo, (), (epochs, blocks, missed_blocks, repeated_blocks))
@@ -166,9 +168,9 @@ BOOST_DESCRIBE_STRUCT(SamplingInfo, (), (epochs, blocks, missed_blocks, repeated
 /// update is one training row processed.
 struct TrainingInfo {
   std::optional<double> epoch;  ///< The number of passes of the cluster over the training rows.
-  std::optional<std::uint64_t> updates_total;  ///< Updates by the whole cluster.
+  std::optional<std::uint64_t> updates_total;       ///< Updates by the whole cluster.
   std::optional<std::uint64_t> node_updates_total;  ///< Updates by this node.
-  std::optional<double> updates_per_second;  ///< The rate of the whole cluster.
+  std::optional<double> updates_per_second;         ///< The rate of the whole cluster.
   std::optional<double> nonzeros_per_second;  ///< Nonzero feature values processed by the cluster.
   std::optional<double> train_loss;
   std::optional<double> test_loss;
@@ -176,10 +178,10 @@ struct TrainingInfo {
   /// The test accuracy of a baseline that always predicts the most frequent class.
   std::optional<double> majority_accuracy;
   std::optional<double> test_rmse;  ///< Set only for regression.
-  std::optional<double> test_r2;  ///< Set only for regression.
+  std::optional<double> test_r2;    ///< Set only for regression.
   std::optional<double> best_test_loss;
   std::optional<std::uint64_t> round;  ///< The current round of a synchronous run.
-  std::optional<double> eta_seconds;  ///< The estimated time until the run reaches a limit.
+  std::optional<double> eta_seconds;   ///< The estimated time until the run reaches a limit.
   std::optional<std::string> stop_reason;
   std::optional<SamplingInfo> sampling;  ///< Unset with --shard.
   /// The fraction of time in which workers wait for the network. Unset in synchronous runs.
@@ -198,8 +200,7 @@ struct ReplicaInfo {
   /// The number of rows that this node has trained on but not yet published in a delta.
   std::optional<std::uint64_t> pending_updates;
   /// The number of deltas that a live member has and this node has not applied yet.
-  std::optional<std::uint64_t>
-      divergence;
+  std::optional<std::uint64_t> divergence;
   /// The sequence number of the last delta that this node published.
   std::optional<std::uint64_t> published_seq;
 };
@@ -219,10 +220,10 @@ BOOST_DESCRIBE_STRUCT(NetworkInfo, (),
 
 /// The rounds of a synchronous run as this node sees them: the `rounds` field of `GET /v1/status`.
 struct RoundsInfo {
-  std::uint64_t members = 0;  ///< The number of members in the roster of the round.
-  bool member = false;  ///< True if this node is in the roster.
+  std::uint64_t members = 0;       ///< The number of members in the roster of the round.
+  bool member = false;             ///< True if this node is in the roster.
   std::uint64_t contributors = 0;  ///< The number of members whose work the last round included.
-  double round_seconds = 0;  ///< The time for which members train in each round.
+  double round_seconds = 0;        ///< The time for which members train in each round.
   std::uint64_t elections_total = 0;
   /// The number of contributions that arrived after their round while this node was coordinator.
   std::uint64_t stragglers_total = 0;
@@ -235,9 +236,9 @@ BOOST_DESCRIBE_STRUCT(RoundsInfo, (),
 /// Statistics on the checkpoints that this node writes to disk with `--state`.
 struct CheckpointInfo {
   std::optional<std::uint64_t> updates;  ///< The cluster's update count in the latest checkpoint.
-  std::optional<double> age_seconds;  ///< The age of the latest checkpoint.
-  std::uint64_t bytes = 0;  ///< The size of the latest checkpoint.
-  double write_seconds = 0;  ///< The time taken to write the latest checkpoint.
+  std::optional<double> age_seconds;     ///< The age of the latest checkpoint.
+  std::uint64_t bytes = 0;               ///< The size of the latest checkpoint.
+  double write_seconds = 0;              ///< The time taken to write the latest checkpoint.
   std::uint64_t written_total = 0;
   std::uint64_t failed_total = 0;
 };
@@ -246,7 +247,7 @@ BOOST_DESCRIBE_STRUCT(CheckpointInfo, (),
 
 /// The outcome of a finished run and the metrics of its model: the `result` field of the status.
 struct ResultInfo {
-  bool partial = false;  ///< True if some members did not confirm the final model.
+  bool partial = false;                ///< True if some members did not confirm the final model.
   std::vector<std::string> unreached;  ///< The members that did not confirm the model, by name.
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::optional<double> objective;  ///< The regularized loss of the model on all training rows.
@@ -261,9 +262,9 @@ struct ResultInfo {
   std::optional<double> rmse;  ///< Set only for regression, like `mae`, `r2` and `mean_rmse`.
   std::optional<double> mae;
   std::optional<double> r2;
-  std::optional<double> mean_rmse;  ///< The RMSE of a baseline that always predicts the mean.
+  std::optional<double> mean_rmse;    ///< The RMSE of a baseline that always predicts the mean.
   std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
-  bool diverged = false;  ///< True if training diverged, so that the model is unusable.
+  bool diverged = false;              ///< True if training diverged, so that the model is unusable.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (partial, unreached, nodes, objective, majority_accuracy, balanced_accuracy,
@@ -277,9 +278,9 @@ struct NodeStatus {
   TrainingInfo training;
   ReplicaInfo replica;
   NetworkInfo network;
-  std::optional<RoundsInfo> rounds;  ///< Unset in asynchronous runs.
+  std::optional<RoundsInfo> rounds;          ///< Unset in asynchronous runs.
   std::optional<CheckpointInfo> checkpoint;  ///< Unset without `--state`.
-  std::optional<ResultInfo> result;  ///< Unset until the run has ended on this node.
+  std::optional<ResultInfo> result;          ///< Unset until the run has ended on this node.
 };
 BOOST_DESCRIBE_STRUCT(NodeStatus, (),
                       (node, cluster, run, training, replica, network, rounds, checkpoint, result))
@@ -289,19 +290,19 @@ struct MemberStatus {
   std::string id;
   std::string name;
   MemberState state = MemberState::kAlive;
-  std::string gossip;  ///< The HOST:PORT at which other nodes reach the member.
-  std::optional<std::string> http;  ///< The HOST:PORT of its HTTP server.
-  std::uint64_t incarnation = 0;  ///< Its SWIM incarnation number.
+  std::string gossip;                 ///< The HOST:PORT at which other nodes reach the member.
+  std::optional<std::string> http;    ///< The HOST:PORT of its HTTP server.
+  std::uint64_t incarnation = 0;      ///< Its SWIM incarnation number.
   std::optional<double> rtt_seconds;  ///< The smoothed round-trip time from this node.
-  std::optional<WallTime> since;  ///< The time at which this node saw it enter `state`.
-  bool self = false;  ///< True if the member is this node.
+  std::optional<WallTime> since;      ///< The time at which this node saw it enter `state`.
+  bool self = false;                  ///< True if the member is this node.
   std::optional<std::string> version{};
   /// The ids of the member's cluster keys. It encrypts with the first key.
   std::vector<std::string> keys{};
   std::vector<std::string> suspected_by{};  ///< The names of the members that suspect it.
-  std::optional<std::string> evidence{};  ///< The reason for its state, as in the log.
-  std::vector<std::string> roles{};  ///< Its roles in the run: "coordinator", "evaluator".
-  std::optional<std::string> change{};  ///< Its last change, such as "joined" or "suspect".
+  std::optional<std::string> evidence{};    ///< The reason for its state, as in the log.
+  std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", "evaluator".
+  std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
   std::optional<double> updates_per_second{};
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
@@ -311,9 +312,9 @@ BOOST_DESCRIBE_STRUCT(MemberStatus, (),
 /// A notice from another node that it rejects this node's messages, for example because it has a
 /// different key. The notice is not authenticated.
 struct RefusedByStatus {
-  std::string gossip;  ///< The HOST:PORT of the rejecting node.
-  std::string reason;  ///< A machine-readable reason, such as "other_key".
-  std::string detail;  ///< A human-readable explanation.
+  std::string gossip;            ///< The HOST:PORT of the rejecting node.
+  std::string reason;            ///< A machine-readable reason, such as "other_key".
+  std::string detail;            ///< A human-readable explanation.
   std::optional<WallTime> last;  ///< The time of the latest notice.
 };
 BOOST_DESCRIBE_STRUCT(RefusedByStatus, (), (gossip, reason, detail, last))
@@ -322,8 +323,7 @@ BOOST_DESCRIBE_STRUCT(RefusedByStatus, (), (gossip, reason, detail, last))
 struct MemberList {
   std::vector<MemberStatus> members;
   /// A checksum that is equal on nodes that know the same members in the same states.
-  std::optional<std::string>
-      digest;
+  std::optional<std::string> digest;
   std::vector<RefusedByStatus> refused_by{};
   std::optional<WallTime> now{};  ///< The reference time for ages in the text view. Not in JSON.
 };
@@ -331,7 +331,7 @@ BOOST_DESCRIBE_STRUCT(MemberList, (), (members, digest, refused_by))
 
 /// The result of one evaluation during training: an entry of `GET /v1/training/history`.
 struct HistoryRow {
-  double t_seconds = 0;  ///< The time since the start of the run.
+  double t_seconds = 0;       ///< The time since the start of the run.
   std::uint64_t updates = 0;  ///< The number of rows that the cluster had trained on.
   std::optional<double> train_loss;
   std::optional<double> test_loss;
@@ -366,7 +366,7 @@ struct DeltaPeer {
   std::uint64_t lost_total = 0;
   std::uint64_t repaired_total = 0;
   std::uint64_t duplicate_total = 0;
-  LabeledCounts rejected_total;  ///< The number of rejected datagrams, by reason.
+  LabeledCounts rejected_total;             ///< The number of rejected datagrams, by reason.
   std::optional<double> staleness_seconds;  ///< The time since the peer's last datagram.
 };
 BOOST_DESCRIBE_STRUCT(DeltaPeer, (),
@@ -383,10 +383,10 @@ BOOST_DESCRIBE_STRUCT(Deltas, (), (peers))
 /// The response of `GET /v1/model`: key figures of the current model. All are unset without a run.
 struct ModelSummary {
   std::optional<std::string> state_digest;  ///< A checksum of the replica, in hex.
-  std::optional<std::uint64_t> updates;  ///< The number of rows that the cluster has trained on.
+  std::optional<std::uint64_t> updates;     ///< The number of rows that the cluster has trained on.
   std::optional<std::uint64_t> features;
   std::optional<std::uint64_t> nonzero_weights;  ///< Unset for very large models, like `norm`.
-  std::optional<double> norm;  ///< The Euclidean norm of the weights.
+  std::optional<double> norm;                    ///< The Euclidean norm of the weights.
 };
 BOOST_DESCRIBE_STRUCT(ModelSummary, (), (state_digest, updates, features, nonzero_weights, norm))
 
@@ -407,7 +407,7 @@ BOOST_DESCRIBE_STRUCT(Logs, (), (lines))
 
 /// The filter that selects log lines for `GET /v1/logs`.
 struct LogQuery {
-  int level = 3;  ///< Selects lines with this level or a lower level.
+  int level = 3;            ///< Selects lines with this level or a lower level.
   std::size_t limit = 100;  ///< The maximum number of lines. The newest are returned.
   std::uint64_t since = 0;  ///< Selects lines with a greater sequence number.
 };
@@ -421,8 +421,8 @@ struct HealthCheck {
 
 /// The health checks of a node, by endpoint. An endpoint is healthy if none of its checks failed.
 struct Health {
-  std::vector<HealthCheck> live;  ///< For /livez. If one fails, restart the process.
-  std::vector<HealthCheck> ready;  ///< For /readyz. If one fails, the node is not participating.
+  std::vector<HealthCheck> live;     ///< For /livez. If one fails, restart the process.
+  std::vector<HealthCheck> ready;    ///< For /readyz. If one fails, the node is not participating.
   std::vector<HealthCheck> startup;  ///< For /startupz. If one fails, the node is still loading.
 };
 
@@ -430,7 +430,7 @@ struct Health {
 struct ReportFile {
   std::string name;
   std::uint64_t bytes = 0;
-  std::optional<std::string> link{};  ///< The URL of the uploaded file.
+  std::optional<std::string> link{};   ///< The URL of the uploaded file.
   std::optional<std::string> error{};  ///< The reason why its upload failed.
 };
 BOOST_DESCRIBE_STRUCT(ReportFile, (), (name, bytes, link, error))
@@ -448,15 +448,15 @@ BOOST_DESCRIBE_STRUCT(FeatureEffect, (), (name, label, effect))
 
 /// The progress of uploading a run's output files with `--upload`.
 struct UploadStatus {
-  std::string url;  ///< The base URL that the files are uploaded to.
-  bool done = false;  ///< True if the upload has ended, successfully or not.
+  std::string url;                     ///< The base URL that the files are uploaded to.
+  bool done = false;                   ///< True if the upload has ended, successfully or not.
   std::optional<std::string> error{};  ///< The reason why the upload failed.
 };
 BOOST_DESCRIBE_STRUCT(UploadStatus, (), (url, done, error))
 
 /// The response of `GET /v1/report`: the run's output files and its most important features.
 struct ReportStatus {
-  bool complete = false;  ///< True if all output files have been written.
+  bool complete = false;                 ///< True if all output files have been written.
   std::optional<std::string> directory;  ///< The local directory that holds the files.
   std::vector<ReportFile> files;
   /// The most important features of each class. Empty if the features have no names.

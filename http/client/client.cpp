@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "http/connection.hpp"
-#include "http/util/json.hpp"
 #include "http/resolver.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -34,15 +34,16 @@ std::string format_request_head(const ClientRequest& request) {
   return head + "\r\n";
 }
 
-std::unexpected<FetchError> make_fetch_error(const HostPort& server, const Connection::Error& error) {
+std::unexpected<FetchError> make_fetch_error(const HostPort& server,
+                                             const Connection::Error& error) {
   const bool is_node_down = error == asio::error::connection_refused ||
-                       error == asio::error::connection_reset ||
-                       error == beast::http::error::end_of_stream;
+                            error == asio::error::connection_reset ||
+                            error == beast::http::error::end_of_stream;
   return std::unexpected(FetchError{server.text() + ": " + describe_error(error), is_node_down});
 }
 
 asio::awaitable<FetchResult> send_request(const ClientRequest& request, const ClientLimits& limits,
-                                  const ChunkHandler& on_chunk) {
+                                          const ChunkHandler& on_chunk) {
   const auto addresses = co_await resolve(request.server, std::chrono::seconds(5));
   if (!addresses) co_return std::unexpected(FetchError{addresses.error()});
   Connection connection(asio::ip::tcp::socket(co_await asio::this_coro::executor));
@@ -63,8 +64,8 @@ asio::awaitable<FetchResult> send_request(const ClientRequest& request, const Cl
       const std::string_view reason = connection.certificate_error();
       failed.error().message +=
           reason.empty() ? "; if the node has no --http-cert, leave out https://"
-                          : fmt::format(": {}; expected a certificate for {} that --ca-file trusts",
-                                        reason, request.server.host);
+                         : fmt::format(": {}; expected a certificate for {} that --ca-file trusts",
+                                       reason, request.server.host);
     }
     co_return failed;
   }
@@ -87,7 +88,8 @@ asio::awaitable<FetchResult> send_request(const ClientRequest& request, const Cl
 
 }  // namespace
 
-FetchResult fetch(const ClientRequest& request, const ClientLimits& limits, const ChunkHandler& on_chunk) {
+FetchResult fetch(const ClientRequest& request, const ClientLimits& limits,
+                  const ChunkHandler& on_chunk) {
   asio::io_context context;
   FetchResult result;
   asio::co_spawn(context, send_request(request, limits, on_chunk),

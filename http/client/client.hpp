@@ -30,9 +30,9 @@ namespace hogwild::http {
 /// An HTTP request from a command such as `hogwild status` to a node. fetch() sends it.
 struct ClientRequest {
   HostPort server;
-  std::string target = "/";  ///< The path and query, already percent-encoded.
-  std::string accept = "text/plain";  ///< The value of the Accept header.
-  std::optional<std::string> body{};  ///< A JSON body. If set, the method is POST, else GET.
+  std::string target = "/";            ///< The path and query, already percent-encoded.
+  std::string accept = "text/plain";   ///< The value of the Accept header.
+  std::optional<std::string> body{};   ///< A JSON body. If set, the method is POST, else GET.
   std::optional<std::string> token{};  ///< The bearer token for the Authorization header.
   bool is_tls = false;
   /// A PEM file with the CA certificates to trust for TLS. If empty, the system's CAs are used.
@@ -72,8 +72,8 @@ using ChunkHandler = std::function<bool(std::string_view)>;
 /// instead of being returned. Its size is then unlimited, and `limits.request_timeout` applies to
 /// each read.
 [[nodiscard]] std::expected<ClientResponse, FetchError> fetch(const ClientRequest& request,
-                                                                const ClientLimits& limits = {},
-                                                                const ChunkHandler& on_chunk = {});
+                                                              const ClientLimits& limits = {},
+                                                              const ChunkHandler& on_chunk = {});
 
 /// Sends `request` with `Accept: application/json` and returns the parsed response body. Returns
 /// JSON null if the request fails, the status is not 200, or the body is not valid JSON.

@@ -27,9 +27,9 @@ using ResponseParser = beast::http::response_parser<beast::http::string_body>;
 struct AttemptResult {
   enum Kind {
     kStored,
-    kRejected,  ///< The server rejected this file, or the file cannot be read.
-    kRetryable,    ///< A later attempt may succeed.
-    kFatal,  ///< No attempt for any file can succeed.
+    kRejected,   ///< The server rejected this file, or the file cannot be read.
+    kRetryable,  ///< A later attempt may succeed.
+    kFatal,      ///< No attempt for any file can succeed.
   };
   Kind kind = kRetryable;
   std::string text{};  ///< The link to the stored file, or an error message.
@@ -104,7 +104,9 @@ class Uploader::UploadTask {
  private:
   [[nodiscard]] bool is_cancelled() const { return completion_ == nullptr; }
   /// Returns the time at which the upload is aborted unless it makes progress.
-  [[nodiscard]] Clocks::Instant deadline() const { return std::min(stall_deadline_, unreachable_deadline_); }
+  [[nodiscard]] Clocks::Instant deadline() const {
+    return std::min(stall_deadline_, unreachable_deadline_);
+  }
   void record_progress() { stall_deadline_ = clocks_.now() + options_.stall_timeout; }
 
   asio::awaitable<AttemptResult> send_with_retries(const Upload& upload) {
@@ -150,7 +152,8 @@ class Uploader::UploadTask {
     for (; !error && (!head.empty() || body->offset() < body->size()); head.clear()) {
       const auto chunk = body->next();
       if (!chunk) {
-        co_return AttemptResult{AttemptResult::kRejected, upload.name + " became shorter while it was sent"};
+        co_return AttemptResult{AttemptResult::kRejected,
+                                upload.name + " became shorter while it was sent"};
       }
       connection_.set_timeout(options_.write_timeout);
       error = co_await connection_.write(head, *chunk);
@@ -160,7 +163,8 @@ class Uploader::UploadTask {
     }
     // A server may reject the file and close early. Its response says more than the write error.
     const AttemptResult response = co_await read_response(upload.name);
-    if (error && response.kind == AttemptResult::kRetryable) co_return make_retryable_error("interrupted the upload", error);
+    if (error && response.kind == AttemptResult::kRetryable)
+      co_return make_retryable_error("interrupted the upload", error);
     co_return response;
   }
 
@@ -172,9 +176,11 @@ class Uploader::UploadTask {
     const auto addresses = co_await resolve(first_hop, connect_timeout_for(/*addresses=*/1));
     if (is_cancelled()) co_return AttemptResult{};
     if (!addresses) {
-      co_return AttemptResult{AttemptResult::kRetryable, (proxy ? "proxy: " : "") + addresses.error()};
+      co_return AttemptResult{AttemptResult::kRetryable,
+                              (proxy ? "proxy: " : "") + addresses.error()};
     }
-    const auto error = co_await connection_.connect(*addresses, connect_timeout_for(addresses->size()));
+    const auto error =
+        co_await connection_.connect(*addresses, connect_timeout_for(addresses->size()));
     if (is_cancelled()) co_return AttemptResult{};
     if (error) co_return make_retryable_error("cannot be reached", error);
     co_return std::nullopt;
@@ -199,8 +205,9 @@ class Uploader::UploadTask {
     if (error) co_return make_retryable_error("did not open a tunnel", error);
     const unsigned status = parser.get().result_int();
     if (status / 100 == 2) co_return std::nullopt;
-    co_return AttemptResult{is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kFatal,
-                      describe_server() + ": the proxy responded with " + format_status(parser)};
+    co_return AttemptResult{
+        is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kFatal,
+        describe_server() + ": the proxy responded with " + format_status(parser)};
   }
 
   asio::awaitable<std::optional<AttemptResult>> handshake() {
@@ -230,7 +237,8 @@ class Uploader::UploadTask {
   }
 
   /// Decides from the response whether the file was stored. The response body may be incomplete.
-  [[nodiscard]] AttemptResult classify_response(const ResponseParser& parser, const std::string& name) const {
+  [[nodiscard]] AttemptResult classify_response(const ResponseParser& parser,
+                                                const std::string& name) const {
     const auto& response = parser.get();
     const unsigned status = response.result_int();
     const std::string_view body = trim_ascii(response.body());
@@ -243,7 +251,8 @@ class Uploader::UploadTask {
                          (is_html && (body.contains('<') || !is_readable));
     if (status / 100 == 2 && status != 201 && is_page) {
       return {AttemptResult::kRejected,
-              describe_server() + " responded with a web page instead of a link, so the file may not be stored"};
+              describe_server() +
+                  " responded with a web page instead of a link, so the file may not be stored"};
     }
     if (status / 100 == 2) {
       const bool has_link = parser.is_done() && is_link(body);
@@ -254,8 +263,10 @@ class Uploader::UploadTask {
     return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text};
   }
 
-  [[nodiscard]] AttemptResult make_retryable_error(std::string_view what, const Connection::Error& error) const {
-    return {AttemptResult::kRetryable, fmt::format("{} {}: {}", describe_server(), what, describe_error(error))};
+  [[nodiscard]] AttemptResult make_retryable_error(std::string_view what,
+                                                   const Connection::Error& error) const {
+    return {AttemptResult::kRetryable,
+            fmt::format("{} {}: {}", describe_server(), what, describe_error(error))};
   }
 
   /// Returns the name of the server and of any proxy, for error messages.
@@ -278,14 +289,14 @@ class Uploader::UploadTask {
   Connection connection_;
   asio::steady_timer backoff_timer_;
   Clocks::Instant unreachable_deadline_;  // Applies until an attempt has reached the server.
-  Clocks::Instant stall_deadline_;  // Moves forward whenever an attempt makes progress.
-  std::uint64_t max_bytes_sent_ = 0;  // The most bytes of the current file sent in one attempt.
-  std::string abort_reason_;  // Empty unless the upload has been aborted.
+  Clocks::Instant stall_deadline_;        // Moves forward whenever an attempt makes progress.
+  std::uint64_t max_bytes_sent_ = 0;      // The most bytes of the current file sent in one attempt.
+  std::string abort_reason_;              // Empty unless the upload has been aborted.
 };
 
 std::expected<UploadOptions, std::string> make_upload_options(const std::string& url,
-                                                         const std::filesystem::path& ca_file,
-                                                         std::uint64_t jitter_seed) {
+                                                              const std::filesystem::path& ca_file,
+                                                              std::uint64_t jitter_seed) {
   const auto parsed = parse_url(url);
   if (!parsed) return std::unexpected(url + ": " + parsed.error());
   const auto proxy = find_proxy(*parsed);
@@ -295,8 +306,8 @@ std::expected<UploadOptions, std::string> make_upload_options(const std::string&
 
 Uploader::Uploader(asio::io_context& context, Clocks clocks, UploadOptions options,
                    std::vector<Upload> files, Completion completion)
-    : task_(
-          std::make_shared<UploadTask>(context, clocks, std::move(options), std::move(completion))) {
+    : task_(std::make_shared<UploadTask>(context, clocks, std::move(options),
+                                         std::move(completion))) {
   asio::co_spawn(context, task_->send_all(task_, std::move(files)), asio::detached);
 }
 

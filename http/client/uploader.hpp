@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "http/body.hpp"
-#include "http/util/format.hpp"
 #include "http/url.hpp"
+#include "http/util/format.hpp"
 
 namespace boost::asio {
 class io_context;
@@ -28,7 +28,7 @@ struct UploadOutcome {
   std::vector<std::pair<std::string, std::string>> links{};
   std::map<std::string, std::string> errors{};  ///< The error of each failed file, by file name.
   std::string first_error{};  ///< "NAME: ERROR" for the first failed file, or empty.
-  unsigned attempts = 0;  ///< The number of attempts for all files together.
+  unsigned attempts = 0;      ///< The number of attempts for all files together.
 };
 
 /// A file for Uploader to send.
@@ -44,15 +44,16 @@ struct Upload {
 struct UploadOptions {
   using Time = std::chrono::milliseconds;
 
-  Url url;  ///< The base URL. Each file is sent to URL/NAME.
+  Url url;                          ///< The base URL. Each file is sent to URL/NAME.
   std::filesystem::path ca_file{};  ///< The CAs to trust (PEM). If empty, the system's CAs.
   std::optional<Proxy> proxy{};
   std::uint64_t jitter_seed = 0;  ///< Seeds the backoff jitter. It should differ between nodes.
 
-  Time connect_timeout{5'000};  ///< The time allowed for the DNS lookup, and for each address.
+  Time connect_timeout{5'000};     ///< The time allowed for the DNS lookup, and for each address.
   Time handshake_timeout{10'000};  ///< The time allowed for each of proxy tunnel and TLS handshake.
-  Time write_timeout{20'000};  ///< The time allowed for sending each 64 KiB.
-  Time response_timeout{30'000};  ///< The time allowed for the response after the last byte is sent.
+  Time write_timeout{20'000};      ///< The time allowed for sending each 64 KiB.
+  Time response_timeout{
+      30'000};            ///< The time allowed for the response after the last byte is sent.
   Time min_backoff{200};  ///< The first delay before a retry. It doubles up to max_backoff.
   Time max_backoff{10'000};
   /// The time after which the upload is aborted if no attempt has made progress.

@@ -11,12 +11,12 @@
 #include <boost/beast/http/parser.hpp>
 #include <utility>
 
-#include "http/connection.hpp"
-#include "http/api/sse.hpp"
-#include "http/util/json.hpp"
-#include "http/resolver.hpp"
 #include "http/api/routes.hpp"
+#include "http/api/sse.hpp"
+#include "http/connection.hpp"
+#include "http/resolver.hpp"
 #include "http/server/connection_limiter.hpp"
+#include "http/util/json.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -36,7 +36,9 @@ std::string_view method_label(std::string_view method) {
   return "other";
 }
 
-Response make_busy_response() { return make_error_response(503, "too many large requests and responses at once; try again"); }
+Response make_busy_response() {
+  return make_error_response(503, "too many large requests and responses at once; try again");
+}
 
 Connection::Error bind_and_listen(tcp::acceptor& acceptor, const tcp::endpoint& at) {
   Connection::Error error;
@@ -149,8 +151,8 @@ class Server::Session {
 
   // GCC 12 can miscompile a co_await in a condition if the coroutine has no variable before it.
   static asio::awaitable<void> reject(std::unique_ptr<Session> session) {
-    const bool is_sent =
-        co_await session->send(make_error_response(503, "this node has too many open connections; try again"));
+    const bool is_sent = co_await session->send(
+        make_error_response(503, "this node has too many open connections; try again"));
     if (is_sent) co_await session->linger();
   }
 
@@ -288,7 +290,10 @@ class Server::Session {
 
   asio::awaitable<bool> send(Response response, bool keep_alive = false, bool is_head = false) {
     auto body = BodyReader::open(std::move(response.body));
-    if (!body) co_return co_await send(make_error_response(404, "the file no longer exists or cannot be read"), keep_alive, is_head);
+    if (!body)
+      co_return co_await send(
+          make_error_response(404, "the file no longer exists or cannot be read"), keep_alive,
+          is_head);
     if (response.result_int() != 304) response.set("Content-Length", std::to_string(body->size()));
     std::string head = format_response_head(response, keep_alive, server_->clocks.wall());
     if (is_head) co_return co_await write(head);
@@ -304,7 +309,8 @@ class Server::Session {
   asio::awaitable<void> stream_events(const Request& request) {
     Response response(200, "text/event-stream; charset=utf-8", {});
     response.set("X-Accel-Buffering", "no");  // Tells nginx not to buffer the stream.
-    const std::string head = format_response_head(response, /*keep_alive=*/false, server_->clocks.wall());
+    const std::string head =
+        format_response_head(response, /*keep_alive=*/false, server_->clocks.wall());
     if (request.method() == beast::http::verb::head) {
       co_await write(head);
       co_return;
@@ -415,7 +421,8 @@ std::expected<void, std::string> Server::load_certificate() {
   std::error_code error;
   if (shared_->tls && (is_fifo(options.certificate, error) || is_fifo(options.key, error))) {
     // Reading a pipe again could block the network thread.
-    return std::unexpected("a certificate or key from a pipe cannot be reloaded; use regular files");
+    return std::unexpected(
+        "a certificate or key from a pipe cannot be reloaded; use regular files");
   }
   auto tls = make_server_tls(options.certificate, options.key);
   if (!tls) return std::unexpected(tls.error());
@@ -431,7 +438,8 @@ void Server::drain(std::chrono::milliseconds timeout, std::move_only_function<vo
     return asio::post(shared_->timer.get_executor(), std::move(on_drained));
   }
   shared_->on_drained = std::move(on_drained);
-  for (ClientSlot* const slot : shared_->limiter.slots()) slot->is_idle ? slot->close() : slot->wake();
+  for (ClientSlot* const slot : shared_->limiter.slots())
+    slot->is_idle ? slot->close() : slot->wake();
   shared_->timer.expires_after(timeout);
   shared_->timer.async_wait([shared = shared_](const Connection::Error& cancelled) {
     if (cancelled) return;

@@ -9,9 +9,9 @@
 //   3. Write the response in chunks of 64 KiB, or stream events until the connection closes.
 //
 // Clients are untrusted, and the server shares its thread with the cluster protocol. So every phase
-// has a timeout, and ConnectionLimiter (connection_limiter.hpp) bounds the connections, the buffered
-// bytes and the event streams. At a limit it evicts an existing client instead of refusing the new
-// one, so that idle connections cannot lock others out.
+// has a timeout, and ConnectionLimiter (connection_limiter.hpp) bounds the connections, the
+// buffered bytes and the event streams. At a limit it evicts an existing client instead of refusing
+// the new one, so that idle connections cannot lock others out.
 
 #include <chrono>
 #include <cstddef>
@@ -41,7 +41,7 @@ struct ServerOptions {
   /// A PEM file with the certificate and its chain. If set, the server accepts only HTTPS.
   std::filesystem::path certificate{};
   std::filesystem::path key{};  ///< A PEM file with the certificate's private key.
-  std::string instance = "0";  ///< The prefix of event ids. It should be unique to this process.
+  std::string instance = "0";   ///< The prefix of event ids. It should be unique to this process.
 
   std::size_t max_connections = 256;
   /// The maximum total size of the request and response bodies that are held in memory.
@@ -49,12 +49,12 @@ struct ServerOptions {
   /// The maximum number of clients of /v1/events. 0 disables that endpoint.
   std::size_t max_streams = 64;
 
-  Time idle_timeout{60'000};  ///< The time allowed between two requests on a connection.
-  Time read_timeout{10'000};  ///< The time allowed for each of TLS handshake, header and body.
+  Time idle_timeout{60'000};      ///< The time allowed between two requests on a connection.
+  Time read_timeout{10'000};      ///< The time allowed for each of TLS handshake, header and body.
   Time response_timeout{30'000};  ///< The time allowed for a deferred handler.
-  Time write_timeout{20'000};  ///< The time allowed for sending each 64 KiB of a response.
-  Time linger_timeout{2'000};  ///< The time spent discarding input before closing a connection.
-  Time status_interval{1'000};  ///< The time between two status events of /v1/events.
+  Time write_timeout{20'000};     ///< The time allowed for sending each 64 KiB of a response.
+  Time linger_timeout{2'000};     ///< The time spent discarding input before closing a connection.
+  Time status_interval{1'000};    ///< The time between two status events of /v1/events.
 };
 
 /// The reason why Server::listen() failed.
@@ -68,7 +68,7 @@ struct ServerMetrics {
   /// Request counts by (method, route pattern, status code). Each comes from a fixed set.
   std::map<std::tuple<std::string_view, std::string_view, unsigned>, std::uint64_t> requests;
   Histogram request_duration_seconds{{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5}};
-  std::uint64_t connections = 0;  ///< The number of connections that are open now.
+  std::uint64_t connections = 0;                ///< The number of connections that are open now.
   std::uint64_t connections_refused_total = 0;  ///< New connections rejected at the limit.
   std::uint64_t connections_evicted_total = 0;  ///< Connections closed to admit new connections.
 

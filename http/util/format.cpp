@@ -17,7 +17,7 @@ struct Unit {
 };
 
 constexpr Unit kTimeUnits[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
-                           {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
+                               {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
 constexpr Unit kBandwidthUnits[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
 
 /// Parses a non-negative number followed by one of `units`, and converts it to the smallest unit.
@@ -82,8 +82,9 @@ std::string format_shortest(double number, std::string_view fallback) {
 std::string format_rounded(std::optional<double> number) {
   if (!number || !std::isfinite(*number)) return "-";
   const double magnitude = std::abs(*number);
-  return magnitude >= 1e5 && magnitude < 1e15 ? format_fixed(number, 0)
-                                              : fmt::format("{:.6g}", *number + 0.0);  // + 0.0 turns -0 into 0.
+  return magnitude >= 1e5 && magnitude < 1e15
+             ? format_fixed(number, 0)
+             : fmt::format("{:.6g}", *number + 0.0);  // + 0.0 turns -0 into 0.
 }
 
 std::string format_fixed(std::optional<double> number, int digits, std::string_view unit) {

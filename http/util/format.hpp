@@ -39,9 +39,10 @@ template <std::integral Number>
 /// Formats `number` with `digits` decimal places (none from 100,000 up) and appends `unit`. Returns
 /// "-" if it is unset or not finite.
 [[nodiscard]] std::string format_fixed(std::optional<double> number, int digits,
-                                   std::string_view unit = "");
+                                       std::string_view unit = "");
 /// Formats a fraction as a percentage: 0.9442 gives "94.42 %". Returns "-" if it is unknown.
-[[nodiscard]] std::string format_percent(std::optional<double> fraction, std::string_view suffix = " %");
+[[nodiscard]] std::string format_percent(std::optional<double> fraction,
+                                         std::string_view suffix = " %");
 /// Formats `number` with three digits and an SI prefix: "950", "12.3 k", or "1.20 MB" for unit "B".
 [[nodiscard]] std::string format_si(double number, std::string_view unit = "");
 /// Formats `number` compactly for the axis of a chart: "0.25", "2500", "12.5k", "3M".

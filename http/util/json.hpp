@@ -173,7 +173,8 @@ template <typename T>
 /// Parses `text` as JSON. Returns JSON null if it is invalid.
 [[nodiscard]] boost::json::value parse_json(std::string_view text);
 /// Returns the member `name` of `from`, or JSON null if `from` is not an object with that member.
-[[nodiscard]] const boost::json::value& get_member(const boost::json::value& from, std::string_view name);
+[[nodiscard]] const boost::json::value& get_member(const boost::json::value& from,
+                                                   std::string_view name);
 
 /// Converts JSON that format_json() wrote back to a T, for display. Control characters in strings
 /// are replaced by "?".

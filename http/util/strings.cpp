@@ -16,7 +16,8 @@ std::string sanitize(std::string_view text, bool replace_controls) {
     if (code_point == utf::illegal || code_point == utf::incomplete) {
       out += "\xef\xbf\xbd";
       next = first + 1;
-    } else if (replace_controls && (code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0))) {
+    } else if (replace_controls &&
+               (code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0))) {
       out += '?';
     } else {
       out.append(first, next);
@@ -42,9 +43,13 @@ bool is_number(std::string_view text) {
 
 }  // namespace
 
-std::string sanitize_utf8(std::string_view text) { return sanitize(text, /*replace_controls=*/false); }
+std::string sanitize_utf8(std::string_view text) {
+  return sanitize(text, /*replace_controls=*/false);
+}
 
-std::string to_printable(std::string_view text) { return sanitize(text, /*replace_controls=*/true); }
+std::string to_printable(std::string_view text) {
+  return sanitize(text, /*replace_controls=*/true);
+}
 
 std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height) {
   std::string out;

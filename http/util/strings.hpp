@@ -71,7 +71,8 @@ namespace hogwild::http {
 [[nodiscard]] std::string to_printable(std::string_view text);
 /// Returns the first `height` lines of `text`, each cut to `width` UTF-8 characters and ending with
 /// a newline.
-[[nodiscard]] std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height);
+[[nodiscard]] std::string clip_to_screen(std::string_view text, std::size_t width,
+                                         std::size_t height);
 
 // Tables
 

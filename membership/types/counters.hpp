@@ -16,8 +16,7 @@ struct RttHistogram {
   static constexpr std::array<double, 12> kBoundsSeconds = {
       0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0};
   /// Number of samples in each bucket, not cumulative. The last bucket has no upper bound.
-  std::array<std::uint64_t, kBoundsSeconds.size() + 1>
-      buckets{};
+  std::array<std::uint64_t, kBoundsSeconds.size() + 1> buckets{};
   std::uint64_t count = 0;
   double sum_seconds = 0;
 
@@ -35,20 +34,19 @@ struct RttHistogram {
 /// health_score only increase.
 struct SwimCounters {
   // Probes, by result.
-  std::uint64_t probes_acked_total = 0;  ///< Probes that the target acked directly.
+  std::uint64_t probes_acked_total = 0;    ///< Probes that the target acked directly.
   std::uint64_t probes_relayed_total = 0;  ///< Probes that were acked through a helper.
-  std::uint64_t probes_tcp_total = 0;  ///< Probes that got a response over TCP.
+  std::uint64_t probes_tcp_total = 0;      ///< Probes that got a response over TCP.
   std::uint64_t probes_refused_total = 0;  ///< Probes that found the TCP port closed.
-  std::uint64_t probes_failed_total = 0;  ///< Probes that timed out.
-  std::uint64_t probes_late_total = 0;  ///< Probes that restarted because this node was late.
+  std::uint64_t probes_failed_total = 0;   ///< Probes that timed out.
+  std::uint64_t probes_late_total = 0;     ///< Probes that restarted because this node was late.
 
   /// Suspicions that this node started or confirmed.
   std::uint64_t accusations_total = 0;
   /// Failed probes that led to no accusation, because this node itself seemed to be isolated.
   std::uint64_t accusations_suppressed_total = 0;
   /// Received accusations that were not applied, because their sender was not trusted.
-  std::uint64_t accusations_ignored_total =
-      0;
+  std::uint64_t accusations_ignored_total = 0;
   std::uint64_t joined_total = 0;
   std::uint64_t suspected_total = 0;
   std::uint64_t refuted_total = 0;  ///< Suspicions that other members refuted.

@@ -60,7 +60,7 @@ inline constexpr std::size_t kMaxMetaBytes = 128;
 struct Profile {
   NodeId id;
   std::string name;  ///< 1 to 63 characters from [A-Za-z0-9._-].
-  Endpoint gossip;  ///< The UDP and TCP address at which other members reach this member.
+  Endpoint gossip;   ///< The UDP and TCP address at which other members reach this member.
   std::uint64_t start_time_unix_ms = 0;
   std::vector<std::byte> meta;  ///< Opaque application data, at most kMaxMetaBytes.
 
@@ -106,7 +106,7 @@ enum class MemberState : std::uint8_t { kAlive = 0, kSuspect = 1, kDead = 2, kLe
 /// A report by one member that its probe of another member failed.
 struct Accusation {
   std::uint64_t accuser = 0;  ///< Short id of the member whose probe failed.
-  bool refused = false;  ///< True if the TCP probe found the port closed or reused.
+  bool refused = false;       ///< True if the TCP probe found the port closed or reused.
 
   friend bool operator==(const Accusation&, const Accusation&) = default;
 };
@@ -159,7 +159,7 @@ struct MemberUpdate {
   MemberState state = MemberState::kAlive;
   std::uint64_t subject = 0;  ///< Short id of the member that the update is about.
   std::uint32_t incarnation = 0;
-  std::optional<Profile> profile{};  ///< Set only if the state is alive.
+  std::optional<Profile> profile{};       ///< Set only if the state is alive.
   std::vector<Accusation> accusations{};  ///< Nonempty only if the state is suspect.
   /// If the state is dead, the short id of the member that declared it, or 0 if unknown.
   std::uint64_t declared_by = 0;

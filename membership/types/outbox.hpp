@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "membership/types/endpoint.hpp"
-#include "membership/types/time.hpp"
 #include "membership/types/member.hpp"
+#include "membership/types/time.hpp"
 
 namespace hogwild::membership {
 
@@ -20,7 +20,7 @@ using TcpToken = std::uint64_t;
 enum class TcpFailure {
   kRefused,  ///< The connection was refused: the host is up, but the port is closed.
   kTimeout,  ///< The connection or the complete response did not arrive in time.
-  kClosed,  ///< Any other error, such as a reset, an early close or an unreachable host.
+  kClosed,   ///< Any other error, such as a reset, an early close or an unreachable host.
 };
 
 /// A UDP datagram that the caller must send. The caller adds the daemon's envelope.
@@ -42,16 +42,16 @@ struct TcpRequest {
 
 /// The kinds of membership changes that the protocol reports to its caller.
 enum class MemberEventType {
-  kJoined,  ///< A new member was added to the table.
-  kSuspected,  ///< An alive member became suspect.
-  kRefuted,  ///< A suspect became alive again by announcing a higher incarnation.
-  kFailed,  ///< A member was declared dead.
-  kReturned,  ///< A dead member became alive again by announcing a higher incarnation.
-  kLeft,  ///< A member left the cluster, or an operator removed it.
-  kMetaChanged,  ///< A member announced new metadata or a new address.
-  kReaped,  ///< A dead or left member was removed from the table.
+  kJoined,        ///< A new member was added to the table.
+  kSuspected,     ///< An alive member became suspect.
+  kRefuted,       ///< A suspect became alive again by announcing a higher incarnation.
+  kFailed,        ///< A member was declared dead.
+  kReturned,      ///< A dead member became alive again by announcing a higher incarnation.
+  kLeft,          ///< A member left the cluster, or an operator removed it.
+  kMetaChanged,   ///< A member announced new metadata or a new address.
+  kReaped,        ///< A dead or left member was removed from the table.
   kNameConflict,  ///< An older, responsive member has this node's name. This node must exit.
-  kExpelled,  ///< The other members have marked this node as left. It must be restarted.
+  kExpelled,      ///< The other members have marked this node as left. It must be restarted.
 };
 
 /// Returns the name of the event in the log, such as "member_joined".
@@ -65,7 +65,7 @@ enum class MemberEventType {
 /// A notification that the state of a member has changed.
 struct MemberEvent {
   MemberEventType type = MemberEventType::kJoined;
-  Member member;  ///< A copy of the member's row after the change.
+  Member member;         ///< A copy of the member's row after the change.
   std::string evidence;  ///< The human-readable cause, for the log. Code must not parse it.
 };
 

@@ -156,7 +156,8 @@ void append(std::vector<std::byte>& bytes, const MemberUpdate& update) {
   if (update.state == MemberState::kDead) put(bytes, update.declared_by);
   if (update.state != MemberState::kSuspect) return;
   put(bytes, static_cast<std::uint8_t>(update.accusations.size()));
-  for (const Accusation& accusation : update.accusations) put(bytes, accusation.accuser, accusation.refused);
+  for (const Accusation& accusation : update.accusations)
+    put(bytes, accusation.accuser, accusation.refused);
 }
 
 std::vector<std::byte> encode(const Packet& packet) {
@@ -200,7 +201,7 @@ std::vector<std::byte> encode(const TcpMessage& message) {
 }
 
 std::expected<TcpMessage, DecodeError> decode_tcp_message(std::span<const std::byte> bytes,
-                                                        std::size_t max_bytes) {
+                                                          std::size_t max_bytes) {
   WireReader reader(bytes);
   reader.require(bytes.size() <= max_bytes, DecodeError::kTooLong);
   TcpMessage message{.type = reader.next<TcpMessageType>()};
@@ -208,17 +209,19 @@ std::expected<TcpMessage, DecodeError> decode_tcp_message(std::span<const std::b
   reader.require(type >= TcpMessageType::kPushPullRequest && type <= TcpMessageType::kProbeResponse,
                  DecodeError::kUnknownType);
   reader.get(type == TcpMessageType::kPushPullRequest ? message.digest : message.member);
-  if (type == TcpMessageType::kPushPullRequest) message.summaries.resize(reader.read_count(kSummaryBytes));
+  if (type == TcpMessageType::kPushPullRequest)
+    message.summaries.resize(reader.read_count(kSummaryBytes));
   for (MemberSummary& summary : message.summaries) {
     reader.get(summary.short_id, summary.incarnation, summary.state);
-    reader.require(
-        summary.short_id != 0 && summary.incarnation <= kMaxIncarnation && summary.state <= MemberState::kLeft,
-        DecodeError::kBadValue);
+    reader.require(summary.short_id != 0 && summary.incarnation <= kMaxIncarnation &&
+                       summary.state <= MemberState::kLeft,
+                   DecodeError::kBadValue);
   }
-  if (type == TcpMessageType::kPushPullResponse) message.wanted.resize(reader.read_count(sizeof(std::uint64_t)));
+  if (type == TcpMessageType::kPushPullResponse)
+    message.wanted.resize(reader.read_count(sizeof(std::uint64_t)));
   for (std::uint64_t& id : message.wanted) reader.get(id);
-  message.updates =
-      read_updates(reader, type == TcpMessageType::kPushPullRequest || type == TcpMessageType::kPushPullResponse);
+  message.updates = read_updates(reader, type == TcpMessageType::kPushPullRequest ||
+                                             type == TcpMessageType::kPushPullResponse);
   return reader.result(std::move(message));
 }
 

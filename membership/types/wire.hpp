@@ -66,8 +66,8 @@ enum class PacketType : std::uint8_t {
 struct Packet {
   PacketType type = PacketType::kGossip;
   std::uint32_t sequence = 0;  ///< Matches a response to its request. Unused in gossip packets.
-  std::uint64_t digest = 0;  ///< In pings and acks: the sender's MemberTable::view_digest().
-  std::uint64_t target = 0;  ///< In ping requests: the short id of the member to ping.
+  std::uint64_t digest = 0;    ///< In pings and acks: the sender's MemberTable::view_digest().
+  std::uint64_t target = 0;    ///< In ping requests: the short id of the member to ping.
   std::vector<MemberUpdate> updates{};  ///< Only if carries_updates(type).
 
   friend bool operator==(const Packet&, const Packet&) = default;
@@ -112,13 +112,13 @@ struct TcpMessage {
 
 /// The reason why a membership message could not be decoded. The whole message is then dropped.
 enum class DecodeError : std::uint8_t {
-  kTruncated,  ///< The message ends inside a field.
-  kTrailing,  ///< Extra bytes follow a message that carries no updates.
+  kTruncated,    ///< The message ends inside a field.
+  kTrailing,     ///< Extra bytes follow a message that carries no updates.
   kUnknownType,  ///< The type of the packet, message or update is unknown.
-  kBadCount,  ///< A count or a length is out of range.
-  kBadValue,  ///< A state, incarnation, address or short id is invalid.
-  kBadName,  ///< A member's name does not satisfy is_valid_name().
-  kTooLong,  ///< The message exceeds the size limit.
+  kBadCount,     ///< A count or a length is out of range.
+  kBadValue,     ///< A state, incarnation, address or short id is invalid.
+  kBadName,      ///< A member's name does not satisfy is_valid_name().
+  kTooLong,      ///< The message exceeds the size limit.
 };
 inline constexpr std::size_t kDecodeErrorCount = 7;
 

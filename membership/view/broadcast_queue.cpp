@@ -24,7 +24,7 @@ bool BroadcastQueue::contains(std::uint64_t subject) const {
 }
 
 std::size_t BroadcastQueue::fill_packet(std::vector<std::byte>& packet, std::size_t max_bytes,
-                             std::uint32_t max_transmits, std::uint64_t excluded) {
+                                        std::uint32_t max_transmits, std::uint64_t excluded) {
   std::ranges::sort(rumors_, [](const Rumor& a, const Rumor& b) {
     return std::tie(a.transmits, b.enqueue_index) < std::tie(b.transmits, a.enqueue_index);
   });

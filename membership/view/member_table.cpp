@@ -70,7 +70,8 @@ void MemberTable::remove(std::uint64_t short_id) {
   members_.pop_back();
 }
 
-void MemberTable::set_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
+void MemberTable::set_state(Member& member, MemberState state, std::uint32_t incarnation,
+                            Instant now) {
   adjust_totals(member, false);
   if (member.state != state) member.since = now;
   member.state = state;

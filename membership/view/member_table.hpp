@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "membership/types/endpoint.hpp"
-#include "membership/types/time.hpp"
 #include "membership/types/member.hpp"
+#include "membership/types/time.hpp"
 
 namespace hogwild::membership {
 

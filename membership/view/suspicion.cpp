@@ -12,7 +12,8 @@ Instant Suspicion::deadline() const {
         std::min(1.0, std::log(double(accusers_)) / std::log(double(limits_.confirmations) + 1));
   }
   const auto span = static_cast<double>((limits_.max_timeout - limits_.min_timeout).count());
-  const Duration timeout = limits_.max_timeout - Duration(static_cast<Duration::rep>(span * fraction));
+  const Duration timeout =
+      limits_.max_timeout - Duration(static_cast<Duration::rep>(span * fraction));
   return std::max(earliest_deadline_, std::min(latest_deadline_, start_ + timeout));
 }
 
@@ -22,8 +23,12 @@ void Suspicion::limit_confirmations(std::uint32_t confirmations) {
 
 void Suspicion::set_accusers(std::uint32_t accusers) { accusers_ = std::max(accusers_, accusers); }
 
-void Suspicion::cap_deadline(Instant deadline) { latest_deadline_ = std::min(latest_deadline_, deadline); }
+void Suspicion::cap_deadline(Instant deadline) {
+  latest_deadline_ = std::min(latest_deadline_, deadline);
+}
 
-void Suspicion::postpone(Instant deadline) { earliest_deadline_ = std::max(earliest_deadline_, deadline); }
+void Suspicion::postpone(Instant deadline) {
+  earliest_deadline_ = std::max(earliest_deadline_, deadline);
+}
 
 }  // namespace hogwild::membership

@@ -10,7 +10,8 @@ namespace {
 
 /// Adds the new accusations in `incoming`, and returns true if anything changed. If the list is
 /// full, a report of a closed port replaces a report of a timeout.
-bool merge_accusations(std::vector<Accusation>& accusations, const std::vector<Accusation>& incoming) {
+bool merge_accusations(std::vector<Accusation>& accusations,
+                       const std::vector<Accusation>& incoming) {
   bool changed = false;
   for (const Accusation& accusation : incoming) {
     const auto known = std::ranges::find(accusations, accusation.accuser, &Accusation::accuser);
@@ -35,11 +36,13 @@ bool merge_accusations(std::vector<Accusation>& accusations, const std::vector<A
 View::View(const SwimConfig& config, Profile self, Instant now)
     : config_(config), table_(std::move(self), now), last_change_(now) {}
 
-View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context,
+                              Outbox& out) {
   Member* member = table_.find(update.subject);
   if (member == nullptr) {
     // Only an alive update can add an unknown member, because only it carries a profile.
-    return update.state == MemberState::kAlive ? admit(update, context, out) : ApplyResult::kIgnored;
+    return update.state == MemberState::kAlive ? admit(update, context, out)
+                                               : ApplyResult::kIgnored;
   }
   if (member->is_self) return apply_to_self(update, context, out);
   if (precedence(update) < precedence(*member)) return ApplyResult::kIgnored;
@@ -50,20 +53,22 @@ View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& co
       return apply_suspect(*member, update, context, format_accusations(update.accusations), out);
     case MemberState::kDead:
       return apply_dead_or_left(*member, update, context,
-                       update.declared_by == 0 ? "reported dead by another member"
-                                              : "declared dead by " + member_name(update.declared_by),
-                       out);
+                                update.declared_by == 0
+                                    ? "reported dead by another member"
+                                    : "declared dead by " + member_name(update.declared_by),
+                                out);
     case MemberState::kLeft:
       return apply_dead_or_left(*member, update, context,
-                       member->state == MemberState::kAlive
-                           ? "left the cluster"
-                           : "left the cluster, or was removed by hand",
-                       out);
+                                member->state == MemberState::kAlive
+                                    ? "left the cluster"
+                                    : "left the cluster, or was removed by hand",
+                                out);
   }
   return ApplyResult::kIgnored;
 }
 
-View::ApplyResult View::apply_to_self(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+View::ApplyResult View::apply_to_self(const MemberUpdate& update, const ApplyContext& context,
+                                      Outbox& out) {
   if (has_left()) return ApplyResult::kAboutSelf;
   if (update.state == MemberState::kLeft) {
     if (!std::exchange(expelled_, true)) {
@@ -86,8 +91,8 @@ void View::refute(std::uint32_t incarnation, Instant now) {
   health_.record_failure();
 }
 
-View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update, const ApplyContext& context,
-                                Outbox& out) {
+View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update,
+                                    const ApplyContext& context, Outbox& out) {
   const Profile& profile = *update.profile;
   const bool is_newer = update.incarnation > member.incarnation;
   if (!is_newer || profile.id != member.profile.id || profile.name != member.profile.name) {
@@ -110,8 +115,9 @@ View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update, 
   return ApplyResult::kApplied;
 }
 
-View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update, const ApplyContext& context,
-                                  std::string evidence, Outbox& out) {
+View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update,
+                                      const ApplyContext& context, std::string evidence,
+                                      Outbox& out) {
   const bool is_known =
       member.state == MemberState::kSuspect && member.incarnation == update.incarnation;
   if (is_known) {
@@ -131,8 +137,9 @@ View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update
   return ApplyResult::kNewSuspect;
 }
 
-View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& update, const ApplyContext& context,
-                              std::string evidence, Outbox& out) {
+View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& update,
+                                           const ApplyContext& context, std::string evidence,
+                                           Outbox& out) {
   const bool is_left = update.state == MemberState::kLeft;
   if (precedence(update) <= precedence(member)) {
     return ApplyResult::kIgnored;
@@ -152,7 +159,8 @@ View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& u
   return ApplyResult::kApplied;
 }
 
-void View::set_member_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now) {
+void View::set_member_state(Member& member, MemberState state, std::uint32_t incarnation,
+                            Instant now) {
   table_.set_state(member, state, incarnation, now);
   member.suspected_by.clear();
   if (member.is_live()) member.is_lost = false;

@@ -27,11 +27,11 @@
 #include "membership/types/config.hpp"
 #include "membership/types/counters.hpp"
 #include "membership/types/member.hpp"
-#include "membership/view/member_table.hpp"
 #include "membership/types/outbox.hpp"
-#include "membership/view/broadcast_queue.hpp"
-#include "membership/view/suspicion.hpp"
 #include "membership/types/wire.hpp"
+#include "membership/view/broadcast_queue.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/view/suspicion.hpp"
 
 namespace hogwild::membership {
 
@@ -48,13 +48,13 @@ class View {
 
   /// The effect that a member update had on the view.
   enum class ApplyResult {
-    kIgnored,  ///< The update was stale or could not be applied.
-    kApplied,  ///< The view changed.
-    kNewSuspect,  ///< The subject became suspect in this incarnation.
-    kNewAccuser,  ///< The subject was already suspect, and has a new or stronger accusation.
-    kNameInUse,  ///< The newcomer was rejected, because an older alive member has its name.
+    kIgnored,       ///< The update was stale or could not be applied.
+    kApplied,       ///< The view changed.
+    kNewSuspect,    ///< The subject became suspect in this incarnation.
+    kNewAccuser,    ///< The subject was already suspect, and has a new or stronger accusation.
+    kNameInUse,     ///< The newcomer was rejected, because an older alive member has its name.
     kAddressInUse,  ///< A live member has the newcomer's address, and must be probed first.
-    kAboutSelf,  ///< The update was about this node, and was refuted if necessary.
+    kAboutSelf,     ///< The update was about this node, and was refuted if necessary.
   };
   /// The time and the origin of a member update, and whether to pass the update on.
   struct ApplyContext {
@@ -131,7 +131,7 @@ class View {
   /// nodes have to exchange. Leaves, deaths and accusations against this node need no profile, so
   /// they are applied at once, subject to can_accuse().
   ViewDiff reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from, Instant now,
-                       Outbox& out);
+                     Outbox& out);
   /// Returns the id, incarnation and state of each member, for a push-pull request.
   [[nodiscard]] std::vector<MemberSummary> summaries() const;
   /// Returns all updates that a peer needs to learn a member's state: an alive update if the member
@@ -168,11 +168,12 @@ class View {
   [[nodiscard]] Duration probe_order_offset(std::uint64_t short_id) const;
   ApplyResult check_address(const MemberUpdate& update, const ApplyContext& context);
   bool resolve_name_conflict(const Profile& newcomer, const ApplyContext& context, Outbox& out);
-  ApplyResult apply_alive(Member& member, const MemberUpdate& update, const ApplyContext& context, Outbox& out);
+  ApplyResult apply_alive(Member& member, const MemberUpdate& update, const ApplyContext& context,
+                          Outbox& out);
   ApplyResult apply_suspect(Member& member, const MemberUpdate& update, const ApplyContext& context,
-                        std::string evidence, Outbox& out);
-  ApplyResult apply_dead_or_left(Member& member, const MemberUpdate& update, const ApplyContext& context,
-                    std::string evidence, Outbox& out);
+                            std::string evidence, Outbox& out);
+  ApplyResult apply_dead_or_left(Member& member, const MemberUpdate& update,
+                                 const ApplyContext& context, std::string evidence, Outbox& out);
   void set_member_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
   void refute(std::uint32_t incarnation, Instant now);
   void start_suspicion(const Member& member, Instant now);

@@ -6,7 +6,8 @@
 
 namespace hogwild::membership {
 
-View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& context, Outbox& out) {
+View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& context,
+                              Outbox& out) {
   const Profile& profile = *update.profile;
   const Tombstone* tombstone = tombstones_.find(update.subject);
   if (tombstone != nullptr &&
@@ -34,8 +35,9 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
   last_change_ = context.now;
   ++counters_.joined_total;
   if (context.should_gossip) rumors_.enqueue(update);
-  out.events.push_back({MemberEventType::kJoined, member,
-                        context.is_first_hand ? "announced itself" : "announced by another member"});
+  out.events.push_back(
+      {MemberEventType::kJoined, member,
+       context.is_first_hand ? "announced itself" : "announced by another member"});
   return ApplyResult::kApplied;
 }
 
@@ -70,16 +72,16 @@ View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyCon
   const Profile& newcomer = *update.profile;
   if (newcomer.gossip == table_.self().profile.gossip) {
     tombstones_.add({.short_id = update.subject,
-                  .state = MemberState::kDead,
-                  .incarnation = update.incarnation,
-                  .gossip = newcomer.gossip,
-                  .since = context.now,
-                  .had_address_conflict = true});
+                     .state = MemberState::kDead,
+                     .incarnation = update.incarnation,
+                     .gossip = newcomer.gossip,
+                     .since = context.now,
+                     .had_address_conflict = true});
     schedule_reap(context.now + config_.reap_after);
     rumors_.enqueue({.state = MemberState::kDead,
-                 .subject = update.subject,
-                 .incarnation = update.incarnation,
-                 .declared_by = table_.self().short_id()});
+                     .subject = update.subject,
+                     .incarnation = update.incarnation,
+                     .declared_by = table_.self().short_id()});
     return ApplyResult::kIgnored;
   }
   const Member* holder = table_.find_live_at(newcomer.gossip);
@@ -90,7 +92,8 @@ View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyCon
 
 /// Returns false if an older alive member has the newcomer's name. The newcomer then discovers that
 /// member by itself and challenges it. An older suspect with the name is declared dead.
-bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& context, Outbox& out) {
+bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& context,
+                                 Outbox& out) {
   for (const Member& member : table_.all()) {
     if (!member.is_live() || member.profile.name != newcomer.name ||
         !started_before(member.profile, newcomer)) {
@@ -99,7 +102,8 @@ bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& co
     if (member.state == MemberState::kAlive) {
       return false;
     }
-    declare_dead(member.short_id(), "was suspect, and a newer process has its name", context.now, out);
+    declare_dead(member.short_id(), "was suspect, and a newer process has its name", context.now,
+                 out);
   }
   return true;
 }

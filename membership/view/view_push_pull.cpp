@@ -11,9 +11,9 @@ namespace hogwild::membership {
 MemberUpdate View::make_update(const Member& member) const {
   if (member.state == MemberState::kAlive) return make_alive_update(member);
   MemberUpdate update{.state = member.state,
-              .subject = member.short_id(),
-              .incarnation = member.incarnation,
-              .accusations = member.suspected_by};
+                      .subject = member.short_id(),
+                      .incarnation = member.incarnation,
+                      .accusations = member.suspected_by};
   if (member.state == MemberState::kDead) update.declared_by = table_.self().short_id();
   return update;
 }
@@ -44,7 +44,7 @@ std::vector<MemberSummary> View::summaries() const {
 }
 
 View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from,
-                                 Instant now, Outbox& out) {
+                               Instant now, Outbox& out) {
   ViewDiff difference;
   std::unordered_set<std::uint64_t> remote_ids;
   const auto add_updates = [&](std::vector<MemberUpdate> updates) {
@@ -65,7 +65,8 @@ View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::ui
         difference.wanted.push_back(summary.short_id);
       }
     } else if (const Tombstone* tombstone = tombstones_.find(summary.short_id);
-               tombstone != nullptr && precedence(tombstone->state, tombstone->incarnation) >= remote_precedence) {
+               tombstone != nullptr &&
+               precedence(tombstone->state, tombstone->incarnation) >= remote_precedence) {
       if (!is_gone) add_updates({make_update(*tombstone)});
     } else if (!is_gone) {
       difference.wanted.push_back(summary.short_id);

@@ -23,10 +23,11 @@ void View::accuse(std::uint64_t short_id, bool refused, std::string evidence, In
   Member* member = table_.find(short_id);
   if (member == nullptr || member->is_self || !member->is_live()) return;
   ++counters_.accusations_total;
-  const MemberUpdate update{.state = MemberState::kSuspect,
-                    .subject = short_id,
-                    .incarnation = member->incarnation,
-                    .accusations = {{.accuser = table_.self().short_id(), .refused = refused}}};
+  const MemberUpdate update{
+      .state = MemberState::kSuspect,
+      .subject = short_id,
+      .incarnation = member->incarnation,
+      .accusations = {{.accuser = table_.self().short_id(), .refused = refused}}};
   apply_suspect(*member, update, {.now = now}, std::move(evidence), out);
 }
 
@@ -34,9 +35,9 @@ void View::declare_dead(std::uint64_t short_id, std::string evidence, Instant no
   Member* member = table_.find(short_id);
   if (member == nullptr || member->is_self || !member->is_live()) return;
   const MemberUpdate update{.state = MemberState::kDead,
-                    .subject = short_id,
-                    .incarnation = member->incarnation,
-                    .declared_by = table_.self().short_id()};
+                            .subject = short_id,
+                            .incarnation = member->incarnation,
+                            .declared_by = table_.self().short_id()};
   apply_dead_or_left(*member, update, {.now = now}, std::move(evidence), out);
 }
 
@@ -144,10 +145,10 @@ void View::reap(Instant now, Outbox& out) {
 void View::replace_with_tombstone(std::uint64_t short_id, Instant now, Outbox& out) {
   const Member& member = *table_.find(short_id);
   tombstones_.add({.short_id = short_id,
-                .state = member.state,
-                .incarnation = member.incarnation,
-                .gossip = member.profile.gossip,
-                .since = now});
+                   .state = member.state,
+                   .incarnation = member.incarnation,
+                   .gossip = member.profile.gossip,
+                   .since = now});
   out.events.push_back({MemberEventType::kReaped, member, "removed from the member list"});
   rumors_.remove(short_id);
   table_.remove(short_id);

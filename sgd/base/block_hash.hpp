@@ -44,11 +44,13 @@ inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
 /// does not depend on `threads`. It combines hash_chunk() of each chunk with the chunk's offset.
 [[nodiscard]] inline std::uint64_t hash_bytes(std::span<const std::byte> bytes, unsigned threads) {
   std::atomic<std::uint64_t> sum{mix64(bytes.size())};
-  parallel_for_ranges(bytes.size(), kHashChunkBytes, threads, [&](std::size_t first, std::size_t last) {
-    // Relaxed: a sum does not depend on the order, and joining the threads publishes it.
-    sum.fetch_add(mix64(hash_chunk(bytes.subspan(first, last - first)) + first),
-                  std::memory_order_relaxed);
-  });
+  parallel_for_ranges(bytes.size(), kHashChunkBytes, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        // Relaxed: a sum does not depend on the order, and joining the threads
+                        // publishes it.
+                        sum.fetch_add(mix64(hash_chunk(bytes.subspan(first, last - first)) + first),
+                                      std::memory_order_relaxed);
+                      });
   return sum.load();
 }
 

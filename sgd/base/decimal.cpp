@@ -45,7 +45,8 @@ Decimal read_plain_decimal(const char* text, const char* end) {
     scale = take_digits();
     if (scale == 8) scale += take_digits();
   }
-  const bool is_plain = integer_digits < 8 && scale < 16 && integer_digits + scale > 0 && *at != 'e' && *at != 'E';
+  const bool is_plain =
+      integer_digits < 8 && scale < 16 && integer_digits + scale > 0 && *at != 'e' && *at != 'E';
   // With more than 19 digits the mantissa has overflowed.
   if (!is_plain || integer_digits + scale > 19 || mantissa >> 53U != 0)
     return read_decimal_slow(text, end);

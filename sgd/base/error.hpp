@@ -33,9 +33,9 @@ struct DataError {
   enum class Cause { kOther, kMissingLabel, kSvmlightSyntax };
 
   std::string file{};
-  std::uint64_t line = 0;  ///< 1-based; 0 if the error concerns the whole file
+  std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file
   std::uint64_t column = 0;  ///< 1-based byte offset within the line
-  std::string reason{};  ///< human-readable: what was found and what was expected
+  std::string reason{};      ///< human-readable: what was found and what was expected
   Cause cause = Cause::kOther;
 
   /// Returns "FILE:LINE:COLUMN: reason", or "FILE: reason" if the error concerns the whole file.
@@ -64,8 +64,9 @@ struct TextPosition {
 
 /// Returns a failed Result for an error at `position` in `file`.
 [[nodiscard]] inline std::unexpected<DataError> error_at(std::string file, TextPosition position,
-                                                          std::string reason) {
-  return std::unexpected(DataError{std::move(file), position.line, position.column, std::move(reason)});
+                                                         std::string reason) {
+  return std::unexpected(
+      DataError{std::move(file), position.line, position.column, std::move(reason)});
 }
 
 /// The result of writing output: success, or a human-readable error message.
@@ -94,9 +95,9 @@ using CancelCheck = std::function<bool()>;
 /// Counters that a loader updates and a progress display reads.
 /// Thread safety: any thread may access them, but they do not form a consistent snapshot.
 struct LoadProgress {
-  std::atomic<std::uint64_t> bytes{0};  ///< read so far, before decompression
-  std::atomic<std::uint64_t> total_bytes{0};  ///< size of the input; 0 if unknown
-  std::atomic<std::uint64_t> rows{0};  ///< parsed so far
+  std::atomic<std::uint64_t> bytes{0};          ///< read so far, before decompression
+  std::atomic<std::uint64_t> total_bytes{0};    ///< size of the input; 0 if unknown
+  std::atomic<std::uint64_t> rows{0};           ///< parsed so far
   std::atomic<std::uint64_t> laid_out_rows{0};  ///< shuffled into training order so far
 };
 

@@ -51,7 +51,7 @@ void parallel_for(std::size_t task_count, unsigned threads, const Work& work) {
 template <class Work>
 void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
   parallel_for((size + step - 1) / step, threads,
-                [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
+               [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
 }
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
@@ -80,7 +80,8 @@ class OrderedTicket {
   /// Leaves the critical section early and admits the next item. Otherwise that happens when the
   /// work function returns. REQUIRES: wait() returned true, and this item will not return an error.
   void release() {
-    if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1)) current_.notify_all();
+    if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1))
+      current_.notify_all();
   }
 
  private:
@@ -141,7 +142,7 @@ template <class Next, class Work>
 /// the error of the earliest range that fails; see parallel_for_ordered().
 template <class Work>
 [[nodiscard]] auto parallel_for_ranges_ordered(std::size_t size, std::size_t step, unsigned threads,
-                                          const Work& work) {
+                                               const Work& work) {
   std::size_t at = 0;
   return parallel_for_ordered(
       static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1)),

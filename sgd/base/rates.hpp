@@ -19,7 +19,8 @@ class TokenBucket {
   /// Refills the bucket up to `now` and returns the number of tokens. The result is negative if
   /// spend() overdrew the bucket.
   [[nodiscard]] double available(Instant now) {
-    tokens_ = std::min(tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
+    tokens_ = std::min(
+        tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
     return tokens_;
   }
   /// Removes `amount` tokens, even if that overdraws the bucket.

@@ -42,8 +42,9 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
   return row.back();
 }
 
-std::vector<std::string> find_similar_names(std::string_view wanted, std::span<const std::string> names,
-                                    std::size_t max_count) {
+std::vector<std::string> find_similar_names(std::string_view wanted,
+                                            std::span<const std::string> names,
+                                            std::size_t max_count) {
   const std::string lower = to_lower(wanted);
   std::set<std::pair<std::size_t, std::string_view>> by_distance;
   for (const std::string& name : names) {

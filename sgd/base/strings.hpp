@@ -17,8 +17,8 @@ namespace hogwild::sgd {
 /// Returns up to `max_count` of `names` that are closest to `wanted` by case-insensitive edit
 /// distance, closest first. Error messages use them as suggestions for a misspelled name.
 [[nodiscard]] std::vector<std::string> find_similar_names(std::string_view wanted,
-                                                  std::span<const std::string> names,
-                                                  std::size_t max_count);
+                                                          std::span<const std::string> names,
+                                                          std::size_t max_count);
 
 /// Returns the Levenshtein distance: the fewest byte insertions, deletions and substitutions.
 [[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);

@@ -50,7 +50,7 @@ std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_
 }
 
 DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
-                   std::string reason) {
+                          std::string reason) {
   const std::string_view before = text.substr(0, offset);
   const std::size_t line_start = before.rfind('\n') + 1;  // npos + 1 is 0
   return {.file = std::move(file),

@@ -62,10 +62,10 @@ class TextBuffer {
 /// Returns `text` in double quotes for an error message, truncated to `max_length` bytes. Control
 /// characters are escaped as \xNN, and so are bytes above 127 if `escape_non_ascii` is set.
 [[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
-                                std::size_t max_length = 32);
+                                      std::size_t max_length = 32);
 
 /// Returns a DataError whose line and column are computed from the byte `offset` into `text`.
 [[nodiscard]] DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
-                                 std::string reason);
+                                        std::string reason);
 
 }  // namespace hogwild::sgd

@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <set>
 
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/csr_file.hpp"
-#include "sgd/base/decimal.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/base/strings.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -22,7 +22,8 @@ constexpr std::string_view kSourceSyntax =
     "lyrl2004:DIR[?topic=T&part=train|test]";
 
 /// Applies one `key=value` parameter to `source`, or returns why it is invalid.
-std::expected<void, std::string> parse_setting(std::string_view key, std::string_view value, DataSource& source) {
+std::expected<void, std::string> parse_setting(std::string_view key, std::string_view value,
+                                               DataSource& source) {
   constexpr std::uint64_t kMaxRows = 100'000'000;
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   const auto number = parse_number<std::uint64_t>(value);
@@ -44,10 +45,11 @@ std::expected<void, std::string> parse_setting(std::string_view key, std::string
   if (key == "topic" && !is_synthetic) {
     source.topic = value;
     if (!value.empty()) return {};
-    return std::unexpected("topic must be a name such as CCAT; omit it to use all topics as labels");
+    return std::unexpected(
+        "topic must be a name such as CCAT; omit it to use all topics as labels");
   }
   return std::unexpected(fmt::format("\"{}\" is unknown; expected {} or part", key,
-                     is_synthetic ? "n, seed" : "topic"));
+                                     is_synthetic ? "n, seed" : "topic"));
 }
 
 /// Parses `NAME?key=value&key=value…` into `source`, or returns why it is invalid.
@@ -55,7 +57,8 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
   // Split at the last '?', so a directory name may contain one if another follows.
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
-  if (is_synthetic && source.path != "rcv1") return std::unexpected("the only synthetic set is synth:rcv1");
+  if (is_synthetic && source.path != "rcv1")
+    return std::unexpected("the only synthetic set is synth:rcv1");
   if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
   text.remove_prefix(std::min(source.path.size() + 1, text.size()));
   for (std::set<std::string_view> seen; !text.empty();) {
@@ -80,9 +83,9 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
     return !prefix.empty() && path.ends_with(end);
   };
   const Kind kind = looks_like_cache(prefix) || is_named(".hwd") ? Kind::kCache
-                    : format                                           ? Kind::kCsvOrText
+                    : format                                     ? Kind::kCsvOrText
                     : looks_like_csr(prefix) || is_named(".csr") ? Kind::kCsr
-                                                                    : Kind::kSvmlight;
+                                                                 : Kind::kSvmlight;
   return {.kind = kind, .text = path, .path = path, .format = format};
 }
 
@@ -106,7 +109,8 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   if (text.empty()) return fail(kSourceSyntax);
   if (text.contains('\0')) return fail("a path cannot contain a zero byte");
   const bool is_synthetic = text.starts_with("synth:");
-  if (!is_synthetic && !text.starts_with("lyrl2004:")) return file_source(std::string(text), format);
+  if (!is_synthetic && !text.starts_with("lyrl2004:"))
+    return file_source(std::string(text), format);
   DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
                     .text = std::string(text),
                     .split = default_split};

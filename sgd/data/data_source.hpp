@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
@@ -15,12 +15,12 @@ namespace hogwild::sgd {
 /// A parsed DATA argument of the command line, which says where rows come from and in what format.
 struct DataSource {
   enum class Kind : std::uint8_t {
-    kSvmlight,  ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
+    kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
     kCsvOrText,  ///< CSV or plain-text files, which need a Recipe
-    kCache,  ///< a binary cache file (`.hwd`)
-    kCsr,  ///< a binary CSR file (`.csr`)
+    kCache,      ///< a binary cache file (`.hwd`)
+    kCsr,        ///< a binary CSR file (`.csr`)
     kSynthetic,  ///< `synth:rcv1`, which every node can generate by itself
-    kLyrl2004,  ///< a directory with the RCV1-v2 corpus
+    kLyrl2004,   ///< a directory with the RCV1-v2 corpus
   };
 
   Kind kind = Kind::kSvmlight;
@@ -33,7 +33,7 @@ struct DataSource {
   DataSplit split = DataSplit::kTrain;
   std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
   std::uint64_t seed = 1;  ///< `synth:` only
-  std::string topic{};  ///< `lyrl2004:` only: the positive topic; empty: all topics are labels
+  std::string topic{};     ///< `lyrl2004:` only: the positive topic; empty: all topics are labels
 
   /// Returns the canonical name: the path, or the full specification with all defaults filled in.
   [[nodiscard]] std::string name() const;

@@ -7,19 +7,19 @@
 #include <filesystem>
 #include <set>
 
+#include "sgd/base/strings.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/csr_file.hpp"
-#include "sgd/data/features/csv_reader.hpp"
-#include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/training/declared_schema.hpp"
-#include "sgd/data/features/recipe.hpp"
-#include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
-#include "sgd/data/training/training_set_builder.hpp"
 #include "sgd/data/formats/rcv1.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/formats/synthetic.hpp"
-#include "sgd/base/strings.hpp"
+#include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/training/declared_schema.hpp"
+#include "sgd/data/training/training_set_builder.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -61,7 +61,9 @@ class SourceLoader {
       return fed ? fed : std::unexpected(locate_error(files_, fed.error()));
     }
     if (source_.kind == kCsr) return feed_csr_file(source_.path, threads_, options_.progress, sink);
-    if (source_.kind == kLyrl2004) return feed_lyrl2004(source_.path, source_.split, source_.topic, threads_, options_.progress, sink);
+    if (source_.kind == kLyrl2004)
+      return feed_lyrl2004(source_.path, source_.split, source_.topic, threads_, options_.progress,
+                           sink);
     if (source_.kind == kSynthetic) {
       feed_synthetic_rcv1(source_.rows, source_.seed, source_.split, threads_, sink);
       return {};
@@ -91,15 +93,15 @@ class SourceLoader {
     std::error_code error;
     for (const auto& entry : std::filesystem::directory_iterator(source_.path, error)) {
       if (options_.recipe_context == nullptr || !entry.is_directory(error)) continue;
-      return options_.recipe_context->notes.push_back(
-          fmt::format("subdirectories such as {} are not read; use a glob pattern to include their files",
-                      entry.path().string()));
+      return options_.recipe_context->notes.push_back(fmt::format(
+          "subdirectories such as {} are not read; use a glob pattern to include their files",
+          entry.path().string()));
     }
   }
 
   Result<void> feed_svmlight(RowSink& sink) {
-    auto files =
-        feed_text_files(source_.path, threads_, options_.spill.memory_bytes / 16, options_.progress, sink);
+    auto files = feed_text_files(source_.path, threads_, options_.spill.memory_bytes / 16,
+                                 options_.progress, sink);
     if (!files) return std::unexpected(files.error());
     files_ = std::move(*files);
     for (const SourceFile& file : files_) {
@@ -120,7 +122,7 @@ class SourceLoader {
       if (!text || names.size() == 1) return text;
       if (source_.format == InputFormat::kCsv && has_different_header(text->view(), all.view())) {
         return file_error(name, "its columns differ from those of " + names.front() +
-                                  "; expected the same ones, in the same order");
+                                    "; expected the same ones, in the same order");
       }
       if (text->size() > 0 && !text->view().ends_with('\n')) text->append("\n");
       files_.push_back({name, lines});
@@ -154,7 +156,7 @@ class SourceLoader {
       context->recipe = std::move(*fitted);
     }
     const Result<void> fed = feed_table(*context->recipe, *text, path, threads_, sink,
-                                 context->needs_labels ? &context->notes : nullptr);
+                                        context->needs_labels ? &context->notes : nullptr);
     if (fed && wants_names) names_ = name_features(*context->recipe, *text);
     if (fed && context->text) context->text = std::move(*text);
     return fed;
@@ -189,7 +191,9 @@ std::uint64_t estimate_row_bytes(const DataSource& source, std::uint64_t memory_
     bytes_read += chunk->size();
   }
   const double fraction_read = static_cast<double>(read.bytes) / static_cast<double>(bytes);
-  return fraction_read == 0.0 ? 0 : static_cast<std::uint64_t>(static_cast<double>(row_bytes) / fraction_read);
+  return fraction_read == 0.0
+             ? 0
+             : static_cast<std::uint64_t>(static_cast<double>(row_bytes) / fraction_read);
 }
 
 Result<Dataset> load_data(const DataSource& source, unsigned threads, const LoadOptions& options) {
@@ -220,8 +224,9 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
     if (!wants_regression || set->labels.is_multilabel) {
       return file_error(
           source.text,
-          wants_regression ? "rows have several labels; expected one number each"
-                        : "its labels are numbers, too many for classes; expected --loss squared");
+          wants_regression
+              ? "rows have several labels; expected one number each"
+              : "its labels are numbers, too many for classes; expected --loss squared");
     }
     set->relabel(LabelEncoding::regression());
     return set;
@@ -234,12 +239,14 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
   return set;
 }
 
-Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source, double test_fraction,
-                                                     unsigned threads, const LoadOptions& options) {
+Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source,
+                                                          double test_fraction, unsigned threads,
+                                                          const LoadOptions& options) {
   // Both splits are in memory at the same time, so they divide the limit between them.
   const auto scaled_policy = [&options](double fraction) {
     SpillPolicy spill = options.spill;
-    spill.memory_bytes = static_cast<std::uint64_t>(fraction * static_cast<double>(spill.memory_bytes));
+    spill.memory_bytes =
+        static_cast<std::uint64_t>(fraction * static_cast<double>(spill.memory_bytes));
     return spill;
   };
   SourceLoader loader(source, threads, options);
@@ -258,7 +265,8 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
   if (!set) return std::unexpected(set.error());
   Dataset held_out = loader.finish(test);
   // All rows of a rare class may have been held out, but the model still needs an output for it.
-  std::set<float> labels = set->labels.is_regression() ? std::set<float>() : distinct_labels(held_out);
+  std::set<float> labels =
+      set->labels.is_regression() ? std::set<float>() : distinct_labels(held_out);
   for (const float label : find_present_labels(*set)) labels.insert(label);
   if (labels.size() > 1) {
     const auto declared = apply_schema({.labels = {labels.begin(), labels.end()}}, *set);

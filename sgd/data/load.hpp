@@ -28,11 +28,11 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/error.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/base/error.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
@@ -40,16 +40,16 @@ namespace hogwild::sgd {
 /// The state for converting CSV or text files into rows. Use one context for all data of a model,
 /// and load the training data first, so that the test data is converted by the same Recipe.
 struct RecipeContext {
-  std::optional<Recipe> recipe{};  ///< if unset, it is fitted on the first input
+  std::optional<Recipe> recipe{};          ///< if unset, it is fitted on the first input
   std::optional<RecipeOptions> options{};  ///< how to fit it; nullopt forbids fitting
-  bool needs_labels = false;  ///< if true, unlabeled rows are skipped
-  std::vector<std::string> notes{};  ///< output: notes for the user, one line each
-  std::optional<TextBuffer> text{};  ///< output: if engaged, it receives the input text
+  bool needs_labels = false;               ///< if true, unlabeled rows are skipped
+  std::vector<std::string> notes{};        ///< output: notes for the user, one line each
+  std::optional<TextBuffer> text{};        ///< output: if engaged, it receives the input text
 };
 
 /// The options of load_data(), load_training() and load_with_holdout().
 struct LoadOptions {
-  LoadProgress* progress = nullptr;  ///< optional counters for a progress display
+  LoadProgress* progress = nullptr;         ///< optional counters for a progress display
   RecipeContext* recipe_context = nullptr;  ///< if null, CSV or text input is an error
   SpillPolicy spill{};
   /// If false, load_data() keeps only labels, weights and row offsets, and drops the entries.
@@ -64,7 +64,8 @@ struct LoadOptions {
 /// Estimates the in-memory size in bytes of the rows of an svmlight source, by parsing the first
 /// 8 MiB of text, which takes milliseconds. Returns 0 if the rows certainly fit in `memory_bytes`,
 /// or if no estimate is possible, as for other formats and standard input.
-[[nodiscard]] std::uint64_t estimate_row_bytes(const DataSource& source, std::uint64_t memory_bytes);
+[[nodiscard]] std::uint64_t estimate_row_bytes(const DataSource& source,
+                                               std::uint64_t memory_bytes);
 
 /// Reads or generates the rows of `source`, and returns them in source order. Returns an error for
 /// unreadable or invalid input. Throws std::bad_alloc, or std::system_error if the disk is full.
@@ -82,8 +83,8 @@ struct LoadOptions {
 
 /// Loads `source` and holds out about `test_fraction` of its rows (see TrainTestSplitter). Returns
 /// the training set and the held-out rows. Fails like load_training(), or if either split is empty.
-[[nodiscard]] Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source,
-                                                                   double test_fraction, unsigned threads,
-                                                                   const LoadOptions& options = {});
+[[nodiscard]] Result<std::pair<TrainingSet, Dataset>> load_with_holdout(
+    const DataSource& source, double test_fraction, unsigned threads,
+    const LoadOptions& options = {});
 
 }  // namespace hogwild::sgd

@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "sgd/data/training/declared_schema.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/data/training/declared_schema.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -28,7 +28,8 @@ TargetStats merge_target_stats(std::span<const DataSummary* const> summaries, st
   const auto weighted_mean = [&](const auto& get_value) {
     double mean = 0.0;
     for (const DataSummary* summary : summaries) {
-      mean += static_cast<double>(summary->rows) / static_cast<double>(rows) * get_value(summary->target_stats);
+      mean += static_cast<double>(summary->rows) / static_cast<double>(rows) *
+              get_value(summary->target_stats);
     }
     return mean;
   };
@@ -122,7 +123,8 @@ DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerp
                       .scale_exponent = std::ilogb(shard.scale.factor),
                       .is_multilabel = shard.labels.is_multilabel,
                       .labels = find_present_labels(shard)};
-  if (shard.labels.is_regression()) summary.target_stats = compute_target_stats(shard.rows.targets());
+  if (shard.labels.is_regression())
+    summary.target_stats = compute_target_stats(shard.rows.targets());
   std::vector<std::uint32_t> frequency(shard.feature_index.size());
   for (const std::uint32_t index : shard.rows.sparse().all_features()) ++frequency[index];
   const double unscaled = std::ldexp(1.0, -2 * summary.scale_exponent);
@@ -154,21 +156,22 @@ void code(Codec& codec, DataSummary& summary) {
     return std::isnormal(scaling.factor) && scaling.factor > 0 && std::isfinite(scaling.mean);
   };
   // A summary of text may have no rows, because there may be more members than segments.
-  const bool has_valid_rows =
-      summary.assignment.count == 0
-          ? summary.rows > 0 && !summary.features.empty() && summary.segments.empty() && summary.scalings.empty()
-          : summary.rows == count_segment_rows(summary.segments);
+  const bool has_valid_rows = summary.assignment.count == 0
+                                  ? summary.rows > 0 && !summary.features.empty() &&
+                                        summary.segments.empty() && summary.scalings.empty()
+                                  : summary.rows == count_segment_rows(summary.segments);
   codec.check([&] {
     return has_valid_rows && std::ranges::all_of(summary.scalings, is_valid_scaling) &&
            std::ranges::all_of(summary.labels, [](float label) { return std::isfinite(label); }) &&
            are_valid_feature_ids(summary.features) &&
-           std::ranges::all_of(summary.frequency, [&](auto rows) { return rows <= summary.rows; }) &&
+           std::ranges::all_of(summary.frequency,
+                               [&](auto rows) { return rows <= summary.rows; }) &&
            std::ranges::all_of(summary.mean_square, is_valid_square);
   });
 }
 
 std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> all_summaries,
-                                                      const DeclaredSchema& shape) {
+                                                         const DeclaredSchema& shape) {
   // Sort the summaries, because floating-point sums depend on the order of their terms.
   std::vector<const DataSummary*> summaries;
   for (const DataSummary& summary : all_summaries) {
@@ -187,10 +190,12 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     constants.scale_exponent = std::min(constants.scale_exponent, summary->scale_exponent);
     constants.train_fingerprint += mix64(summary->fingerprint);
     if (summary->test_fingerprint != 0) {
-      if (constants.test_fingerprint != 0 && constants.test_fingerprint != summary->test_fingerprint) {
+      if (constants.test_fingerprint != 0 &&
+          constants.test_fingerprint != summary->test_fingerprint) {
         return std::unexpected("members have different test data, with fingerprints " +
                                hex(constants.test_fingerprint) + " and " +
-                               hex(summary->test_fingerprint) + "; give all members the same --test, or none");
+                               hex(summary->test_fingerprint) +
+                               "; give all members the same --test, or none");
       }
       constants.test_fingerprint = summary->test_fingerprint;
     }
@@ -206,13 +211,17 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     }
     if (labels.size() == 1) {
       return std::unexpected(
-          "all rows have the same label; add rows of another class, or list all classes with --labels");
+          "all rows have the same label; add rows of another class, or list all classes with "
+          "--labels");
     }
   }
   const bool is_regression = labels.empty();
   if (!is_regression && !is_multilabel &&
-      std::ranges::any_of(summaries, [](const DataSummary* summary) { return summary->labels.empty(); })) {
-    return std::unexpected("some shards have regression targets and others have classes; use the same --loss on all nodes");
+      std::ranges::any_of(summaries,
+                          [](const DataSummary* summary) { return summary->labels.empty(); })) {
+    return std::unexpected(
+        "some shards have regression targets and others have classes; use the same --loss on all "
+        "nodes");
   }
   if (!shape.labels.empty() && labels.size() > shape.labels.size()) {
     return std::unexpected("a shard has a label that is not in --labels " + shape.format_labels());
@@ -221,26 +230,29 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     return std::unexpected("a shard has features beyond --features " +
                            std::to_string(shape.features));
   }
-  constants.labels = is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
+  constants.labels =
+      is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
   if (is_regression) constants.target_stats = merge_target_stats(summaries, constants.rows);
-  if (auto valid = validate_model_size(sums.size(), constants.labels.output_count());
-      !valid) {
+  if (auto valid = validate_model_size(sums.size(), constants.labels.output_count()); !valid) {
     return std::unexpected(std::move(valid.error()));
   }
   set_features(std::move(sums), summaries, constants);
-  const auto is_valid_entry = [](float preconditioner) { return preconditioner > 0 && std::isfinite(preconditioner); };
+  const auto is_valid_entry = [](float preconditioner) {
+    return preconditioner > 0 && std::isfinite(preconditioner);
+  };
   if (constants.rows == 0 || constants.rows > kMaxRunRows || constants.preconditioner.empty() ||
       constants.segments.size() > kMaxTextSegments ||
       !std::ranges::all_of(constants.preconditioner, is_valid_entry)) {
-    return std::unexpected("the data summaries of the members have impossible row counts or values");
+    return std::unexpected(
+        "the data summaries of the members have impossible row counts or values");
   }
   constants.positives.assign(constants.labels.output_count(), 0);  // not in the summaries
   return constants;
 }
 
 std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
-                                                     const RunConstants& run,
-                                                     const TempFileFactory& new_file) {
+                                                    const RunConstants& run,
+                                                    const TempFileFactory& new_file) {
   if (shard.labels.is_regression() != run.labels.is_regression()) {
     return std::unexpected(std::string("the run predicts ") +
                            (run.labels.is_regression() ? "numbers" : "classes") +
@@ -275,7 +287,8 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   }
   for (const std::uint32_t index : shard.rows.sparse().all_features()) {
     if (index_in_run[index] == FeatureIndex::kNoIndex) {
-      return std::unexpected("feature " + std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
+      return std::unexpected("feature " +
+                             std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
     }
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
@@ -287,8 +300,9 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   const float factor = std::ldexp(1.0F, shift);
   std::ranges::transform(source.all_values(), rows.all_values().begin(),
                          [factor](float value) { return value * factor; });
-  set.rows = TrainingRows(std::move(rows), remap_labels(shard.rows.labels(), shard.labels, run.labels),
-                          set.feature_index.size());
+  set.rows =
+      TrainingRows(std::move(rows), remap_labels(shard.rows.labels(), shard.labels, run.labels),
+                   set.feature_index.size());
   return set;
 }
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "sgd/base/codec.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 
@@ -26,7 +26,7 @@ struct StatsAssignment {
 /// The standardization of one feature: training uses (x − mean)·factor in place of its value x.
 struct FeatureScaling {
   std::uint32_t feature = 0;  ///< the 0-based feature id in the input data
-  float factor = 1.0F;  ///< a power of two
+  float factor = 1.0F;        ///< a power of two
   float mean = 0.0F;
 
   friend bool operator==(const FeatureScaling&, const FeatureScaling&) = default;
@@ -37,15 +37,15 @@ struct FeatureScaling {
 /// RunConstants, so no row has to leave its node.
 struct DataSummary {
   std::uint64_t rows = 0;
-  std::uint64_t fingerprint = 0;  ///< a hash of the shard; for text, the assignment's index
+  std::uint64_t fingerprint = 0;       ///< a hash of the shard; for text, the assignment's index
   std::uint64_t test_fingerprint = 0;  ///< a hash of the member's test data, or 0 for none
-  std::int32_t scale_exponent = 0;  ///< see RunConstants::scale_exponent
+  std::int32_t scale_exponent = 0;     ///< see RunConstants::scale_exponent
   bool is_multilabel = false;
   std::vector<float> labels{};  ///< the classes that occur, ascending; empty for regression
-  TargetStats target_stats{};  ///< location and spread of regression targets
-  std::vector<std::uint32_t> features{};  ///< the ids of the features that occur
+  TargetStats target_stats{};   ///< location and spread of regression targets
+  std::vector<std::uint32_t> features{};   ///< the ids of the features that occur
   std::vector<std::uint32_t> frequency{};  ///< for each of `features`, the rows that have it
-  std::vector<double> mean_square{};  ///< for each of `features`; centred, but not scaled
+  std::vector<double> mean_square{};       ///< for each of `features`; centred, but not scaled
   // The remaining fields are used only for text with --split.
   StatsAssignment assignment{};
   std::vector<SegmentSummary> segments{};  ///< one per assigned segment
@@ -78,8 +78,7 @@ void code(Codec& codec, DataSummary& summary);
 ///
 /// Returns an error if the shard has a label or feature that the run lacks, or needs a smaller
 /// scale.
-[[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
-                                                                   const RunConstants& run,
-                                                                   const TempFileFactory& new_file = {});
+[[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(
+    const TrainingSet& shard, const RunConstants& run, const TempFileFactory& new_file = {});
 
 }  // namespace hogwild::sgd

@@ -15,7 +15,7 @@ namespace {
 
 /// Returns the intercepts for the original data, by undoing the centring of the features.
 std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
-                                       const sgd::RunConstants& constants) {
+                                             const sgd::RunConstants& constants) {
   std::vector<double> intercept = weights.bias;
   const std::size_t outputs = intercept.size();
   for (std::size_t index = 0; index < constants.feature_mean.size(); ++index) {
@@ -30,15 +30,15 @@ std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
 
 /// Returns the state that --keep-state stores in a model, in the ids and units of the input data.
 sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd::RunSpec& spec,
-                                  const sgd::FeatureIndex& features) {
+                                         const sgd::FeatureIndex& features) {
   const std::vector<double> squares = spec.mean_squares();
   const std::size_t outputs = weights.subgradient.empty() ? 0 : weights.output_count();
   sgd::TrainingState state;
   for (const auto& [feature, index] : features.list_partition(0, 1)) {
     if (squares[index] == 0.0) continue;
     state.feature.push_back(feature);
-    state.scale.push_back(
-        sgd::TrainingState::to_scale(std::sqrt(squares[index]) / spec.constants.total_scale(index)));
+    state.scale.push_back(sgd::TrainingState::to_scale(std::sqrt(squares[index]) /
+                                                       spec.constants.total_scale(index)));
     for (std::size_t c = 0; c < outputs; ++c) {
       state.subgradient.push_back(weights.subgradient[index * outputs + c]);
     }
@@ -49,16 +49,17 @@ sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd:
 }  // namespace
 
 sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec& spec,
-                              const sgd::Sigmoids& sigmoids, const sgd::FeatureIndex* order,
-                              unsigned threads) {
+                                 const sgd::Sigmoids& sigmoids, const sgd::FeatureIndex* order,
+                                 unsigned threads) {
   const sgd::RunConstants& constants = spec.constants;
   sgd::LinearModel model = sgd::make_empty_model(constants.labels);
   model.loss = spec.settings.loss;
   if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants);
 
   const std::size_t outputs = model.output_count();
-  const sgd::FeatureIndex computed =
-      order == nullptr ? sgd::FeatureIndex::from_features(constants.feature_ids) : sgd::FeatureIndex{};
+  const sgd::FeatureIndex computed = order == nullptr
+                                         ? sgd::FeatureIndex::from_features(constants.feature_ids)
+                                         : sgd::FeatureIndex{};
   const sgd::FeatureIndex& features = order == nullptr ? computed : *order;
   model.feature_count = features.id_count();
   constexpr std::size_t kChunks = 256;
@@ -69,7 +70,8 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   const double unit = constants.total_scale(first_uniform);
   model.feature.reserve(features.size());  // untouched pages cost no memory
   model.weight.reserve(features.size() * outputs);
-  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, sgd::OrderedTicket& turn) {
+  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/,
+                             sgd::OrderedTicket& turn) {
     constexpr std::size_t kPrefetchDistance = 32;  // in features
     const auto indices = features.list_partition(chunk_index, kChunks);
     sgd::LinearModel chunk;
@@ -77,7 +79,8 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
     chunk.weight.resize(indices.size() * outputs);
     std::size_t count = 0;
     for (std::size_t i = 0; i < indices.size(); ++i) {
-      const std::size_t prefetched = indices[std::min(i + kPrefetchDistance, indices.size() - 1)].second;
+      const std::size_t prefetched =
+          indices[std::min(i + kPrefetchDistance, indices.size() - 1)].second;
       __builtin_prefetch(&weights.w[prefetched * outputs]);
       const auto [feature, index] = indices[i];
       const double factor = index < first_uniform ? constants.total_scale(index) : unit;
@@ -120,7 +123,8 @@ sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model, const sgd::Ru
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
     notes.spread.push_back(spread);
-    notes.frequency.push_back(mean != 0.0 ? mean : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
+    notes.frequency.push_back(mean != 0.0 ? mean
+                                          : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
   }
   return notes;
 }

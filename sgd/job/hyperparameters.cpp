@@ -28,8 +28,8 @@ constexpr double kSquareAnchorFactor = 0.15;
 double compute_step_flatness(const RunSpec& spec) {
   if (!spec.settings.init.empty() || spec.settings.is_sharded) return 1.0;
   const auto rows = static_cast<double>(spec.constants.rows);
-  const double cells =
-      rows * static_cast<double>(spec.constants.preconditioner.size()) * spec.constants.labels.output_count();
+  const double cells = rows * static_cast<double>(spec.constants.preconditioner.size()) *
+                       spec.constants.labels.output_count();
   return std::clamp(std::min(spec.max_updates() / rows / 60, 800'000 / cells), 1.0, 16.0);
 }
 
@@ -47,7 +47,7 @@ double RunSpec::loss_scale() const {
 
 std::vector<ClassWeight> RunSpec::class_weights() const {
   return compute_class_weights(settings.class_weight, constants.labels, constants.positives,
-                          constants.rows, parse_class_names(recipe));
+                               constants.rows, parse_class_names(recipe));
 }
 
 double RunSpec::prior_rows() const {
@@ -63,8 +63,8 @@ TargetScale RunSpec::target() const {
   // With --init, few or identical new targets say nothing about the spread of all targets, so the
   // unit is estimated from their magnitude instead.
   const bool is_unknown = !settings.init.empty() &&
-                          (constants.rows < 10 ||
-                           constants.target_stats.stddev <= 1e-9 * std::abs(constants.target_stats.mean));
+                          (constants.rows < 10 || constants.target_stats.stddev <=
+                                                      1e-9 * std::abs(constants.target_stats.mean));
   return make_target_scale(constants.target_stats, settings.loss, settings.bias && !is_unknown);
 }
 
@@ -90,7 +90,9 @@ std::vector<double> RunSpec::mean_squares() const {
   std::vector<double> squares;
   for (const float preconditioner : constants.preconditioner) {
     const double sv = preconditioner > absent_value ? static_cast<double>(preconditioner) : 0.0;
-    const double prior = prior_preconditioner.empty() ? sv : static_cast<double>(prior_preconditioner[squares.size()]);
+    const double prior = prior_preconditioner.empty()
+                             ? sv
+                             : static_cast<double>(prior_preconditioner[squares.size()]);
     squares.push_back(std::fma(prior_fraction, prior * prior, (1 - prior_fraction) * sv * sv));
   }
   return squares;
@@ -108,17 +110,20 @@ UpdateRule RunSpec::rule() const {
   std::vector<float> preconditioner =
       prior_preconditioner.empty()
           ? constants.preconditioner
-          : compute_preconditioner(mean_squares(),
-                      constants.rows + static_cast<std::uint64_t>(std::min(prior_rows(), 0x1p62)));
+          : compute_preconditioner(
+                mean_squares(),
+                constants.rows + static_cast<std::uint64_t>(std::min(prior_rows(), 0x1p62)));
   if (settings.init_rows() && prior_updates > 0) {
     const double one_pass = std::min(prior_updates, prior_rows());
     // Without --keep-state, step sizes are estimated from few rows and are noisy, so the anchor is
     // stronger.
-    const double anchor_updates = prior_preconditioner.empty() ? prior_updates + one_pass : prior_updates;
+    const double anchor_updates =
+        prior_preconditioner.empty() ? prior_updates + one_pass : prior_updates;
     squared_gradient_sum = std::max(prior_updates, std::pow(kAnchorFactor * anchor_updates, 2.0));
-    const double square_anchor = is_regression(settings.loss) ? 2 * kSquareAnchorFactor : kSquareAnchorFactor;
-    const double factor =
-        square_anchor * std::min(prior_updates - one_pass, kMaxAnchorUpdates) / std::sqrt(squared_gradient_sum + max_updates());
+    const double square_anchor =
+        is_regression(settings.loss) ? 2 * kSquareAnchorFactor : kSquareAnchorFactor;
+    const double factor = square_anchor * std::min(prior_updates - one_pass, kMaxAnchorUpdates) /
+                          std::sqrt(squared_gradient_sum + max_updates());
     for (float& sv : preconditioner) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
   }
   double flatness = compute_step_flatness(*this);
@@ -133,8 +138,8 @@ UpdateRule RunSpec::rule() const {
   return {.loss = settings.loss,
           .has_bias = settings.bias,
           .lambda = lambda,
-          .delta = flatness *
-                   initial_denominator(settings.loss, std::min(initial_members.size(), max_trainers())),
+          .delta = flatness * initial_denominator(settings.loss,
+                                                  std::min(initial_members.size(), max_trainers())),
           .preconditioner = std::move(preconditioner),
           .penalty_factor = std::move(square_unit),
           .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,

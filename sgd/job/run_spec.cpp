@@ -18,8 +18,8 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kMaxFeatureNamesBytes = std::size_t{1} << 28U;  // enough for 2²⁰ names
-constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;  // enough for 2²⁴ features
-constexpr double kMaxRunSeconds = 1e9;  // about 30 years
+constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;        // enough for 2²⁴ features
+constexpr double kMaxRunSeconds = 1e9;                                // about 30 years
 /// The largest 0-based feature id.
 constexpr std::uint32_t kMaxFeatureId = DeclaredSchema::kMaxFeatures - 1;
 
@@ -48,8 +48,8 @@ double RunSpec::max_updates() const {
 std::size_t RunSpec::max_trainers() const {
   constexpr double kMinUpdatesPerTrainer = 16'000;
   constexpr double kUnlimited = 1e9;
-  const bool is_limited =
-      is_regression(settings.loss) && max_updates() > 0 && !settings.is_sharded && !settings.is_split;
+  const bool is_limited = is_regression(settings.loss) && max_updates() > 0 &&
+                          !settings.is_sharded && !settings.is_split;
   return static_cast<std::size_t>(
       is_limited ? std::clamp(max_updates() / kMinUpdatesPerTrainer, 1.0, kUnlimited) : kUnlimited);
 }
@@ -74,17 +74,21 @@ bool are_valid_labels(const std::vector<float>& labels) {
   if (labels.empty()) return true;
   // Written as a negation so that NaN is rejected too.
   const auto is_out_of_order = [](float a, float b) { return !(a < b); };
-  return labels.size() >= 2 && std::ranges::adjacent_find(labels, is_out_of_order) == labels.end() &&
+  return labels.size() >= 2 &&
+         std::ranges::adjacent_find(labels, is_out_of_order) == labels.end() &&
          std::isfinite(labels.front()) && std::isfinite(labels.back());
 }
 
 bool is_valid(const RunConstants& constants) {
   const auto is_factor = [](float factor) { return std::isnormal(factor) && factor > 0; };
   const auto is_finite = [](float mean) { return std::isfinite(mean); };
-  const auto is_valid_entry = [](float preconditioner) { return preconditioner > 0 && std::isfinite(preconditioner); };
+  const auto is_valid_entry = [](float preconditioner) {
+    return preconditioner > 0 && std::isfinite(preconditioner);
+  };
   return constants.rows > 0 && constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
          are_valid_labels(constants.labels.labels) && !constants.preconditioner.empty() &&
-         std::ranges::all_of(constants.preconditioner, is_valid_entry) && are_valid_feature_ids(constants.feature_ids) &&
+         std::ranges::all_of(constants.preconditioner, is_valid_entry) &&
+         are_valid_feature_ids(constants.feature_ids) &&
          std::ranges::all_of(constants.positives, [&](auto n) { return n <= constants.rows; }) &&
          std::ranges::all_of(constants.feature_scale, is_factor) &&
          std::ranges::all_of(constants.feature_mean, is_finite) &&
@@ -100,10 +104,12 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
     return std::unexpected("the --split setting does not match the run's data");
   }
   if (spec.settings.is_split && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
-    return std::unexpected("--split: " + std::to_string(spec.constants.rows) + " rows are too many; the limit is 17 billion");
+    return std::unexpected("--split: " + std::to_string(spec.constants.rows) +
+                           " rows are too many; the limit is 17 billion");
   }
   const LabelEncoding& labels = spec.constants.labels;
-  const auto valid = validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
+  const auto valid =
+      validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
   if (!valid) return valid;
   return validate_class_weights(spec.settings.class_weight, labels, parse_class_names(spec.recipe));
 }
@@ -161,9 +167,12 @@ void code(Codec& codec, RunSpec& spec) {
   codec.array(spec.feature_names, kMaxFeatureNamesBytes);
   codec.array(spec.prior_preconditioner, DeclaredSchema::kMaxFeatures);
   codec.check([&] {
-    const auto is_valid_entry = [](float preconditioner) { return preconditioner >= 0 && std::isfinite(preconditioner); };
-    return spec.prior_preconditioner.empty() || (spec.prior_preconditioner.size() == spec.constants.preconditioner.size() &&
-                                       std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
+    const auto is_valid_entry = [](float preconditioner) {
+      return preconditioner >= 0 && std::isfinite(preconditioner);
+    };
+    return spec.prior_preconditioner.empty() ||
+           (spec.prior_preconditioner.size() == spec.constants.preconditioner.size() &&
+            std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
   });
   codec.check([&] { return is_consistent(spec); });
 }

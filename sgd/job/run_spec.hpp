@@ -25,13 +25,13 @@
 #include <string>
 #include <vector>
 
+#include "sgd/base/codec.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/job/settings.hpp"
 #include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
-#include "sgd/base/ids.hpp"
-#include "sgd/job/settings.hpp"
-#include "sgd/base/codec.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::sgd {
 
@@ -51,14 +51,14 @@ struct SegmentSummary {
 /// The properties of a run that are derived from its training data: size, labels, and the order and
 /// scaling of the features. They are fixed when the run is created, and equal on all members.
 struct RunConstants {
-  std::uint64_t rows = 0;  ///< training rows, including calibration rows
-  std::int32_t scale_exponent = 0;  ///< all values are multiplied by 2 to this power
-  std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
-  std::uint64_t test_fingerprint = 0;  ///< a hash of the test data, or 0 if there are none
-  LabelEncoding labels{};  ///< maps labels to the outputs of the model
+  std::uint64_t rows = 0;                ///< training rows, including calibration rows
+  std::int32_t scale_exponent = 0;       ///< all values are multiplied by 2 to this power
+  std::uint64_t train_fingerprint = 0;   ///< a hash of the training data
+  std::uint64_t test_fingerprint = 0;    ///< a hash of the test data, or 0 if there are none
+  LabelEncoding labels{};                ///< maps labels to the outputs of the model
   std::vector<std::uint64_t> positives;  ///< the number of positive rows for each output
-  TargetStats target_stats{};  ///< location and spread of regression targets
-  double mean_weight = 1.0;  ///< the mean sample weight of the rows
+  TargetStats target_stats{};            ///< location and spread of regression targets
+  double mean_weight = 1.0;              ///< the mean sample weight of the rows
   /// The root mean square of each feature's scaled values, by feature index. A feature's step size
   /// shrinks as this value grows. It is called sv in docs/algorithm.md.
   std::vector<float> preconditioner;
@@ -121,7 +121,8 @@ struct RunSpec {
   /// calibrating probabilities.
   [[nodiscard]] std::uint64_t trained_rows() const {
     const bool reserves_calibration_rows = settings.probabilities && !is_built_from_summaries();
-    return constants.rows - calibration_row_count(settings.loss, reserves_calibration_rows, constants.rows);
+    return constants.rows -
+           calibration_row_count(settings.loss, reserves_calibration_rows, constants.rows);
   }
   /// Converts a number of updates (trained rows) to a fractional number of epochs.
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
@@ -130,7 +131,9 @@ struct RunSpec {
   /// Returns true if no member has read all rows, so that the constants were merged from
   /// DataSummary objects. This is the case with --shard, and with --split on text. Each member then
   /// renumbers its features after it joins.
-  [[nodiscard]] bool is_built_from_summaries() const { return settings.is_sharded || constants.text_id != 0; }
+  [[nodiscard]] bool is_built_from_summaries() const {
+    return settings.is_sharded || constants.text_id != 0;
+  }
   /// Returns the row count of each segment that --split assigns to a member.
   [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
   /// Returns the number of blocks per epoch that BlockCounts tracks, or 0 with --shard.
@@ -146,7 +149,8 @@ struct RunSpec {
   /// rows, plus the row count of the --init model.
   [[nodiscard]] std::uint64_t rows_learned() const;
   [[nodiscard]] SumsLayout layout() const {
-    return {static_cast<std::uint32_t>(constants.preconditioner.size()), constants.labels.output_count()};
+    return {static_cast<std::uint32_t>(constants.preconditioner.size()),
+            constants.labels.output_count()};
   }
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.

@@ -47,10 +47,18 @@ bool assign_if_parsed(auto parsed, auto& value) {
   return parsed.has_value();
 }
 
-bool parse_setting(std::string_view text, std::string& value) { return (value = text).size() <= kMaxSettingBytes; }
-bool parse_setting(std::string_view text, bool& flag) { return (flag = text == "true") || text == "false"; }
-bool parse_setting(std::string_view text, Loss& loss) { return assign_if_parsed(parse_loss(text), loss); }
-bool parse_setting(std::string_view text, Interval& value) { return assign_if_parsed(Interval::parse(text), value); }
+bool parse_setting(std::string_view text, std::string& value) {
+  return (value = text).size() <= kMaxSettingBytes;
+}
+bool parse_setting(std::string_view text, bool& flag) {
+  return (flag = text == "true") || text == "false";
+}
+bool parse_setting(std::string_view text, Loss& loss) {
+  return assign_if_parsed(parse_loss(text), loss);
+}
+bool parse_setting(std::string_view text, Interval& value) {
+  return assign_if_parsed(Interval::parse(text), value);
+}
 bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
   return assign_if_parsed(ClassWeightSetting::parse(text), weights);
 }
@@ -110,8 +118,9 @@ std::optional<Interval> Interval::parse(std::string_view text) {
 
 Items RunSettings::items() const {
   Items items;
-  for_each_setting(
-      *this, [&](const char* name, const auto& value) { items.emplace_back(name, format_setting(value)); });
+  for_each_setting(*this, [&](const char* name, const auto& value) {
+    items.emplace_back(name, format_setting(value));
+  });
   return items;
 }
 
@@ -125,7 +134,8 @@ std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& valu
   RunSettings changed = *this;
   bool is_valid = true;
   for_each_setting(changed, [&](const char* name, auto& value) {
-    if (const auto at = values.find(name); at != values.end()) is_valid &= parse_setting(at->second, value);
+    if (const auto at = values.find(name); at != values.end())
+      is_valid &= parse_setting(at->second, value);
   });
   is_valid &= (changed.mode == "async" || changed.mode == "sync") && changed.recipe.size() <= 16;
   return is_valid ? std::optional(std::move(changed)) : std::nullopt;

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/codec.hpp"
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,30 +35,30 @@ using SettingValues = std::map<std::string, std::string>;
 struct RunSettings {
   std::string mode = "async";  ///< "async" or "sync"
   Loss loss = Loss::kHinge;
-  double lambda = 1e-4;  ///< the L2 strength, for the unscaled input data
-  double l1 = 0;  ///< the L1 strength, for the unscaled input data
-  bool bias = false;  ///< true to fit an intercept
+  double lambda = 1e-4;        ///< the L2 strength, for the unscaled input data
+  double l1 = 0;               ///< the L1 strength, for the unscaled input data
+  bool bias = false;           ///< true to fit an intercept
   bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
   ClassWeightSetting class_weight{};
   DeclaredSchema shape{};  ///< --features and --labels, which may exceed what the rows have
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
   /// unknown. Empty if training starts from zero weights.
   std::string init{};
-  bool keeps_state = false;  ///< true to store a TrainingState in the model
-  double epochs = 0;  ///< stop after this many passes of the cluster over the rows
-  double max_time_s = 0;  ///< stop this long after the run's first update
-  std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
-  double min_loss = 0;  ///< stop when the test loss falls below this value
+  bool keeps_state = false;          ///< true to store a TrainingState in the model
+  double epochs = 0;                 ///< stop after this many passes of the cluster over the rows
+  double max_time_s = 0;             ///< stop this long after the run's first update
+  std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
+  double min_loss = 0;               ///< stop when the test loss falls below this value
   std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
-  Interval loss_interval{false, 1000};  ///< the period between evaluations
+  Interval loss_interval{false, 1000};    ///< the period between evaluations
   Interval broadcast_interval{false, 5};  ///< the period between deltas, or a round's length
-  std::uint32_t expect = 1;  ///< the number of members to wait for before starting
-  std::uint64_t seed = 0;  ///< seeds the order in which rows are sampled
-  bool is_sharded = false;  ///< true if each member trains on its own private shard
-  bool is_split = false;  ///< true if each member reads only its segments of the data
-  std::string recipe{};  ///< hash_text() of RunSpec::recipe
+  std::uint32_t expect = 1;               ///< the number of members to wait for before starting
+  std::uint64_t seed = 0;                 ///< seeds the order in which rows are sampled
+  bool is_sharded = false;                ///< true if each member trains on its own private shard
+  bool is_split = false;       ///< true if each member reads only its segments of the data
+  std::string recipe{};        ///< hash_text() of RunSpec::recipe
   std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
-  std::string test_source{};  ///< like train_source, for the test data
+  std::string test_source{};   ///< like train_source, for the test data
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
@@ -74,9 +74,7 @@ struct RunSettings {
   [[nodiscard]] std::optional<std::uint64_t> init_rows() const;
   /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
   /// and members then give the same model, bit for bit.
-  [[nodiscard]] bool is_reproducible() const {
-    return is_sync() && broadcast_interval.in_updates;
-  }
+  [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }
   /// Returns all settings as (option name, value) pairs, in a fixed order. Settings are
   /// transmitted, displayed and compared in this form.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;

@@ -142,11 +142,13 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kStateFlag && (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
+    return header.flags < 2 * kStateFlag &&
+           (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
   });
   if (codec.is_reading()) {
-    model.loss = header.loss == kNoLoss ? std::nullopt : std::optional(static_cast<Loss>(header.loss));
+    model.loss =
+        header.loss == kNoLoss ? std::nullopt : std::optional(static_cast<Loss>(header.loss));
     model.is_multilabel = header.has(kMultilabelFlag);
     model.feature_count = header.max_feature_id;
   }

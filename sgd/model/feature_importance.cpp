@@ -12,8 +12,8 @@
 #include <unordered_map>
 #include <utility>
 
-#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/base/decimal.hpp"
+#include "sgd/data/features/csv_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -92,7 +92,8 @@ class EffectMatrix {
     constexpr double kMinListedShare = 0.005;
     if (info_.columns.size() < 2) return {};
     std::vector<FeatureImportance> shares;
-    for (const auto& column : info_.columns) shares.push_back({.name = to_display_name(column.name)});
+    for (const auto& column : info_.columns)
+      shares.push_back({.name = to_display_name(column.name)});
     double total = 0.0;
     for (std::size_t i = 0; i < column_.size(); ++i) {
       if (column_[i] == nullptr) continue;
@@ -101,7 +102,8 @@ class EffectMatrix {
     }
     std::ranges::stable_sort(shares, std::ranges::greater{}, &FeatureImportance::effect);
     for (FeatureImportance& share : shares) share.effect /= total;
-    std::erase_if(shares, [](const FeatureImportance& share) { return !(share.effect >= kMinListedShare); });
+    std::erase_if(
+        shares, [](const FeatureImportance& share) { return !(share.effect >= kMinListedShare); });
     shares.resize(std::min(shares.size(), kMaxFeaturesPerLabel));
     return shares;
   }
@@ -149,7 +151,8 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
 std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info) {
   const std::size_t outputs = model.output_count();
   const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
-  const std::size_t per_label = std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
+  const std::size_t per_label =
+      std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
   const EffectMatrix all(model, info);
   std::vector<FeatureImportance> effects = all.rank_columns();
   std::size_t listed = 0;
@@ -173,7 +176,8 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
   return effects;
 }
 
-std::string format_feature_importance(std::span<const FeatureImportance> effects, double relative_error) {
+std::string format_feature_importance(std::span<const FeatureImportance> effects,
+                                      double relative_error) {
   const auto is_large = [](const FeatureImportance& effect) { return effect.effect >= 1000.0; };
   const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
   std::string text;

@@ -16,9 +16,9 @@ struct FeatureInfo {
   std::vector<std::string_view> name{};  ///< If this is empty, `spread` is empty too.
   /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
-  std::vector<double> frequency{};  ///< For a category, the fraction of rows that have it.
+  std::vector<double> frequency{};      ///< For a category, the fraction of rows that have it.
   std::vector<RecipeColumn> columns{};  ///< The columns of the CSV input; empty for other input.
-  std::vector<std::string> classes{};  ///< The class names of the labels 1, 2, …
+  std::vector<std::string> classes{};   ///< The class names of the labels 1, 2, …
 };
 
 /// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
@@ -45,12 +45,12 @@ struct FeatureImportance {
 /// each label: up to 10 per label, and fewer if there are more than two labels. Returns an empty
 /// vector if `info` has no feature names.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
-                                                   const FeatureInfo& info);
+                                                           const FeatureInfo& info);
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
 ///
 /// `relative_error` is Metrics::relative_error() on the test rows. If it is close to 0 and one
 /// column dominates, the text ends with a warning that this column may leak the label.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
-                                       double relative_error = 1.0);
+                                                    double relative_error = 1.0);
 
 }  // namespace hogwild::sgd

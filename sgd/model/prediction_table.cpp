@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <utility>
 
-#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/base/decimal.hpp"
+#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
@@ -24,7 +24,8 @@ std::string format_as_float(std::string_view number, char decimal_separator) {
 
 }  // namespace
 
-PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recipe, const TextBuffer& text)
+PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recipe,
+                                 const TextBuffer& text)
     : delimiter_(detect_delimiter(text.view(), recipe.delimiter)),
       decimal_separator_(recipe.decimal_separator),
       is_regression_(predictor.model().is_regression()),
@@ -37,9 +38,10 @@ PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recip
   add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
   const bool has_scores = predictor.format() == PredictionFormat::kScores;
   // Two classes have a single score, which belongs to the first class.
-  const std::size_t score_columns = predictor.format() == PredictionFormat::kLabels || is_regression_ ? 0
-                              : has_scores ? predictor.model().output_count()
-                                           : predictor.model().labels.size();
+  const std::size_t score_columns =
+      predictor.format() == PredictionFormat::kLabels || is_regression_ ? 0
+      : has_scores ? predictor.model().output_count()
+                   : predictor.model().labels.size();
   for (std::size_t i = 0; i < score_columns; ++i) {
     add((has_scores ? "score_" : "probability_") + predictor.label_name(i));
   }
@@ -75,7 +77,7 @@ std::string PredictionTable::join(std::string_view lines) {
 }
 
 std::vector<std::string> find_unknown_categories(const LinearModel& model, const Recipe& recipe,
-                                            const TextBuffer& text) {
+                                                 const TextBuffer& text) {
   struct UnknownValues {
     FoundColumn found;
     std::uint64_t count = 0;

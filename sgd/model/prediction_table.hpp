@@ -4,9 +4,9 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/features/table_reader.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_reader.hpp"
 #include "sgd/model/predictor.hpp"
 
 namespace hogwild::sgd {
@@ -45,6 +45,7 @@ class PredictionTable {
 /// Returns a warning for each categorical column of the CSV input `text` that has values for which
 /// `model` has no weight. Reads the input once. REQUIRES: `recipe` has parsed `text` without error.
 [[nodiscard]] std::vector<std::string> find_unknown_categories(const LinearModel& model,
-                                                          const Recipe& recipe, const TextBuffer& text);
+                                                               const Recipe& recipe,
+                                                               const TextBuffer& text);
 
 }  // namespace hogwild::sgd

@@ -31,11 +31,11 @@ namespace hogwild::sgd {
 
 /// The statistics of a prediction pass, which compare the predictions with the rows' true labels.
 struct PredictionStats {
-  std::uint64_t rows = 0;  ///< All rows that were predicted.
-  std::uint64_t labelled = 0;  ///< Rows that have a true label.
-  std::uint64_t correct = 0;  ///< Rows that were classified correctly; see Predictor.
-  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that the model does not know.
-  MetricsAccumulator metrics{};  ///< Covers the labelled rows, or all rows if multi-label.
+  std::uint64_t rows = 0;              ///< All rows that were predicted.
+  std::uint64_t labelled = 0;          ///< Rows that have a true label.
+  std::uint64_t correct = 0;           ///< Rows that were classified correctly; see Predictor.
+  std::uint64_t unknown_labels = 0;    ///< Occurrences of labels that the model does not know.
+  MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multi-label.
   RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
 
   PredictionStats& operator+=(PredictionStats&& other);
@@ -46,7 +46,8 @@ enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
 
 /// Checks that `model` can predict probabilities, which needs the logistic loss or fitted sigmoids.
 /// Returns an error message if it cannot.
-[[nodiscard]] std::expected<void, std::string> validate_probability_support(const LinearModel& model);
+[[nodiscard]] std::expected<void, std::string> validate_probability_support(
+    const LinearModel& model);
 
 /// An error that stopped Predictor::predict(). The output of earlier chunks of rows was written.
 struct PredictionError {
@@ -78,26 +79,28 @@ class Predictor {
   /// The labels 1, 2, … are written as `names`, if these are given. If `separator` is not '\0',
   /// each score is preceded by it instead of by " LABEL:".
   /// REQUIRES: validate_probability_support(model) succeeds if `format` is kProbabilities.
-  Predictor(const LinearModel& model, PredictionFormat format, std::span<const std::string> names = {},
-            char separator = '\0');
+  Predictor(const LinearModel& model, PredictionFormat format,
+            std::span<const std::string> names = {}, char separator = '\0');
 
   /// Predicts `rows` with `threads` threads, and passes the lines to `write` in row order. The
   /// output does not depend on `threads`. Returns an error if `write` fails. Takes
   /// O(nonzeros·outputs) time.
   [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
-                                  const ByteSink& write) const;
+                                         const ByteSink& write) const;
   /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread
   /// holds only one block of text in memory. Returns an error if the input is invalid or `write`
   /// fails.
   [[nodiscard]] PredictionResult predict(LineReader&& blocks, unsigned threads,
-                                  const ByteSink& write) const;
+                                         const ByteSink& write) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   [[nodiscard]] PredictionFormat format() const { return format_; }
   /// Returns the model's labels in ascending order, which is the order of Metrics::labels.
   [[nodiscard]] const std::vector<float>& ascending_labels() const { return ascending_.labels; }
   /// Returns the text that is written for model().labels[index].
-  [[nodiscard]] const std::string& label_name(std::size_t index) const { return label_names_[index]; }
+  [[nodiscard]] const std::string& label_name(std::size_t index) const {
+    return label_names_[index];
+  }
 
  private:
   class ChunkPredictor;
@@ -113,10 +116,10 @@ class Predictor {
   /// Maps a feature to its index in model_.feature. It is empty if the ids are too sparse for a
   /// table, and binary search is then used.
   std::vector<std::uint32_t> feature_positions_;
-  std::vector<std::string> label_names_;  ///< The text of each label of the model.
-  LabelEncoding ascending_;  ///< The model's labels in ascending order.
+  std::vector<std::string> label_names_;     ///< The text of each label of the model.
+  LabelEncoding ascending_;                  ///< The model's labels in ascending order.
   std::vector<std::uint32_t> sorted_index_;  ///< Maps indices of model_.labels to ascending_.
-  std::vector<std::uint32_t> model_index_;  ///< The inverse of sorted_index_.
+  std::vector<std::uint32_t> model_index_;   ///< The inverse of sorted_index_.
 };
 
 }  // namespace hogwild::sgd

@@ -63,7 +63,7 @@ std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next
 /// case. Such values need no range check. Returns false, and consumes nothing, if this fast path
 /// does not apply.
 bool append_one_byte_group(ByteReader& reader, std::uint64_t first, std::uint32_t present,
-                  std::vector<CellDelta>& entries) {
+                           std::vector<CellDelta>& entries) {
   static_assert(kMaxSumDelta >= 64);
   std::array<std::uint8_t, kGroupCells> values;
   const auto count = static_cast<unsigned>(std::popcount(present));
@@ -139,8 +139,7 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
     }
     const std::uint64_t gap = prefix / 2;
     const bool is_group = prefix % 2 == 1;
-    std::uint32_t present =
-        is_group ? reader.u16() : 1;  // bit i: cell `first + i` has a value
+    std::uint32_t present = is_group ? reader.u16() : 1;  // bit i: cell `first + i` has a value
     if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
     if (gap == 0 || gap > kCellSpace || present == 0) {
       return std::unexpected(Rejection::kCellOutOfRange);
@@ -152,7 +151,8 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
     if (first + lowest < next || first + width > kCellSpace) {
       return std::unexpected(Rejection::kCellOutOfRange);
     }
-    const bool has_only_sums = first >= layout.scalar_count() && first + width <= layout.cell_count();
+    const bool has_only_sums =
+        first >= layout.scalar_count() && first + width <= layout.cell_count();
     if (is_group && has_only_sums && append_one_byte_group(reader, first, present, entries)) {
       next = first + kGroupCells;
       continue;

@@ -6,8 +6,8 @@
 #include <span>
 #include <vector>
 
-#include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/base/ids.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {
@@ -39,7 +39,7 @@ namespace hogwild::sgd {
 /// deltas, so all nodes accept the same deltas.
 struct DeltaHeader {
   RunId run = 0;
-  OriginId origin = 0;  ///< the process that produced the delta, which may not be its sender
+  OriginId origin = 0;    ///< the process that produced the delta, which may not be its sender
   std::uint64_t seq = 0;  ///< the origin's sequence number for this delta, starting at 1
 };
 
@@ -50,7 +50,8 @@ inline constexpr std::int64_t kMaxScalarDelta = std::int64_t{1} << 50;
 /// The maximum value of a delta entry for the update counter. A run has at most 2⁴⁷ updates.
 inline constexpr std::int64_t kMaxUpdatesDelta = std::int64_t{1} << 24;
 /// Returns the maximum magnitude that one delta may add to `cell`.
-[[nodiscard]] constexpr std::int64_t max_delta_magnitude(const SumsLayout& layout, std::uint32_t cell) {
+[[nodiscard]] constexpr std::int64_t max_delta_magnitude(const SumsLayout& layout,
+                                                         std::uint32_t cell) {
   if (cell == SumsLayout::kUpdatesCell) return kMaxUpdatesDelta;
   return cell < layout.scalar_count() ? kMaxScalarDelta : kMaxSumDelta;
 }

@@ -29,7 +29,8 @@ void DeltaLog::evict() {
     by_age_.pop_front();
     const auto oldest = datagrams_.find(key);
     if (oldest == datagrams_.end()) continue;
-    if (is_pinned_ && bytes_ <= kMaxPinnedFactor * max_bytes_ && is_pinned_(key.first, key.second)) {
+    if (is_pinned_ && bytes_ <= kMaxPinnedFactor * max_bytes_ &&
+        is_pinned_(key.first, key.second)) {
       by_age_.push_back(key);
       continue;
     }

@@ -39,7 +39,7 @@ std::uint64_t count_seqs(const std::vector<SeqRange>& ranges) {
 }  // namespace
 
 void NackTimer::update(const SeqWindow& window, std::uint64_t highest_known,
-                            const RepairDelays& delays, Instant now) {
+                       const RepairDelays& delays, Instant now) {
   if (window.missing_count(highest_known) == 0) {
     stop();
     requested_through_ = highest_known;
@@ -57,7 +57,7 @@ void NackTimer::start_reorder_timer(const RepairDelays& delays, Instant now) {
 }
 
 std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
-                                                     const RepairDelays& delays, Instant now) {
+                                                    const RepairDelays& delays, Instant now) {
   std::vector<DueNack> all;
   std::uint64_t after = 0;
   for (auto nack = pending_.begin(); nack != pending_.end();) {
@@ -104,8 +104,8 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
   return all;
 }
 
-NackTimer::DueNack NackTimer::request_new_gaps(const SeqWindow& window,
-                                              const RepairDelays& delays, Instant now) {
+NackTimer::DueNack NackTimer::request_new_gaps(const SeqWindow& window, const RepairDelays& delays,
+                                               Instant now) {
   const auto interval =
       std::clamp(delays.repair * 5 / 4, min_interval(delays), max_interval(delays));
   reorder_deadline_ = Instant::max();
@@ -119,9 +119,9 @@ NackTimer::DueNack NackTimer::request_new_gaps(const SeqWindow& window,
   }
   if (first.missing.empty()) return first;
   pending_.push_back({.through = requested_through_,
-                    .missing_count = count_seqs(first.missing),
-                    .interval = interval,
-                    .retry_at = now + interval});
+                      .missing_count = count_seqs(first.missing),
+                      .interval = interval,
+                      .retry_at = now + interval});
   if (pending_.size() > kMaxPendingNacks) {
     PendingNack& second = pending_[1];
     second.retry_at = std::min(second.retry_at, pending_[0].retry_at);

@@ -41,11 +41,13 @@ class NackTimer {
               Instant now);
   /// Returns the NACKs that are due at `now`, and schedules their retries.
   [[nodiscard]] std::vector<DueNack> take_due(const SeqWindow& window, const RepairDelays& delays,
-                                     Instant now);
+                                              Instant now);
   /// Returns when take_due() should next be called, or Instant::max() if nothing is missing.
   [[nodiscard]] Instant next_deadline() const { return next_deadline_; }
   /// Returns the number of failed requests for the oldest gap.
-  [[nodiscard]] std::uint32_t retries() const { return pending_.empty() ? 0 : pending_.front().retries; }
+  [[nodiscard]] std::uint32_t retries() const {
+    return pending_.empty() ? 0 : pending_.front().retries;
+  }
   /// Cancels all pending NACKs and timers.
   void stop();
 
@@ -53,7 +55,7 @@ class NackTimer {
   /// An unanswered NACK. It covers the gaps after the previous NACK's `through`, up to its own.
   struct PendingNack {
     std::uint64_t through = 0;
-    std::uint64_t resume_after = 0;  ///< the next retry starts after this number
+    std::uint64_t resume_after = 0;   ///< the next retry starts after this number
     std::uint64_t missing_count = 0;  ///< how many deltas were last requested
     std::uint32_t retries = 0;
     std::chrono::nanoseconds interval{};
@@ -61,7 +63,8 @@ class NackTimer {
   };
 
   /// Creates the first NACK for the gaps whose reorder timer has expired.
-  [[nodiscard]] DueNack request_new_gaps(const SeqWindow& window, const RepairDelays& delays, Instant now);
+  [[nodiscard]] DueNack request_new_gaps(const SeqWindow& window, const RepairDelays& delays,
+                                         Instant now);
   void start_reorder_timer(const RepairDelays& delays, Instant now);
   void update_next_deadline();
 
@@ -74,7 +77,7 @@ class NackTimer {
   LastProgress last_progress_;
   std::uint64_t highest_known_ = 0;
   std::uint64_t requested_through_ = 0;  ///< gaps up to this number have been requested
-  std::uint64_t reorder_through_ = 0;  ///< gaps up to this number are due at reorder_deadline_
+  std::uint64_t reorder_through_ = 0;    ///< gaps up to this number are due at reorder_deadline_
   Instant reorder_deadline_ = Instant::max();
   Instant next_deadline_ = Instant::max();
 };

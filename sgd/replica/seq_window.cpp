@@ -31,7 +31,7 @@ std::vector<SeqRange> SeqWindow::selective_acks(std::size_t max_ranges) const {
 }
 
 std::vector<SeqRange> SeqWindow::missing_ranges(std::uint64_t last, std::size_t max_ranges,
-                                            std::uint64_t after) const {
+                                                std::uint64_t after) const {
   return find_ranges(after, std::min(last, cumulative_ack_ + kSize), false, max_ranges);
 }
 
@@ -39,8 +39,8 @@ std::uint64_t SeqWindow::missing_count(std::uint64_t last) const {
   return last <= cumulative_ack_ ? 0 : last - cumulative_ack_ - out_of_order_count_;
 }
 
-std::vector<SeqRange> SeqWindow::find_ranges(std::uint64_t after, std::uint64_t last, bool is_received,
-                                           std::size_t max_ranges) const {
+std::vector<SeqRange> SeqWindow::find_ranges(std::uint64_t after, std::uint64_t last,
+                                             bool is_received, std::size_t max_ranges) const {
   std::vector<SeqRange> found;
   for (std::uint64_t seq = std::max(after, cumulative_ack_) + 1; seq <= last; ++seq) {
     if (bits_[seq % kSize] != is_received) continue;

@@ -52,20 +52,20 @@ class SeqWindow {
   /// Returns the first `max_ranges` ranges in (after, last] that were not received, in ascending
   /// order. Numbers past the window are omitted.
   [[nodiscard]] std::vector<SeqRange> missing_ranges(std::uint64_t last, std::size_t max_ranges,
-                                              std::uint64_t after = 0) const;
+                                                     std::uint64_t after = 0) const;
   /// Returns how many numbers up to `last` were not received, including numbers past the window.
   /// REQUIRES: last >= highest().
   [[nodiscard]] std::uint64_t missing_count(std::uint64_t last) const;
 
  private:
   /// Returns the ranges in (after, last] past the cumulative ack whose bit equals `is_received`.
-  [[nodiscard]] std::vector<SeqRange> find_ranges(std::uint64_t after, std::uint64_t last, bool is_received,
-                                             std::size_t max_ranges) const;
+  [[nodiscard]] std::vector<SeqRange> find_ranges(std::uint64_t after, std::uint64_t last,
+                                                  bool is_received, std::size_t max_ranges) const;
 
   std::uint64_t cumulative_ack_ = 0;
   std::uint64_t highest_ = 0;
   std::uint64_t out_of_order_count_ = 0;  ///< the number of set bits in bits_
-  std::bitset<kSize> bits_;  ///< a ring buffer, indexed by seq % kSize
+  std::bitset<kSize> bits_;               ///< a ring buffer, indexed by seq % kSize
 };
 
 }  // namespace hogwild::sgd

@@ -11,12 +11,12 @@ namespace hogwild::sgd {
 
 /// The type of a replication datagram, stored in its first byte.
 enum class MessageType : std::uint8_t {
-  kDelta = 1,  ///< additions to the replicated counters; see DeltaHeader
+  kDelta = 1,      ///< additions to the replicated counters; see DeltaHeader
   kHeartbeat = 2,  ///< a member's periodic report of its state and version vector
-  kNack = 3,  ///< a request to retransmit missing deltas
-  kRound = 4,  ///< a commit or progress report of a synchronous round
+  kNack = 3,       ///< a request to retransmit missing deltas
+  kRound = 4,      ///< a commit or progress report of a synchronous round
   kBootstrap = 5,  ///< the announcement of a new run; see BootstrapMessage
-  kAck = 6  ///< an acknowledgment of received deltas, for flow control
+  kAck = 6         ///< an acknowledgment of received deltas, for flow control
 };
 
 /// The maximum payload of a datagram. With the traffic counters, the envelope, encryption and IPv6
@@ -27,14 +27,14 @@ inline constexpr std::size_t kMaxPayloadBytes = 1172;
 /// The reason why a received message was rejected. A rejection is attributed to the sender, even if
 /// the sender only relayed the content.
 enum class Rejection : std::uint8_t {
-  kTruncated,  ///< the delta ends in the middle of its header or an entry
-  kBadHeader,  ///< the delta has an invalid run, origin or sequence number
-  kCellOutOfRange,  ///< the delta's cell numbers are out of range or out of order
+  kTruncated,        ///< the delta ends in the middle of its header or an entry
+  kBadHeader,        ///< the delta has an invalid run, origin or sequence number
+  kCellOutOfRange,   ///< the delta's cell numbers are out of range or out of order
   kValueOutOfRange,  ///< the delta has a value that no correct node would send
-  kEmpty,  ///< the delta has no entries
-  kTooManyOrigins,  ///< the delta is from a new origin, but the run is at its limit
-  kBadMessage,  ///< a message other than a delta is malformed or of unknown type
-  kBadSnapshot,  ///< a snapshot or best model is malformed or inconsistent
+  kEmpty,            ///< the delta has no entries
+  kTooManyOrigins,   ///< the delta is from a new origin, but the run is at its limit
+  kBadMessage,       ///< a message other than a delta is malformed or of unknown type
+  kBadSnapshot,      ///< a snapshot or best model is malformed or inconsistent
 };
 /// The number of values of Rejection.
 inline constexpr std::size_t kRejectionReasonCount = 8;

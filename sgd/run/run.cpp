@@ -34,8 +34,8 @@ const T kNone{};
 
 /// Appends the `turn`-th slice of `count` entries to `out`, skipping the entry of origin `except`.
 /// Successive turns cycle through all entries.
-void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t count, std::size_t turn,
-                  OriginId except, std::vector<VersionVectorEntry>& out) {
+void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t count,
+                  std::size_t turn, OriginId except, std::vector<VersionVectorEntry>& out) {
   for (std::size_t i = 0; i < std::min(count, entries.size()); ++i) {
     const VersionVectorEntry& entry = entries[(turn * count + i) % entries.size()];
     if (entry.origin != except) out.push_back(entry);
@@ -46,10 +46,10 @@ void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t co
 
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_{.id = self,
-           .start_time = start_time,
-           .options = std::move(options),
-           .random = std::mt19937_64(seed),
-           .next_deadline = now},
+             .start_time = start_time,
+             .options = std::move(options),
+             .random = std::mt19937_64(seed),
+             .next_deadline = now},
       bootstrap_(local_),
       pause_{.checked_at = now},
       next_cleanup_at_(now),
@@ -115,7 +115,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   const Peers::Changes change = local_.peers.set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
     const bool is_shard_lost = phase() == Phase::kTraining && run_->is_sharded() &&
-                              local_.peers.is_in_run(peer) && peer.heartbeat.shard_rows > 0;
+                               local_.peers.is_in_run(peer) && peer.heartbeat.shard_rows > 0;
     if (!is_shard_lost) continue;
     out.events.push_back({RunEventType::kShardLost, id, std::to_string(peer.heartbeat.shard_rows)});
   }
@@ -132,19 +132,22 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
 // If the last member with training rows dies, the run waits for another, and its clock is paused.
 void Run::pause_if_data_missing(Instant now, RunOutbox& out) {
   const auto since_tick = now - std::exchange(pause_.checked_at, now);
-  const bool is_waiting = !run_ && bootstrap_.target_run() == 0 && local_.data && local_.options.is_trainer;
+  const bool is_waiting =
+      !run_ && bootstrap_.target_run() == 0 && local_.data && local_.options.is_trainer;
   const bool is_stuck = phase() == Phase::kTraining && !local_.is_training;
   const auto can_provide_data = [&](const auto& entry) {
     const Heartbeat& heartbeat = entry.second.heartbeat;
     return heartbeat.has_train || !heartbeat.is_loaded || (!run_ && heartbeat.run != 0);
   };
   const bool has_data = run_ ? run_->will_train() : local_.data && local_.data->has_train;
-  if ((!is_waiting && !is_stuck) || has_data || std::ranges::any_of(local_.peers, can_provide_data)) {
+  if ((!is_waiting && !is_stuck) || has_data ||
+      std::ranges::any_of(local_.peers, can_provide_data)) {
     pause_.since.reset();
     return;
   }
   if (run_) run_->start = std::min(now, run_->start + since_tick);
-  const bool was_reported = pause_.since && now - *pause_.since - since_tick >= kMissingDataWarningDelay;
+  const bool was_reported =
+      pause_.since && now - *pause_.since - since_tick >= kMissingDataWarningDelay;
   if (!pause_.since) pause_.since = now;
   if (was_reported || now - *pause_.since < kMissingDataWarningDelay) return;
   out.events.push_back({RunEventType::kDataMissing, 0, run_ ? hex(run_->spec.id) : ""});
@@ -153,7 +156,8 @@ void Run::pause_if_data_missing(Instant now, RunOutbox& out) {
 // ── Workers and evaluations ──
 
 FeedResult Run::feed(RowQueue& queue, Instant now) {
-  if (!local_.is_training || run_->stop || local_.leaving_since || local_.next_run) return FeedResult::kPartial;
+  if (!local_.is_training || run_->stop || local_.leaving_since || local_.next_run)
+    return FeedResult::kPartial;
   return run_->feeder.feed(queue, now);
 }
 
@@ -163,8 +167,10 @@ void Run::flush(PendingDelta& pending, Instant now, RunOutbox& out) {
   run_->round_driver->contribute(pending, rounds()->last_commit().round + 1, now, out);
 }
 
-void Run::drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now, RunOutbox& out) {
-  if (rounds() && local_.is_training) run_->round_driver->drive(pending, barrier, can_send, now, out);
+void Run::drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
+                      RunOutbox& out) {
+  if (rounds() && local_.is_training)
+    run_->round_driver->drive(pending, barrier, can_send, now, out);
 }
 
 void Run::on_workers_stopped(PendingDelta* pending, Instant now, RunOutbox& out) {
@@ -201,7 +207,8 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
     case MessageType::kDelta:
       return on_delta(from, payload, now, out);
     case MessageType::kHeartbeat:
-      if (const auto heartbeat = decode<Heartbeat>(payload)) return on_heartbeat(from, *heartbeat, now, out);
+      if (const auto heartbeat = decode<Heartbeat>(payload))
+        return on_heartbeat(from, *heartbeat, now, out);
       break;
     case MessageType::kNack:
       if (const auto nack = decode<Nack>(payload)) {
@@ -217,10 +224,11 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
       break;
     case MessageType::kRound:
       if (!rounds() || !local_.peers.contains(from)) return;
-      return run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
-        if (!rounds.on_datagram(from, payload, now, round_outbox))
-          local_.peers.record_rejection(from, Rejection::kBadMessage);
-      });
+      return run_->round_driver->with_rounds(
+          now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+            if (!rounds.on_datagram(from, payload, now, round_outbox))
+              local_.peers.record_rejection(from, Rejection::kBadMessage);
+          });
     case MessageType::kBootstrap:
       if (auto bootstrap_message = decode<BootstrapMessage>(payload))
         return on_bootstrap_message(std::move(*bootstrap_message), now, out);
@@ -235,8 +243,9 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
   if (!origin) return local_.peers.record_rejection(from, origin.error());
   if (*origin == 0) return;
   if (!rounds()) return run_->anti_entropy.send_requested_ack(*origin, out);
-  run_->round_driver->with_rounds(
-      now, out, [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.on_delta(*origin, now, round_outbox); });
+  run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+    rounds.on_delta(*origin, now, round_outbox);
+  });
 }
 
 // ── Heartbeats ──
@@ -250,7 +259,8 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
     if (bootstrap_.has_leader_task()) return leader_period;
     // After five unchanged heartbeats, nearly all members have received one, so slow down.
     period = std::max<std::chrono::nanoseconds>(period, seconds(1));
-    const bool has_recent_change = bootstrap_.target_run() != 0 || now - heartbeats_.last_change < 5 * period;
+    const bool has_recent_change =
+        bootstrap_.target_run() != 0 || now - heartbeats_.last_change < 5 * period;
     return has_recent_change ? period : 15 * period;
   }
   if (phase() == Phase::kStopped || phase() == Phase::kConfirmed) {
@@ -325,8 +335,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   const std::vector<HistoryPoint>& history = evaluator.history();
   heartbeat.history_size = history.size();
   heartbeat.first_recent_row = history.size() - std::min(history.size(), kRecentRowsPerHeartbeat);
-  heartbeat.recent_rows.assign(history.begin() + static_cast<std::ptrdiff_t>(heartbeat.first_recent_row),
-                       history.end());
+  heartbeat.recent_rows.assign(
+      history.begin() + static_cast<std::ptrdiff_t>(heartbeat.first_recent_row), history.end());
   return heartbeat;
 }
 
@@ -354,22 +364,28 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
   std::size_t turn = heartbeats_.sweeps;
   for (const PeerId id : to) {
     const Peer& peer = *local_.peers.find(id);
-    const auto held = std::chrono::floor<std::chrono::microseconds>(now - peer.last_heartbeat_at).count();
-    heartbeat.echo_us = peer.has_heartbeat ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) %
-                                           ByteReader::kMaxCounter
-                                     : 0;
-    heartbeat.explicit_settings = run_ && local_.peers.is_in_run(peer) ? SettingValues() : explicit_settings;
+    const auto held =
+        std::chrono::floor<std::chrono::microseconds>(now - peer.last_heartbeat_at).count();
+    heartbeat.echo_us =
+        peer.has_heartbeat
+            ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
+            : 0;
+    heartbeat.explicit_settings =
+        run_ && local_.peers.is_in_run(peer) ? SettingValues() : explicit_settings;
     if (!peer.has_heartbeat || peer.heartbeat.has_checkpoint) {
       heartbeat.version_vector = all;  // see Bootstrap::is_checkpoint_ahead_of()
     } else {
       heartbeat.version_vector.clear();
       append_entry(heartbeat.origin);
       append_entry(peer.heartbeat.origin);
-      append_slice(live, kLiveOriginsPerHeartbeat, turn, peer.heartbeat.origin, heartbeat.version_vector);
-      append_slice(ended, kEndedOriginsPerHeartbeat, turn, peer.heartbeat.origin, heartbeat.version_vector);
+      append_slice(live, kLiveOriginsPerHeartbeat, turn, peer.heartbeat.origin,
+                   heartbeat.version_vector);
+      append_slice(ended, kEndedOriginsPerHeartbeat, turn, peer.heartbeat.origin,
+                   heartbeat.version_vector);
       ++turn;
     }
-    for (Bytes& fragment : encode_heartbeat(heartbeat)) out.datagrams.push_back({id, std::move(fragment)});
+    for (Bytes& fragment : encode_heartbeat(heartbeat))
+      out.datagrams.push_back({id, std::move(fragment)});
   }
 }
 
@@ -397,7 +413,8 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   } else if (phase() != Phase::kDone && !local_.next_run &&
              bootstrap_.consider_run(*peer, joined(), now)) {
     const bool expects_bootstrap_message = !run_ && local_.data->can_skip_snapshot();
-    fetcher_.wait_until(now + (expects_bootstrap_message ? kBootstrapMessageWait : kSnapshotRequestDelay));
+    fetcher_.wait_until(
+        now + (expects_bootstrap_message ? kBootstrapMessageWait : kSnapshotRequestDelay));
     local_.schedule_heartbeat(now);
   }
 }
@@ -459,10 +476,11 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   // Without a run, only a message can cause progress, and a message schedules its own tick.
   const bool can_sleep = !run_ && !local_.has_heartbeat_changes && bootstrap_.is_idle();
   local_.next_deadline = std::min(can_sleep ? next_heartbeat : std::min(next_heartbeat, soon),
-                                fetcher_.next_deadline(now));
+                                  fetcher_.next_deadline(now));
   if (!run_) return;
   local_.wake_at(run_->replica.next_repair_deadline());
-  if (rounds() && run_->round_driver->deadline() > now) local_.wake_at(run_->round_driver->deadline());
+  if (rounds() && run_->round_driver->deadline() > now)
+    local_.wake_at(run_->round_driver->deadline());
 }
 
 }  // namespace hogwild::sgd

@@ -45,11 +45,11 @@
 #include <string>
 #include <vector>
 
-#include "sgd/run/steps/bootstrap.hpp"
-#include "sgd/run/steps/termination.hpp"
-#include "sgd/run/steps/round_driver.hpp"
-#include "sgd/run/state/transfer.hpp"
 #include "sgd/run/messages/bootstrap_message.hpp"
+#include "sgd/run/state/transfer.hpp"
+#include "sgd/run/steps/bootstrap.hpp"
+#include "sgd/run/steps/round_driver.hpp"
+#include "sgd/run/steps/termination.hpp"
 
 namespace hogwild::sgd {
 
@@ -100,8 +100,8 @@ class Run {
   [[nodiscard]] Bytes on_request(PeerId from, std::span<const std::byte> request, Instant now);
   /// Handles the response to the PeerRequest with `token`. Pass no `response` if the request
   /// failed.
-  void on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response, Instant now,
-                RunOutbox& out);
+  void on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
+                   Instant now, RunOutbox& out);
   /// Lets other members download the run's training or test rows from this member.
   /// REQUIRES: joined().
   void offer_data(DataSplit split, OfferedData data);
@@ -112,7 +112,9 @@ class Run {
   void fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now);
   /// Reports that the downloaded rows failed validation. The next fetch_data() prefers other
   /// donors.
-  void report_corrupt_data(DataSplit split, Instant now) { fetcher_.report_corrupt_data(to_transfer_kind(split), now); }
+  void report_corrupt_data(DataSplit split, Instant now) {
+    fetcher_.report_corrupt_data(to_transfer_kind(split), now);
+  }
   /// Runs all timers of the protocol. Call it when next_deadline() is reached.
   void on_tick(Instant now, RunOutbox& out);
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
@@ -126,7 +128,8 @@ class Run {
   /// Drives the workers of a synchronous run, in place of flush() and feed(). It starts and ends
   /// their batch for each round, and publishes `pending` if `can_send` is true. Call it after every
   /// input, and when the last worker has finished its batch.
-  void drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now, RunOutbox& out);
+  void drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
+                   RunOutbox& out);
   /// Handles the result of a kEvaluate event. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   /// Reports that the workers have stopped after kStopTraining, and publishes their remaining
@@ -209,14 +212,18 @@ class Run {
     local_.wake_at(now);
   }
   /// Returns how many more members must return before a --shard checkpoint is resumed.
-  [[nodiscard]] std::uint32_t missing_member_count() const { return bootstrap_.missing_member_count(); }
+  [[nodiscard]] std::uint32_t missing_member_count() const {
+    return bootstrap_.missing_member_count();
+  }
   /// Returns true if the run is done and no other member needs this process any more.
   [[nodiscard]] bool can_exit(Instant now) const { return run_ && run_->termination.can_exit(now); }
   /// Returns the members that had not confirmed the final state when the run ended.
   [[nodiscard]] const std::vector<PeerId>& unreached() const;
   /// Returns the number of members that hold the final state, including this member; 0 before
   /// kDone.
-  [[nodiscard]] std::size_t confirmed_count() const { return run_ ? run_->termination.confirmed_count() : 0; }
+  [[nodiscard]] std::size_t confirmed_count() const {
+    return run_ ? run_->termination.confirmed_count() : 0;
+  }
   [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
 
  private:
@@ -240,8 +247,8 @@ class Run {
   struct HeartbeatSchedule {
     std::uint64_t number = 0;  ///< Heartbeat::number of the newest heartbeat.
     std::uint64_t sweeps = 0;  ///< The number of sweeps so far.
-    Instant last{};  ///< The time of the last sweep.
-    Instant last_change{};  ///< The time of the last sweep that carried a change.
+    Instant last{};            ///< The time of the last sweep.
+    Instant last_change{};     ///< The time of the last sweep that carried a change.
     /// Limits the heartbeats of early sweeps. The burst suffices for a run with 100 members.
     TokenBucket extra{/*per_second=*/100, /*burst=*/1000};
   };
@@ -278,7 +285,8 @@ class Run {
   void request_missing_state(Instant now, RunOutbox& out);
   void on_snapshot(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_report(RunReport report, Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<Bytes> serialize_for_transfer(const ChunkRequest& chunk_request, Instant now);
+  [[nodiscard]] std::optional<Bytes> serialize_for_transfer(const ChunkRequest& chunk_request,
+                                                            Instant now);
 
   LocalMember local_;
   Bootstrap bootstrap_;

@@ -19,7 +19,8 @@ void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.schedule_heartbeat(now);
   if (const auto& checkpoint = bootstrap_.checkpoint()) {
     RunSpec spec = checkpoint->spec;
-    if (local_.options.explicit_settings.contains("expect")) spec.settings.expect = local_.options.settings.expect;
+    if (local_.options.explicit_settings.contains("expect"))
+      spec.settings.expect = local_.options.settings.expect;
     if (const auto valid = validate_compatibility(local_, spec); !valid) {
       return refuse("cannot resume the checkpoint in --state: " + valid.error() +
                         "; repeat the options of that run, or choose another --state for a new run",
@@ -83,17 +84,18 @@ void Run::try_create(Instant now, RunOutbox& out) {
   // Install the initial model before any delta is published. Other members get it in a snapshot.
   if (start) run_->replica.sums().install(*start);
   if (rounds()) {
-    run_->round_driver->with_rounds(
-        now, out, [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.create_run(now, round_outbox); });
+    run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+      rounds.create_run(now, round_outbox);
+    });
   }
   const RunSpec& created = run_->spec;
   if (local_.data->can_skip_snapshot()) {
-    BootstrapMessage& bootstrap_message =
-        run_->bootstrap_message.emplace(BootstrapMessage{.spec = {.id = created.id,
-                                                 .settings = created.settings,
-                                                 .constants = {},
-                                                 .initial_members = created.initial_members},
-                                        .constants_hash = hash_constants(created.constants)});
+    BootstrapMessage& bootstrap_message = run_->bootstrap_message.emplace(
+        BootstrapMessage{.spec = {.id = created.id,
+                                  .settings = created.settings,
+                                  .constants = {},
+                                  .initial_members = created.initial_members},
+                         .constants_hash = hash_constants(created.constants)});
     bootstrap_message.spec.constants.test_fingerprint = created.constants.test_fingerprint;
     if (run_->rounds) bootstrap_message.commit = run_->rounds->last_commit();
   }
@@ -132,7 +134,9 @@ void Run::resume(Instant now, RunOutbox& out) {
 
 void Run::send_bootstrap_messages(Instant now, RunOutbox& out) {
   auto& bootstrap_message = run_->bootstrap_message;
-  if (!bootstrap_message || !run_->is_waiting_for_initial_members(now) || now < run_->next_bootstrap_at) return;
+  if (!bootstrap_message || !run_->is_waiting_for_initial_members(now) ||
+      now < run_->next_bootstrap_at)
+    return;
   run_->next_bootstrap_at = now + timeouts().retry_interval();
   bootstrap_message->elapsed_s = run_->elapsed_s(now);
   std::optional<Bytes> bytes;
@@ -152,7 +156,8 @@ void Run::on_bootstrap_message(BootstrapMessage bootstrap_message, Instant now, 
   if (run_ || bootstrap_.is_refused() || local_.leaving_since || bootstrap_.checkpoint()) return;
   if (!local_.options.is_trainer || !data || !data->constants) return;
   if (!std::ranges::binary_search(spec.initial_members, local_.id)) return;
-  const bool is_standardized = data->standardized && hash_constants(*data->standardized) == bootstrap_message.constants_hash;
+  const bool is_standardized =
+      data->standardized && hash_constants(*data->standardized) == bootstrap_message.constants_hash;
   const RunConstants& constants = is_standardized ? *data->standardized : *data->constants;
   if (!is_standardized && hash_constants(constants) != bootstrap_message.constants_hash) return;
   const std::uint64_t test_fingerprint = spec.constants.test_fingerprint;
@@ -169,14 +174,16 @@ void Run::on_bootstrap_message(BootstrapMessage bootstrap_message, Instant now, 
 
 void Run::adopt_termination(StateSnapshot& state, Instant now, RunOutbox& out) {
   if (state.stop) run_->adopt_stop(*state.stop, now, out);
-  if (state.final_record) run_->termination.adopt(*state.final_record, std::move(state.best_model), now, out);
+  if (state.final_record)
+    run_->termination.adopt(*state.final_record, std::move(state.best_model), now, out);
 }
 
 void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
   if (const auto valid = validate_compatibility(local_, snapshot.spec); !valid) {
     return refuse(valid.error(), out);
   }
-  if (const auto& checkpoint = bootstrap_.checkpoint(); checkpoint && checkpoint->spec.id != snapshot.spec.id) {
+  if (const auto& checkpoint = bootstrap_.checkpoint();
+      checkpoint && checkpoint->spec.id != snapshot.spec.id) {
     return refuse("the checkpoint in --state belongs to run " + hex(checkpoint->spec.id) +
                       ", but the cluster trains run " + hex(snapshot.spec.id),
                   out);
@@ -189,7 +196,8 @@ void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
   StateSnapshot& state = snapshot.state;
   if (run_) out.events.push_back({RunEventType::kSwitchedRun, 0, hex(snapshot.spec.id)});
   enter_run(std::move(snapshot.spec), now, state.elapsed_s);
-  if (!std::ranges::binary_search(run_->spec.initial_members, local_.id)) run_->feeder.mark_late_joiner();
+  if (!std::ranges::binary_search(run_->spec.initial_members, local_.id))
+    run_->feeder.mark_late_joiner();
   for (const PeerId lost : state.lost) {
     if (lost != local_.id) local_.peers.add_lost(lost);
   }
@@ -197,7 +205,8 @@ void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
   assert(is_installed);  // decoding the snapshot has validated its sizes
   if (run_->rounds) run_->rounds->follow(*state.commit, now);
   // Near the limit, some members might accept the deltas of a new origin and others reject them.
-  run_->is_over_origin_limit = state.replica.version_vector.size() + kReservedOrigins > Replica::kMaxOrigins;
+  run_->is_over_origin_limit =
+      state.replica.version_vector.size() + kReservedOrigins > Replica::kMaxOrigins;
   if (run_->is_over_origin_limit) out.events.push_back({RunEventType::kOriginLimitReached});
   run_->evaluator.set_history(std::move(state.history), state.replica.sums.scalars, now);
   out.events.push_back({RunEventType::kJoined, 0, hex(run_->spec.id)});

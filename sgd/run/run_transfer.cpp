@@ -17,14 +17,16 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   const Peers& peers = local_.peers;
   if (bootstrap_.is_refused() || local_.next_run) return std::nullopt;
   if (bootstrap_.target_run() != 0) {
-    return FetchTarget{TransferKind::kSnapshot, bootstrap_.target_run(), peers.filter([&](const Peer& peer) {
-                  return peer.has_heartbeat && peer.heartbeat.run == bootstrap_.target_run() &&
-                         peer.heartbeat.phase >= Phase::kTraining;
-                })};
+    return FetchTarget{
+        TransferKind::kSnapshot, bootstrap_.target_run(), peers.filter([&](const Peer& peer) {
+          return peer.has_heartbeat && peer.heartbeat.run == bootstrap_.target_run() &&
+                 peer.heartbeat.phase >= Phase::kTraining;
+        })};
   }
   if (!run_) {
     const PeerId owner = bootstrap_.summary_source();
-    return owner == 0 ? std::nullopt : std::optional(FetchTarget{TransferKind::kDataSummary, 0, {owner}});
+    return owner == 0 ? std::nullopt
+                      : std::optional(FetchTarget{TransferKind::kDataSummary, 0, {owner}});
   }
   const RunId run = run_->spec.id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
@@ -39,7 +41,8 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
   const PeerId source = run_->stop_rules.best_model_source();
-  return source == 0 ? std::nullopt : std::optional(FetchTarget{TransferKind::kBestModel, run, {source}});
+  return source == 0 ? std::nullopt
+                     : std::optional(FetchTarget{TransferKind::kBestModel, run, {source}});
 }
 
 void Run::request_missing_state(Instant now, RunOutbox& out) {
@@ -55,7 +58,7 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
 }
 
 void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
-                   Instant now, RunOutbox& out) {
+                      Instant now, RunOutbox& out) {
   auto result = fetcher_.on_response(token, response, now);
   local_.wake_at(now);
   if (!result) return;
@@ -126,8 +129,9 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
   const auto chunk_request = decode<ChunkRequest>(request);
   if (!chunk_request) return Donor::absent_response();
   const auto serialize = [&] { return serialize_for_transfer(*chunk_request, now); };
-  return donor_.on_request(from, *chunk_request,
-                           is_dataset(chunk_request->kind) ? Donor::Serializer() : Donor::Serializer(serialize), now);
+  return donor_.on_request(
+      from, *chunk_request,
+      is_dataset(chunk_request->kind) ? Donor::Serializer() : Donor::Serializer(serialize), now);
 }
 
 std::optional<Bytes> Run::serialize_for_transfer(const ChunkRequest& chunk_request, Instant now) {
@@ -140,9 +144,9 @@ std::optional<Bytes> Run::serialize_for_transfer(const ChunkRequest& chunk_reque
   const auto& record = run_->final_record;
   const bool has_best_row = record && record->best_row;
   if (chunk_request.kind == TransferKind::kReport) {
-    return encode(
-        RunReport{run_->evaluator.history(), record, has_best_row ? best_model : std::nullopt, run_->links},
-        run_->spec);
+    return encode(RunReport{run_->evaluator.history(), record,
+                            has_best_row ? best_model : std::nullopt, run_->links},
+                  run_->spec);
   }
   if (chunk_request.kind == TransferKind::kBestModel) {
     return best_model ? std::optional(encode(*best_model, run_->spec)) : std::nullopt;

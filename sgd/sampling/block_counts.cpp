@@ -53,7 +53,7 @@ BlockCounts::Epoch& BlockCounts::find_or_add_epoch(std::uint64_t epoch) {
 }
 
 std::uint64_t BlockCounts::block_index(std::uint64_t epoch, std::uint64_t position,
-                                   std::uint64_t blocks_per_epoch) {
+                                       std::uint64_t blocks_per_epoch) {
   return epoch % epochs_per_index_cycle(blocks_per_epoch) * blocks_per_epoch + position;
 }
 

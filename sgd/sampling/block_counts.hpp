@@ -32,7 +32,7 @@ class BlockCounts {
   /// Returns the index that identifies block number `position` of `epoch` in a delta. Indices have
   /// 31 bits and wrap around, so epochs that are far apart share indices.
   [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
-                                              std::uint64_t blocks_per_epoch);
+                                                 std::uint64_t blocks_per_epoch);
   /// The increment for a block that a member trained on as part of its own partition.
   static constexpr std::uint8_t kAssigned = 1;
   /// The increment for a block that a member trained on in place of the member it was assigned to.
@@ -88,7 +88,7 @@ class BlockCounts {
     /// One byte per block. The low 4 bits count kAssigned, the high 4 bits count kLeftover. Both
     /// saturate at 15.
     std::vector<std::uint8_t> counters;
-    std::uint64_t trained = 0;  ///< blocks trained on at least once
+    std::uint64_t trained = 0;   ///< blocks trained on at least once
     std::uint64_t repeated = 0;  ///< blocks trained on at least twice
   };
   [[nodiscard]] std::size_t max_stored_epochs() const;
@@ -98,7 +98,7 @@ class BlockCounts {
   std::uint64_t blocks_ = 0;  ///< per epoch; 0 if counting is disabled
   std::uint64_t base_ = 0;    ///< the first epoch that was counted
   std::uint64_t closed_ = 0;  ///< the first epoch that is not closed
-  std::uint64_t first_ = 0;  ///< the epoch of epochs_.front()
+  std::uint64_t first_ = 0;   ///< the epoch of epochs_.front()
   std::deque<Epoch> epochs_;
   std::uint64_t evicted_missed_ = 0;
   std::uint64_t evicted_repeated_ = 0;

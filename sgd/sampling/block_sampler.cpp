@@ -68,7 +68,7 @@ void BlockSampler::begin_epoch(std::uint64_t epoch) {
 // blocks in a different order, so two members rarely train on the same block. With a single member,
 // the order depends only on the seed and the epoch.
 std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
-                                     std::uint64_t size) const {
+                                          std::uint64_t size) const {
   const std::uint64_t key = mix64(order_key_ ^ mix64(seed_ ^ mix64(epoch)));
   std::uint64_t stride = rows_ >= kMinRowsForSequentialOrder ? 1 : 1 + key % size;
   while (std::gcd(stride, size) != 1) ++stride;
@@ -78,18 +78,22 @@ std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
 RowRange BlockSampler::take(const Block& block) {
   taken_.push_back(block);
   const std::uint64_t first = block.index * rows_per_block(rows_);
-  return {first,
-          static_cast<std::uint32_t>(std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
+  return {first, static_cast<std::uint32_t>(
+                     std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
 }
 
 std::optional<BlockSampler::Block> BlockSampler::find_block_to_steal(const BlockCounts& counts) {
-  if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder) return std::nullopt;
+  if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder)
+    return std::nullopt;
   const auto end = static_cast<std::uint64_t>(steal_after_epochs_);
   const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
   while (steal_position_ < epochs * block_count_) {
     const std::uint64_t epoch = end - epochs + steal_position_ / block_count_;
-    const std::uint64_t index = permute_index(epoch, steal_position_++ % block_count_, block_count_);
-    const auto is_same_block = [&](const Block& taken) { return taken.epoch == epoch && taken.index == index; };
+    const std::uint64_t index =
+        permute_index(epoch, steal_position_++ % block_count_, block_count_);
+    const auto is_same_block = [&](const Block& taken) {
+      return taken.epoch == epoch && taken.index == index;
+    };
     if (!counts.is_trained(epoch, index) && std::ranges::none_of(taken_, is_same_block)) {
       return Block{epoch, index, true};
     }
@@ -112,7 +116,8 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
       ++ahead;
       continue;
     }
-    const Block block{epoch_, partition_.begin + permute_index(epoch_, partition_position_++, size)};
+    const Block block{epoch_,
+                      partition_.begin + permute_index(epoch_, partition_position_++, size)};
     if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
   return std::nullopt;
@@ -136,18 +141,20 @@ void BlockSampler::skip_to(std::uint64_t epoch) {
 }
 
 void BlockSampler::claim_leftovers(const BlockCounts& counts,
-                               const std::function<WorkShare(std::uint64_t)>& compute_share,
-                               std::optional<std::uint64_t> first_uncounted_epoch) {
+                                   const std::function<WorkShare(std::uint64_t)>& compute_share,
+                                   std::optional<std::uint64_t> first_uncounted_epoch) {
   std::uint64_t end_epoch = first_uncounted_epoch.value_or(epoch());
   for (const auto& [member, participant] : participants_) {
     if (member != self_key_) end_epoch = std::min(end_epoch, participant.epoch);
   }
   for (; leftover_epoch_ < end_epoch; ++leftover_epoch_) {
-    if (counts.has_epoch(leftover_epoch_)) claim_leftovers(leftover_epoch_, counts, compute_share(leftover_epoch_));
+    if (counts.has_epoch(leftover_epoch_))
+      claim_leftovers(leftover_epoch_, counts, compute_share(leftover_epoch_));
   }
 }
 
-void BlockSampler::claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share) {
+void BlockSampler::claim_leftovers(std::uint64_t epoch, const BlockCounts& counts,
+                                   WorkShare share) {
   if (share.count == 0) return;
   std::vector<std::uint64_t> leftover;
   for (std::uint64_t index = 0; index < block_count_; ++index) {
@@ -180,13 +187,15 @@ std::optional<std::uint64_t> BlockSampler::epoch_to_skip_to(double max_lag_block
   if (newest <= epoch_) return std::nullopt;
   const auto requeued = std::ranges::count(queued_, false, &Block::is_leftover);
   const std::uint64_t size = partition_.end - partition_.begin;
-  const std::uint64_t lag =
-      size - partition_position_ + static_cast<std::uint64_t>(requeued) + (newest - epoch_ - 1) * size;
-  return 8 * lag > size && static_cast<double>(lag) > max_lag_blocks ? std::optional(newest) : std::nullopt;
+  const std::uint64_t lag = size - partition_position_ + static_cast<std::uint64_t>(requeued) +
+                            (newest - epoch_ - 1) * size;
+  return 8 * lag > size && static_cast<double>(lag) > max_lag_blocks ? std::optional(newest)
+                                                                     : std::nullopt;
 }
 
 std::uint64_t BlockSampler::epoch() const {
-  std::uint64_t first = partition_position_ == partition_.end - partition_.begin ? epoch_ + 1 : epoch_;
+  std::uint64_t first =
+      partition_position_ == partition_.end - partition_.begin ? epoch_ + 1 : epoch_;
   for (const auto* blocks : {&queued_, &taken_}) {
     for (const Block& block : *blocks) {
       if (!block.is_leftover) first = std::min(first, block.epoch);

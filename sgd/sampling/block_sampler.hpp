@@ -44,7 +44,7 @@ class BlockSampler {
   /// The progress of one of the members that divide the blocks among them, as last seen here.
   struct Participant {
     std::uint64_t first_epoch = 0;  ///< the first epoch in which the member has a partition
-    std::uint64_t epoch = 0;  ///< the member's current epoch; see BlockSampler::epoch()
+    std::uint64_t epoch = 0;        ///< the member's current epoch; see BlockSampler::epoch()
   };
   /// Maps member keys to their progress. A key is any number that is unique to a member and that
   /// all members agree on; the order of keys determines the order of partitions.
@@ -94,11 +94,11 @@ class BlockSampler {
   /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
   /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
   void claim_leftovers(const BlockCounts& counts,
-                      const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
-                      std::optional<std::uint64_t> first_uncounted_epoch = {});
+                       const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
+                       std::optional<std::uint64_t> first_uncounted_epoch = {});
   /// A trained block, in the form in which a delta reports it to BlockCounts::add().
   struct FinishedBlock {
-    std::uint64_t index = 0;  ///< see BlockCounts::block_index()
+    std::uint64_t index = 0;     ///< see BlockCounts::block_index()
     std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
   };
   /// Returns the blocks that were trained since the previous call, sorted by index. All results of
@@ -133,7 +133,7 @@ class BlockSampler {
   void begin_epoch(std::uint64_t epoch);
   /// Returns element `i` of a permutation of [0, size) that depends on the epoch and the member.
   [[nodiscard]] std::uint64_t permute_index(std::uint64_t epoch, std::uint64_t i,
-                                          std::uint64_t size) const;
+                                            std::uint64_t size) const;
   void claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share);
   [[nodiscard]] std::optional<Block> find_block_to_steal(const BlockCounts& counts);
   [[nodiscard]] RowRange take(const Block& block);
@@ -147,14 +147,14 @@ class BlockSampler {
   Participants participants_;
   std::uint64_t first_epoch_ = 0;
   std::uint64_t epoch_ = 0;
-  Partition partition_;  ///< this member's blocks in epoch_
+  Partition partition_;                   ///< this member's blocks in epoch_
   std::uint64_t partition_position_ = 0;  ///< the number of blocks visited in partition_
-  std::uint64_t order_key_ = 0;  ///< seeds permute_index() in epoch_
-  std::uint64_t leftover_epoch_ = 0;  ///< the first epoch with unclaimed leftovers
-  double steal_after_epochs_ = 0;  ///< see steal_work_after(); 0 disables it
-  std::uint64_t steal_position_ = 0;  ///< a cursor over the last two epochs' blocks
-  std::deque<Block> queued_;  ///< requeued and leftover blocks; served first
-  std::deque<Block> taken_;  ///< returned by next(), but not yet reported
+  std::uint64_t order_key_ = 0;           ///< seeds permute_index() in epoch_
+  std::uint64_t leftover_epoch_ = 0;      ///< the first epoch with unclaimed leftovers
+  double steal_after_epochs_ = 0;         ///< see steal_work_after(); 0 disables it
+  std::uint64_t steal_position_ = 0;      ///< a cursor over the last two epochs' blocks
+  std::deque<Block> queued_;              ///< requeued and leftover blocks; served first
+  std::deque<Block> taken_;               ///< returned by next(), but not yet reported
 };
 
 }  // namespace hogwild::sgd

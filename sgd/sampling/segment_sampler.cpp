@@ -11,7 +11,7 @@
 namespace hogwild::sgd {
 
 SegmentSampler::SegmentSampler(std::span<const std::uint64_t> segment_rows, bool is_shuffled,
-                     std::uint64_t seed, std::uint64_t self)
+                               std::uint64_t seed, std::uint64_t self)
     : rows_(std::reduce(segment_rows.begin(), segment_rows.end())),
       is_shuffled_(is_shuffled),
       seed_(seed),
@@ -30,7 +30,8 @@ SegmentSampler::SegmentSampler(std::span<const std::uint64_t> segment_rows, bool
   }
 }
 
-std::vector<std::uint64_t> SegmentSampler::assign_owners(const std::set<std::uint64_t>& members) const {
+std::vector<std::uint64_t> SegmentSampler::assign_owners(
+    const std::set<std::uint64_t>& members) const {
   std::vector<std::size_t> largest_first(segments_.size());
   std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
   std::ranges::sort(largest_first, std::ranges::greater{},
@@ -52,7 +53,8 @@ std::vector<std::uint64_t> SegmentSampler::assign_owners(const std::set<std::uin
   return found;
 }
 
-bool SegmentSampler::update(std::set<std::uint64_t> others, const BlockCounts& counts, Instant now) {
+bool SegmentSampler::update(std::set<std::uint64_t> others, const BlockCounts& counts,
+                            Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
   if (before != progress_ || !queued_.empty() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
@@ -83,8 +85,9 @@ void SegmentSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
     if (segments_[i].is_owned) owned[position] = &segments_[i];
   }
   constexpr std::size_t kMinInterleavedSegments = 64;
-  const std::size_t groups =
-      is_shuffled_ ? owned.size() : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
+  const std::size_t groups = is_shuffled_
+                                 ? owned.size()
+                                 : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
   // Pairs of (position, block). The positions of group g lie in [g, g + 1).
   std::vector<std::pair<double, std::uint64_t>> schedule;
   for (std::size_t i = 0; const auto& [key, segment] : owned) {
@@ -108,7 +111,8 @@ std::optional<RowRange> SegmentSampler::next(const BlockCounts& counts) {
     const std::uint64_t block = queued_.back();
     queued_.pop_back();
     const Segment& segment = *std::ranges::upper_bound(segments_, block, {}, &Segment::end_block);
-    if (!segment.is_owned || is_taken_[block] || counts.is_trained(progress_->epoch, block)) continue;
+    if (!segment.is_owned || is_taken_[block] || counts.is_trained(progress_->epoch, block))
+      continue;
     const std::uint64_t first = (block - segment.first_block) * rows_per_block;
     const auto count = static_cast<std::uint32_t>(std::min(rows_per_block, segment.rows - first));
     is_taken_[block] = true;
@@ -137,7 +141,8 @@ std::vector<BlockSampler::FinishedBlock> SegmentSampler::take_finished(std::uint
   std::set<std::uint64_t> indices;
   for (; !taken_.empty() && taken_.front().rows.count <= trained_rows_; taken_.pop_front()) {
     trained_rows_ -= taken_.front().rows.count;
-    indices.insert(BlockCounts::block_index(taken_.front().epoch, taken_.front().block, block_count()));
+    indices.insert(
+        BlockCounts::block_index(taken_.front().epoch, taken_.front().block, block_count()));
   }
   std::vector<BlockSampler::FinishedBlock> finished;
   for (const std::uint64_t index : indices) finished.push_back({index, BlockCounts::kAssigned});

@@ -8,10 +8,10 @@
 #include <span>
 #include <vector>
 
-#include "sgd/base/row_range.hpp"
-#include "sgd/sampling/block_sampler.hpp"
-#include "sgd/sampling/block_counts.hpp"
 #include "sgd/base/ids.hpp"
+#include "sgd/base/row_range.hpp"
+#include "sgd/sampling/block_counts.hpp"
+#include "sgd/sampling/block_sampler.hpp"
 
 namespace hogwild::sgd {
 
@@ -37,14 +37,15 @@ class SegmentSampler {
   /// segment. `is_shuffled` is true if each segment is a random sample of the rows.
   /// REQUIRES: at least one segment has rows.
   SegmentSampler(std::span<const std::uint64_t> segment_rows, bool is_shuffled, std::uint64_t seed,
-            std::uint64_t self);
+                 std::uint64_t self);
 
   /// Returns the key of the owner of each segment. All members get about the same number of rows,
   /// and most segments keep their owner when a member joins or leaves.
   /// Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads (Mirrokni, Thorup
   /// and Zadimoghaddam, 2018).
   /// REQUIRES: `members` is not empty.
-  [[nodiscard]] std::vector<std::uint64_t> assign_owners(const std::set<std::uint64_t>& members) const;
+  [[nodiscard]] std::vector<std::uint64_t> assign_owners(
+      const std::set<std::uint64_t>& members) const;
 
   /// Reassigns the segments if the members changed, a new epoch began or training has stalled.
   /// `others` are the keys of the other members that have the data. Returns true after a
@@ -91,9 +92,9 @@ class SegmentSampler {
   std::optional<BlockCounts::Progress> progress_;
   Instant progress_at_{};
   std::vector<std::uint64_t> queued_;  ///< candidate blocks; next() pops from the back
-  std::vector<bool> is_taken_;  ///< per block: next() returned it in this epoch
-  std::deque<TakenBlock> taken_;  ///< returned by next(), but not yet finished
-  std::uint64_t trained_rows_ = 0;  ///< trained rows that do not yet complete a block
+  std::vector<bool> is_taken_;         ///< per block: next() returned it in this epoch
+  std::deque<TakenBlock> taken_;       ///< returned by next(), but not yet finished
+  std::uint64_t trained_rows_ = 0;     ///< trained rows that do not yet complete a block
 };
 
 }  // namespace hogwild::sgd

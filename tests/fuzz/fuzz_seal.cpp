@@ -21,8 +21,8 @@ void receive(std::span<const std::byte> bytes) {
   static daemon::SecureChannel encrypted("hogwild", kSelf, {key(1), key(2)});
   static daemon::SecureChannel plaintext("hogwild", kSelf, {});
   const auto header = daemon::SecureChannel::request_header(bytes);
-  for (const auto& decrypted :
-       {encrypted.decrypt_datagram(bytes), encrypted.decrypt_request(bytes), encrypted.decrypt_response(header, bytes)}) {
+  for (const auto& decrypted : {encrypted.decrypt_datagram(bytes), encrypted.decrypt_request(bytes),
+                                encrypted.decrypt_response(header, bytes)}) {
     if (decrypted) std::abort();  // A forged message was accepted.
     const auto hint = daemon::make_hint(bytes, decrypted.error());
     if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // Amplification.

@@ -53,9 +53,15 @@ class FakeBackend : public Backend {
     return record_call("stop " + std::string(reason));
   }
   ApiResult<void> request_leave() override { return record_call("leave"); }
-  ApiResult<void> request_join(const HostPort& peer) override { return record_call("join " + peer.text()); }
-  ApiResult<void> set_log_level(int level) override { return record_call("level " + std::to_string(level)); }
-  ApiResult<void> remove_member(std::string_view id) override { return record_call("remove " + std::string(id)); }
+  ApiResult<void> request_join(const HostPort& peer) override {
+    return record_call("join " + peer.text());
+  }
+  ApiResult<void> set_log_level(int level) override {
+    return record_call("level " + std::to_string(level));
+  }
+  ApiResult<void> remove_member(std::string_view id) override {
+    return record_call("remove " + std::string(id));
+  }
 
   // The values to return
   NodeStatus status_value;
@@ -67,10 +73,11 @@ class FakeBackend : public Backend {
   std::vector<LogLine> logs_value;
   Config config_value;
   ReportStatus report_value;
-  ExportResult model_bytes = std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
+  ExportResult model_bytes =
+      std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";
   PredictResult predictions = "1 0.5\n";
-  ApiResult<void> outcome;  ///< The result of every mutating call.
+  ApiResult<void> outcome;      ///< The result of every mutating call.
   bool defers_exports = false;  ///< If true, exports wait in deferred_exports.
 
   // The recorded calls

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "http/util/json.hpp"
 #include "http/api/routes.hpp"
 #include "http/api/text_views.hpp"
+#include "http/util/json.hpp"
 #include "tests/http/fake_backend.hpp"
 
 namespace hogwild::http {
@@ -21,7 +21,9 @@ constexpr std::string_view kGoldenResponses =
 
 /// Fills `node` with the state of a finished synchronous run in which every value is known.
 void fill(FakeBackend& node) {
-  node.status_value.node = {"1f", "a", "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down", "m.bin", 12.5, "h:1", "h:2"};
+  node.status_value.node = {
+      "1f", "a",   "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down", "m.bin",
+      12.5, "h:1", "h:2"};
   node.status_value.cluster = {"hogwild",
                                "sync",
                                {4, 1, 2, 3},
@@ -136,7 +138,8 @@ BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   fill(sync);
   FakeBackend odd;
   fill_with_edge_cases(odd);
-  const std::string text = render_all_responses("new", fresh) + render_all_responses("sync", sync) + render_all_responses("odd", odd);
+  const std::string text = render_all_responses("new", fresh) + render_all_responses("sync", sync) +
+                           render_all_responses("odd", odd);
   if (const char* const file = std::getenv("HOGWILD_ANSWERS")) {
     std::ofstream(file) << "R\"~(" << text << ")~\"\n";
     return;
@@ -153,7 +156,8 @@ BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
 BOOST_AUTO_TEST_CASE(events_reuse_the_json_of_the_endpoints) {
   BOOST_TEST(format_json(LeaderEvent()) == R"({"coordinator":null,"evaluator":null})");
   BOOST_TEST(format_json(FinishedEvent()) == fmt::format(R"({{"status":{},"report":{}}})",
-                                                format_json(NodeStatus()), format_json(ReportStatus())));
+                                                         format_json(NodeStatus()),
+                                                         format_json(ReportStatus())));
 }
 
 BOOST_AUTO_TEST_CASE(json_round_trips_through_from_json) {

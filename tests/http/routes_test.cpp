@@ -61,9 +61,11 @@ struct Node : FakeBackend {
     const std::string response = send_request(request);
     BOOST_TEST_CONTEXT(request << "\ngot " << response.substr(0, 800)) {
       BOOST_TEST(std::stoi(response) == status);
-      for (const std::string& fragment : fragments) BOOST_TEST(response.contains(fragment), fragment);
+      for (const std::string& fragment : fragments)
+        BOOST_TEST(response.contains(fragment), fragment);
       if (response.contains("problem+json") && calls.empty())
-        boost::json::parse(response.substr(response.find("\n\n")));  // Throws if the JSON is invalid.
+        boost::json::parse(
+            response.substr(response.find("\n\n")));  // Throws if the JSON is invalid.
       if (status >= 400 && status != 503 && outcome && predictions) BOOST_TEST(calls.empty());
     }
   }
@@ -237,7 +239,8 @@ BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
   check("GET /v1/members?format=text&state=dead", 200, {"1 member: 0 alive, 0 suspect, 1 dead"});
   for (const std::uint64_t updates : {10U, 20U, 30U})
     history_value.emplace_back().updates = updates;
-  BOOST_TEST(send_request("GET /v1/training/history?since=20&format=csv").ends_with("r2\n0,30,,,,,\n"));
+  BOOST_TEST(
+      send_request("GET /v1/training/history?since=20&format=csv").ends_with("r2\n0,30,,,,,\n"));
 }
 
 BOOST_AUTO_TEST_CASE(host_header_must_appear_once_and_name_this_node) {
@@ -307,7 +310,8 @@ BOOST_AUTO_TEST_CASE(assets_are_compressed_if_the_client_accepts_gzip) {
   BOOST_TEST(embedded_files().size() == 5U);
   for (const EmbeddedFile& file : embedded_files()) {
     const std::string compressed(file.compressed);
-    BOOST_TEST((!file.uncompressed.empty() && gunzip(compressed, 2 * file.uncompressed.size()) == file.uncompressed),
+    BOOST_TEST((!file.uncompressed.empty() &&
+                gunzip(compressed, 2 * file.uncompressed.size()) == file.uncompressed),
                file.name);
     const std::string get = fmt::format("GET /assets/{}\n", file.name);
     const std::string tag = '"' + std::string(file.digest);

@@ -63,7 +63,7 @@ class RunningServer {
     return wait_until([&] { return server->metrics().connections == count; });
   }
 
-  FakeBackend backend;  // After the first request, access it only through call().
+  FakeBackend backend;           // After the first request, access it only through call().
   std::optional<Server> server;  // Access it only through call().
   HostPort bound;
 

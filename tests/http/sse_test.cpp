@@ -29,8 +29,9 @@ BOOST_AUTO_TEST_CASE(log_is_bounded_and_a_slow_reader_continues_with_the_oldest)
 }
 
 BOOST_AUTO_TEST_CASE(events_are_parsed_from_chunks_of_any_size) {
-  const std::string text = "retry: 2000\n\n" + format_event("status", R"({"a":1})") + "id: abc-1\n" +
-                           format_event("member", R"({"b":2})") + "event: evaluation\n";
+  const std::string text = "retry: 2000\n\n" + format_event("status", R"({"a":1})") +
+                           "id: abc-1\n" + format_event("member", R"({"b":2})") +
+                           "event: evaluation\n";
   for (std::size_t size = 1; size <= text.size(); ++size) {
     EventReader reader;
     std::string read;

@@ -1,12 +1,11 @@
-#include "http/util/strings.hpp"
-
 #include <boost/json.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 
-#include "http/util/json.hpp"
 #include "http/util/format.hpp"
+#include "http/util/json.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -24,12 +23,12 @@ std::string format_all(auto format_number, std::initializer_list<double> numbers
 
 BOOST_AUTO_TEST_CASE(numbers_and_durations_are_formatted_compactly) {
   BOOST_TEST(format_all([](double x) { return format_shortest(x); },
-                 {1e-4, 0.1, 2e5, 0, -1.5, 1e-9, 1e300, NAN, -INFINITY}) ==
+                        {1e-4, 0.1, 2e5, 0, -1.5, 1e-9, 1e300, NAN, -INFINITY}) ==
              "0.0001,0.1,200000,0,-1.5,1e-09,1e+300,null,null,");
   BOOST_TEST(format_all(format_rounded, {0.123456789, 1234567.8, 99999.5, 0, NAN}) ==
              "0.123457,1234568,99999.5,0,-,");
   BOOST_TEST(format_all([](double x) { return format_si(x); },
-                 {0, 950, 999.99, 12345, 9.996e6, 4.5e11, NAN}) ==
+                        {0, 950, 999.99, 12345, 9.996e6, 4.5e11, NAN}) ==
              "0,950,1.00 k,12.3 k,10.0 M,450 G,-,");
   BOOST_TEST(format_si(950, "B") + ',' + format_si(1.2e6, "B") == "950 B,1.20 MB");
   BOOST_TEST(format_percent(0.94416) + ',' + format_percent(NAN) == "94.42 %,-");
@@ -37,7 +36,7 @@ BOOST_AUTO_TEST_CASE(numbers_and_durations_are_formatted_compactly) {
   BOOST_TEST(format_all(format_elapsed, {0.26, 59.4, 59.6, 192.4, 11100, 187200, INFINITY}) ==
              "0.3 s,59 s,1 min 00 s,3 min 12 s,3 h 05 min,2 d 04 h,-,");
   BOOST_TEST(format_all([](double x) { return format_age(seconds(std::lround(x))); },
-                 {-1, 45, 750, 11100, 187200}) == "0s,45s,12m30s,3h05m,2d04h,");
+                        {-1, 45, 750, 11100, 187200}) == "0s,45s,12m30s,3h05m,2d04h,");
 }
 
 /// Checks that `parse` returns the given value for each `valid` text, and rejects each `invalid`
@@ -115,7 +114,7 @@ BOOST_AUTO_TEST_CASE(text_is_clipped_by_characters_not_bytes) {
 BOOST_AUTO_TEST_CASE(terminal_control_characters_are_replaced) {
   BOOST_TEST(to_printable("a\x1b[31m\r\n\x7f") == "a?[31m???");
   BOOST_TEST(to_printable("\xc2\x9b"
-                       "2J") == "?2J");  // U+009B also starts an escape sequence.
+                          "2J") == "?2J");  // U+009B also starts an escape sequence.
   BOOST_TEST(to_printable("caf\xc3\xa9 \xc2\xa0") == "caf\xc3\xa9 \xc2\xa0");
 }
 
@@ -133,8 +132,10 @@ BOOST_AUTO_TEST_CASE(each_invalid_byte_becomes_one_replacement_character) {
   BOOST_TEST(sanitize_utf8("\xc0\xaf") == replacement + replacement);
   BOOST_TEST(sanitize_utf8("\xe0\x80\xaf") == replacement + replacement + replacement);
   BOOST_TEST(sanitize_utf8("\xed\xa0\x80") == replacement + replacement + replacement);
-  BOOST_TEST(sanitize_utf8("\xf4\x90\x80\x80") == replacement + replacement + replacement + replacement);
-  BOOST_TEST(sanitize_utf8("\xf0\x80\x80\x80") == replacement + replacement + replacement + replacement);
+  BOOST_TEST(sanitize_utf8("\xf4\x90\x80\x80") ==
+             replacement + replacement + replacement + replacement);
+  BOOST_TEST(sanitize_utf8("\xf0\x80\x80\x80") ==
+             replacement + replacement + replacement + replacement);
   BOOST_TEST(sanitize_utf8("a\xe2\x82") == "a" + replacement + replacement);
   BOOST_TEST(sanitize_utf8("\xe2\x82z") == replacement + replacement + "z");
   BOOST_TEST(sanitize_utf8("\x80") == replacement);

@@ -124,7 +124,8 @@ BOOST_AUTO_TEST_CASE(environment_names_a_proxy_for_each_scheme) {
   BOOST_TEST(proxy_address_for("https://x", both) == "q:8080");
   BOOST_TEST(proxy_address_for("https://x", {{"http_proxy", "p:1"}}) == "");
   BOOST_TEST(proxy_address_for("https://x", {{"HTTPS_PROXY", "p:1"}}) == "p:1");
-  BOOST_TEST(proxy_address_for("https://x", {{"https_proxy", "p:1"}, {"HTTPS_PROXY", "q:1"}}) == "p:1");
+  BOOST_TEST(proxy_address_for("https://x", {{"https_proxy", "p:1"}, {"HTTPS_PROXY", "q:1"}}) ==
+             "p:1");
   BOOST_TEST(proxy_address_for("https://x", {{"https_proxy", ""}, {"all_proxy", "r:1"}}) == "r:1");
   BOOST_TEST(proxy_address_for("http://x", {{"ALL_PROXY", "r"}}) == "r:1080");
   BOOST_TEST(proxy_address_for("http://x", {{"http_proxy", "http://[::1]:3128"}}) == "[::1]:3128");

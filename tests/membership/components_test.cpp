@@ -3,13 +3,13 @@
 #include <boost/test/unit_test.hpp>
 #include <set>
 
+#include "membership/prober.hpp"
 #include "membership/types/counters.hpp"
 #include "membership/types/member.hpp"
-#include "membership/view/member_table.hpp"
-#include "membership/prober.hpp"
-#include "membership/view/broadcast_queue.hpp"
-#include "membership/view/suspicion.hpp"
 #include "membership/types/wire.hpp"
+#include "membership/view/broadcast_queue.hpp"
+#include "membership/view/member_table.hpp"
+#include "membership/view/suspicion.hpp"
 #include "tests/membership/test_members.hpp"
 
 namespace hogwild::membership {
@@ -19,8 +19,8 @@ using namespace std::chrono_literals;
 namespace {
 
 /// Returns the updates that `queue` puts into a gossip packet of at most `bytes` bytes.
-std::vector<MemberUpdate> take_updates(BroadcastQueue& queue, std::size_t bytes, std::uint32_t transmits,
-                               std::uint64_t excluded = 0) {
+std::vector<MemberUpdate> take_updates(BroadcastQueue& queue, std::size_t bytes,
+                                       std::uint32_t transmits, std::uint64_t excluded = 0) {
   auto packet = encode(Packet{.type = PacketType::kGossip});
   queue.fill_packet(packet, bytes, transmits, excluded);
   return decode_packet(packet)->updates;
@@ -202,7 +202,8 @@ BOOST_AUTO_TEST_CASE(only_an_ack_from_the_target_completes_a_relay) {
 
 BOOST_AUTO_TEST_CASE(relays_beyond_the_limit_are_rejected) {
   RelayTable relays;
-  for (std::uint32_t i = 0; i < RelayTable::kMaxRelays; ++i) BOOST_TEST(relays.add({.sequence = i}));
+  for (std::uint32_t i = 0; i < RelayTable::kMaxRelays; ++i)
+    BOOST_TEST(relays.add({.sequence = i}));
   BOOST_TEST(!relays.add({.sequence = 1000}));
 }
 

@@ -154,7 +154,8 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&, Outbox&)>&
 
 void SimCluster::process_outbox(NodeIndex node, Outbox& out) {
   for (const MemberEvent& event : out.events) record_event(node, event);
-  if (const auto message = find_broken_invariant(*nodes_[node].swim, out); !message.empty()) fail(node, message);
+  if (const auto message = find_broken_invariant(*nodes_[node].swim, out); !message.empty())
+    fail(node, message);
   for (const Datagram& datagram : out.datagrams) send(node, datagram);
   for (const TcpRequest& request : out.tcp_requests) send_tcp_request(node, request);
 }
@@ -179,7 +180,8 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
 
 void SimCluster::deliver(NodeIndex from, NodeIndex to, const std::vector<std::byte>& bytes) {
   const bool is_lost =  // The host is suspended, or its socket buffer is full.
-      nodes_[to].state == ProcessState::kSuspended || nodes_[to].waiting.size() >= kSocketBufferPackets;
+      nodes_[to].state == ProcessState::kSuspended ||
+      nodes_[to].waiting.size() >= kSocketBufferPackets;
   if (is_lost) return;
   const Endpoint source = nodes_[from].endpoint;
   const std::uint64_t sender = nodes_[from].id;
@@ -227,7 +229,7 @@ void SimCluster::serve_tcp_request(NodeIndex from, NodeIndex to, const TcpReques
 }
 
 void SimCluster::finish_tcp_request(NodeIndex client, TcpToken token,
-                            std::expected<std::vector<std::byte>, TcpFailure> response) {
+                                    std::expected<std::vector<std::byte>, TcpFailure> response) {
   if (pending_tcp_.erase({client, token}) == 0) return;
   call(client, &Swim::on_tcp_response, token, response);
 }
@@ -240,7 +242,8 @@ void SimCluster::arm_timer(NodeIndex index) {
   const std::uint64_t generation = ++node.timer_generation;
   if (deadline == kNever) return;
   schedule(std::max(deadline + node.slept, now_), [this, index, generation] {
-    if (nodes_[index].timer_generation != generation || nodes_[index].state != ProcessState::kRunning) {
+    if (nodes_[index].timer_generation != generation ||
+        nodes_[index].state != ProcessState::kRunning) {
       return;
     }
     nodes_[index].timer = kNever;
@@ -262,7 +265,7 @@ void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
 }
 
 void SimCluster::record_updates(NodeIndex node, std::uint64_t sender,
-                             const std::vector<MemberUpdate>& updates) {
+                                const std::vector<MemberUpdate>& updates) {
   // A node that has left applies no updates, and no node applies the accusations of a suspect.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
   if (has_left || sender == nodes_[node].id) return;
@@ -273,7 +276,8 @@ void SimCluster::record_updates(NodeIndex node, std::uint64_t sender,
       (source != nullptr && source->state == MemberState::kAlive && source->since <= trusted);
   for (const MemberUpdate& update : updates) {
     if (nodes_[node].swim->members().find(update.subject) == nullptr) continue;
-    const bool is_accusation = update.state == MemberState::kSuspect || update.state == MemberState::kDead;
+    const bool is_accusation =
+        update.state == MemberState::kSuspect || update.state == MemberState::kDead;
     if (is_accusation && !can_accuse) continue;
     if (update.subject == nodes_[node].id) continue;
     std::uint64_t& seen = nodes_[node].seen[update.subject];
@@ -293,8 +297,8 @@ void SimCluster::check(NodeIndex index) {
     before = current;
     const auto seen = node.seen.find(id);
     if (seen != node.seen.end() && current < seen->second) {
-      fail(index, "a newer update was not applied" + about + ": " +
-                      std::to_string(current) + " < " + std::to_string(seen->second));
+      fail(index, "a newer update was not applied" + about + ": " + std::to_string(current) +
+                      " < " + std::to_string(seen->second));
     }
     if (member.is_self != (id == node.id)) fail(index, "is_self is set on the wrong member");
     const auto owner = process_with_id(id);
@@ -314,8 +318,8 @@ bool SimCluster::can_reach(NodeIndex a, NodeIndex b) const {
     return nodes_[node].state == ProcessState::kRunning &&
            nodes_[node].swim->members().self().state != MemberState::kLeft;
   };
-  return options_.network.loss <= kMaxReachableLoss && is_available(a) && is_available(b) && !is_cut(a, b) &&
-         !is_cut(b, a);
+  return options_.network.loss <= kMaxReachableLoss && is_available(a) && is_available(b) &&
+         !is_cut(a, b) && !is_cut(b, a);
 }
 
 void SimCluster::check_false_deaths() {
@@ -323,7 +327,8 @@ void SimCluster::check_false_deaths() {
   for (NodeIndex observer = 0; observer < nodes_.size(); ++observer) {
     for (NodeIndex subject = 0; subject < nodes_.size(); ++subject) {
       std::map<NodeIndex, Instant>& marked_dead_since = nodes_[observer].marked_dead_since;
-      if (!can_reach(observer, subject) || observed_state(observer, subject) != MemberState::kDead) {
+      if (!can_reach(observer, subject) ||
+          observed_state(observer, subject) != MemberState::kDead) {
         marked_dead_since.erase(subject);
         continue;
       }
@@ -360,7 +365,8 @@ bool SimCluster::is_converged() const {
 
 bool SimCluster::all_observe(NodeIndex subject, MemberState state) const {
   for (NodeIndex i = 0; i < nodes_.size(); ++i) {
-    if (i != subject && nodes_[i].state == ProcessState::kRunning && observed_state(i, subject) != state)
+    if (i != subject && nodes_[i].state == ProcessState::kRunning &&
+        observed_state(i, subject) != state)
       return false;
   }
   return true;
@@ -377,7 +383,8 @@ std::size_t SimCluster::count_events(NodeIndex observer, MemberEventType type,
 
 std::optional<SimCluster::NodeIndex> SimCluster::process_at(const Endpoint& endpoint) const {
   for (NodeIndex i = nodes_.size(); i > 0; --i) {
-    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].state != ProcessState::kGone) return i - 1;
+    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].state != ProcessState::kGone)
+      return i - 1;
   }
   return std::nullopt;
 }

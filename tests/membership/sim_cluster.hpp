@@ -20,7 +20,7 @@ namespace hogwild::membership::sim {
 
 /// The faults of the simulated network. For TCP, packet loss appears as extra delay.
 struct Network {
-  double loss = 0;  ///< Probability that a datagram is lost.
+  double loss = 0;       ///< Probability that a datagram is lost.
   double duplicate = 0;  ///< Probability that a datagram is sent twice.
   Duration min_delay = std::chrono::microseconds(50);
   /// Each datagram gets its own random delay, so datagrams can be reordered.
@@ -104,7 +104,8 @@ class SimCluster {
   [[nodiscard]] ProcessState process_state(NodeIndex node) const { return nodes_[node].state; }
   [[nodiscard]] std::uint64_t short_id(NodeIndex node) const { return nodes_[node].id; }
   /// Returns the state of `subject` in the view of `observer`, or nullopt if it is unknown there.
-  [[nodiscard]] std::optional<MemberState> observed_state(NodeIndex observer, NodeIndex subject) const;
+  [[nodiscard]] std::optional<MemberState> observed_state(NodeIndex observer,
+                                                          NodeIndex subject) const;
   /// Returns true if all running nodes have the same digest, and see exactly the running nodes as
   /// alive and none as suspect.
   [[nodiscard]] bool is_converged() const;
@@ -146,13 +147,16 @@ class SimCluster {
     std::map<NodeIndex, Instant> marked_dead_since;
   };
 
-  void schedule(Instant time, std::function<void()> action) { event_queue_.emplace(time, std::move(action)); }
+  void schedule(Instant time, std::function<void()> action) {
+    event_queue_.emplace(time, std::move(action));
+  }
   /// Runs `step` on a node, now or when the node resumes, and then processes its outbox.
   void step(NodeIndex node, const std::function<void(Swim&, Outbox&)>& step);
   /// Runs `swim.function(arguments..., now, outbox)` as a step of the node.
   void call(NodeIndex node, auto function, auto... arguments) {
-    step(node,
-         [=, this](Swim& swim, Outbox& out) { (swim.*function)(arguments..., local_time(node), out); });
+    step(node, [=, this](Swim& swim, Outbox& out) {
+      (swim.*function)(arguments..., local_time(node), out);
+    });
   }
   void process_outbox(NodeIndex node, Outbox& out);
   void send(NodeIndex from, const Datagram& datagram);
@@ -160,10 +164,11 @@ class SimCluster {
   void send_tcp_request(NodeIndex from, const TcpRequest& request);
   void serve_tcp_request(NodeIndex from, NodeIndex to, const TcpRequest& request);
   void finish_tcp_request(NodeIndex client, TcpToken token,
-                  std::expected<std::vector<std::byte>, TcpFailure> response);
+                          std::expected<std::vector<std::byte>, TcpFailure> response);
   void arm_timer(NodeIndex node);
   void record_event(NodeIndex node, const MemberEvent& event);
-  void record_updates(NodeIndex node, std::uint64_t sender, const std::vector<MemberUpdate>& updates);
+  void record_updates(NodeIndex node, std::uint64_t sender,
+                      const std::vector<MemberUpdate>& updates);
   void check_false_deaths();
   [[nodiscard]] bool can_reach(NodeIndex a, NodeIndex b) const;
   /// Returns the time on the node's own clock.

@@ -25,7 +25,8 @@ BOOST_AUTO_TEST_CASE(joining_oneself_is_harmless_also_under_another_address) {
   node.swim.join(alias, node.now, node.out);
   const TcpRequest request = node.out.tcp_requests.at(0);
   const auto response = node.swim.on_tcp_request(alias, 1, request.bytes, node.now, node.out);
-  node.swim.on_tcp_response(request.token, std::span<const std::byte>(response), node.now, node.out);
+  node.swim.on_tcp_response(request.token, std::span<const std::byte>(response), node.now,
+                            node.out);
   BOOST_TEST(node.swim.members().size() == 1U);
   BOOST_TEST(node.swim.members().self().incarnation == 0U);
   BOOST_TEST(node.out.events.empty());
@@ -34,7 +35,8 @@ BOOST_AUTO_TEST_CASE(joining_oneself_is_harmless_also_under_another_address) {
 // A replayed or forged update about another process at the address must not evict a live member.
 BOOST_AUTO_TEST_CASE(newcomer_gets_the_address_of_a_member_only_if_the_member_does_not_respond) {
   enum class Scenario { kHolderResponds, kNewcomerResponds, kRefused, kTimeout };
-  for (const Scenario scenario : {Scenario::kHolderResponds, Scenario::kNewcomerResponds, Scenario::kRefused, Scenario::kTimeout}) {
+  for (const Scenario scenario : {Scenario::kHolderResponds, Scenario::kNewcomerResponds,
+                                  Scenario::kRefused, Scenario::kTimeout}) {
     for (const std::uint64_t start_ms : {1U, 99'999'999U}) {
       OneNode node(4);
       MemberUpdate newcomer = alive_update(8);
@@ -50,7 +52,7 @@ BOOST_AUTO_TEST_CASE(newcomer_gets_the_address_of_a_member_only_if_the_member_do
       BOOST_CHECK(probe.to == test_profile(3).gossip);
       if (scenario == Scenario::kHolderResponds || scenario == Scenario::kNewcomerResponds) {
         node.respond(probe, {.type = TcpMessageType::kProbeResponse,
-                              .member = scenario == Scenario::kHolderResponds ? 3U : 8U});
+                             .member = scenario == Scenario::kHolderResponds ? 3U : 8U});
       } else {
         node.fail(probe,
                   scenario == Scenario::kRefused ? TcpFailure::kRefused : TcpFailure::kTimeout);
@@ -76,8 +78,9 @@ BOOST_AUTO_TEST_CASE(only_updates_from_later_push_pulls_are_gossiped) {
   OneNode node;
   const auto push_pull = [&](std::uint64_t peer, std::vector<MemberUpdate> updates) {
     node.out.clear();
-    node.respond(node.join(peer),
-               {.type = TcpMessageType::kPushPullResponse, .member = peer, .updates = std::move(updates)});
+    node.respond(
+        node.join(peer),
+        {.type = TcpMessageType::kPushPullResponse, .member = peer, .updates = std::move(updates)});
     node.out.clear();
     node.tick_to_deadline();
     std::set<std::uint64_t> gossiped;
@@ -93,7 +96,8 @@ BOOST_AUTO_TEST_CASE(only_updates_from_later_push_pulls_are_gossiped) {
 
 BOOST_AUTO_TEST_CASE(updates_requested_in_a_push_pull_response_are_sent) {
   OneNode node(4);
-  node.respond(node.join(9), {.type = TcpMessageType::kPushPullResponse, .member = 9, .wanted = {3, 77, 4}});
+  node.respond(node.join(9),
+               {.type = TcpMessageType::kPushPullResponse, .member = 9, .wanted = {3, 77, 4}});
   const auto gossip = node.sent(PacketType::kGossip);
   BOOST_TEST_REQUIRE(gossip.size() == 1U);
   BOOST_TEST_REQUIRE(gossip[0].updates.size() == 2U);
@@ -229,7 +233,8 @@ BOOST_AUTO_TEST_CASE(removal_of_a_suspect_or_dead_member_is_final_and_gossiped) 
     BOOST_TEST(node.events(MemberEventType::kLeft) == 1U);
     const auto gossiped = node.sent(PacketType::kGossip);
     BOOST_TEST_REQUIRE(!gossiped.empty());
-    BOOST_TEST((std::ranges::find(gossiped[0].updates, left_update(3)) != gossiped[0].updates.end()));
+    BOOST_TEST(
+        (std::ranges::find(gossiped[0].updates, left_update(3)) != gossiped[0].updates.end()));
     node.gossip(3, {alive_update(3, 9)});
     BOOST_CHECK(node.state(3) == MemberState::kLeft);
   }

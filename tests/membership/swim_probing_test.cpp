@@ -64,9 +64,11 @@ BOOST_AUTO_TEST_CASE(traffic_keeps_a_member_from_being_probed_while_another_is_s
   }
 }
 
-BOOST_AUTO_TEST_CASE(tcp_response_ends_a_probe_and_a_reset_or_another_process_causes_an_accusation) {
+BOOST_AUTO_TEST_CASE(
+    tcp_response_ends_a_probe_and_a_reset_or_another_process_causes_an_accusation) {
   enum class Scenario { kTargetResponds, kOtherResponds, kRefused };
-  for (const Scenario scenario : {Scenario::kTargetResponds, Scenario::kOtherResponds, Scenario::kRefused}) {
+  for (const Scenario scenario :
+       {Scenario::kTargetResponds, Scenario::kOtherResponds, Scenario::kRefused}) {
     OneNode node(3);
     const TcpRequest request = node.tcp_probe();
     const std::uint64_t target = decode_tcp_message(request.bytes, 1000)->member;
@@ -74,7 +76,8 @@ BOOST_AUTO_TEST_CASE(tcp_response_ends_a_probe_and_a_reset_or_another_process_ca
     if (scenario == Scenario::kRefused) {
       node.fail(request, TcpFailure::kRefused);
     } else {
-      node.respond(request, {.type = TcpMessageType::kProbeResponse, .member = lives ? target : 42});
+      node.respond(request,
+                   {.type = TcpMessageType::kProbeResponse, .member = lives ? target : 42});
     }
     BOOST_TEST(node.swim.counters().probes_tcp_total == (lives ? 1U : 0U));
     BOOST_TEST(node.events(MemberEventType::kSuspected) == (lives ? 0U : 1U));

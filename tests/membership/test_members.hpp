@@ -39,15 +39,16 @@ inline MemberUpdate alive_update(std::uint64_t number, std::uint32_t incarnation
           .profile = profile};
 }
 
-inline MemberUpdate suspect_update(std::uint64_t number, std::uint32_t incarnation, std::uint64_t accuser,
-                           bool refused = false) {
+inline MemberUpdate suspect_update(std::uint64_t number, std::uint32_t incarnation,
+                                   std::uint64_t accuser, bool refused = false) {
   return {.state = MemberState::kSuspect,
           .subject = number,
           .incarnation = incarnation,
           .accusations = {{.accuser = accuser, .refused = refused}}};
 }
 
-inline MemberUpdate dead_update(std::uint64_t number, std::uint32_t incarnation, std::uint64_t by = 9) {
+inline MemberUpdate dead_update(std::uint64_t number, std::uint32_t incarnation,
+                                std::uint64_t by = 9) {
   return {.state = MemberState::kDead,
           .subject = number,
           .incarnation = incarnation,
@@ -84,7 +85,8 @@ inline std::string find_broken_invariant(const Swim& swim, const Outbox& out) {
     counts.alive += member.state == MemberState::kAlive ? 1 : 0;
     counts.suspect += is_suspect ? 1 : 0;
   }
-  const bool counts_match = counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
+  const bool counts_match =
+      counts.alive == table.counts().alive && counts.suspect == table.counts().suspect;
   return counts_match ? "" : "counts do not match the rows";
 }
 

@@ -70,7 +70,8 @@ BOOST_AUTO_TEST_CASE(a_run_that_resumes_past_its_limit_is_still_evaluated) {
     require_consistent_result(cluster, 60s);
     const sgd::PeerId leader = cluster.run(without_data).final_record()->leader;
     BOOST_TEST(leader == cluster.peer_id(evaluator));
-    BOOST_TEST(cluster.run(without_data).final_record()->updates == saved.state.replica.sums.updates());
+    BOOST_TEST(cluster.run(without_data).final_record()->updates ==
+               saved.state.replica.sums.updates());
   });
 }
 

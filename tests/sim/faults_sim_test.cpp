@@ -44,7 +44,8 @@ struct FaultInjector {
       const auto up = cluster.up_nodes();
       const auto coordinator = cluster.coordinator();
       // Prefer the coordinator, because its failure matters most.
-      const std::size_t victim = coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
+      const std::size_t victim =
+          coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
       const std::uint64_t kind = random_below(6);
       allows_partitions |= kind != 3;
       switch (kind) {
@@ -103,8 +104,9 @@ struct FaultInjector {
     cluster.run_for(milliseconds(random_below(300)));
     if (cluster.all_done()) return;
     for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
-    const auto newest = std::ranges::max_element(
-        saved, {}, [](const sgd::Snapshot& snapshot) { return snapshot.state.replica.sums.updates(); });
+    const auto newest = std::ranges::max_element(saved, {}, [](const sgd::Snapshot& snapshot) {
+      return snapshot.state.replica.sums.updates();
+    });
     const sgd::RunId run = saved.empty() ? 0 : newest->spec.id;
     std::erase_if(saved, [&](const sgd::Snapshot& snapshot) { return snapshot.spec.id != run; });
     std::size_t first = 0;
@@ -128,7 +130,7 @@ struct FaultInjector {
 };
 
 void for_each_seed(const std::vector<std::uint64_t>& seeds,
-                 const std::function<void(FaultInjector&)>& test) {
+                   const std::function<void(FaultInjector&)>& test) {
   for (const std::uint64_t seed : seeds) {
     FaultInjector faults{seed};
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) { test(faults); }
@@ -138,9 +140,10 @@ void for_each_seed(const std::vector<std::uint64_t>& seeds,
 /// After random faults, does what an operator would do so that the run can end.
 void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
-  cluster.run_for(5s);  // Let the leaving nodes exit.
+  cluster.run_for(5s);                                // Let the leaving nodes exit.
   if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left at once.
-  while (cluster.up_nodes().size() < cluster.options().expect) cluster.start({cluster.up_nodes().front()});
+  while (cluster.up_nodes().size() < cluster.options().expect)
+    cluster.start({cluster.up_nodes().front()});
   cluster.start({cluster.up_nodes().front()});  // It is possible that no survivor has data.
   // A node may have lost its only seed before it had joined.
   for (const std::size_t node : cluster.up_nodes()) {
@@ -160,7 +163,8 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
       options.data_bytes = 1 + faults.random_below(3'000'000);
       options.donor_bytes_per_second = 1e6 * static_cast<double>(faults.random_below(5));
     }
-    if (faults.random_below(2) == 0) options.best_epoch = static_cast<double>(1 + faults.random_below(8));
+    if (faults.random_below(2) == 0)
+      options.best_epoch = static_cast<double>(1 + faults.random_below(8));
     if (faults.random_below(4) == 0) options.early_stopping = 2 + faults.random_below(5);
     if (faults.random_below(2) == 0) options.chunk_bytes = 300 + faults.random_below(3'000);
     SimCluster cluster(options);
@@ -196,13 +200,13 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
   for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
     const double drop = static_cast<double>(faults.random_below(4)) * 0.1;
     StartedCluster cluster({.seed = faults.seed,
-                     .drop = drop,
-                     .delay = faults.random_below(3) == 0 ? 30ms : 1ms,
-                     .epochs = 100'000,
-                     .updates_per_second = 5'000,
-                     .expect = static_cast<std::uint32_t>(2 + faults.random_below(6)),
-                     .is_sync = true,
-                     .round_updates = faults.random_below(4) == 0 ? 100U : 0U});
+                            .drop = drop,
+                            .delay = faults.random_below(3) == 0 ? 30ms : 1ms,
+                            .epochs = 100'000,
+                            .updates_per_second = 5'000,
+                            .expect = static_cast<std::uint32_t>(2 + faults.random_below(6)),
+                            .is_sync = true,
+                            .round_updates = faults.random_below(4) == 0 ? 100U : 0U});
     require_within(cluster, 20s, [&] { return cluster.all_training(); });
     faults.inject(cluster);
     repair_as_operator(cluster);
@@ -229,7 +233,8 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     if (cluster.options().round_updates > 0) return;
     for (const auto& [node, before] : rounds_done) {
       const sgd::Replica& replica = *cluster.run(node).replica();
-      BOOST_TEST(cluster.run(first).replica()->applied_through(replica.self()) == replica.last_seq());
+      BOOST_TEST(cluster.run(first).replica()->applied_through(replica.self()) ==
+                 replica.last_seq());
     }
   });
 }

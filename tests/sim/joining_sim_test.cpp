@@ -24,8 +24,10 @@ void start_with_defaults(SimCluster& cluster) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
-  SimCluster cluster(
-      {.seed = 5, .epochs = 4, .expect = 3, .explicit_settings = {{"expect", "3"}, {"epochs", "4"}}});
+  SimCluster cluster({.seed = 5,
+                      .epochs = 4,
+                      .expect = 3,
+                      .explicit_settings = {{"expect", "3"}, {"epochs", "4"}}});
   cluster.start({});
   start_with_defaults(cluster);
   cluster.run_for(20s);
@@ -41,10 +43,10 @@ BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
 BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_sooner) {
   for (const double speed : {5'000.0, 400'000.0}) {
     StartedCluster cluster({.seed = 6,
-                     .epochs = 4,
-                     .updates_per_second = speed,
-                     .explicit_settings = {{"epochs", "4"}},
-                     .load_time = 3s});
+                            .epochs = 4,
+                            .updates_per_second = speed,
+                            .explicit_settings = {{"epochs", "4"}},
+                            .load_time = 3s});
     start_with_defaults(cluster);
     require_consistent_result(cluster, 60s);
     BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
@@ -52,8 +54,10 @@ BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_s
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_node_whose_settings_conflict_with_an_older_node_is_refused_before_it_trains) {
-  StartedCluster cluster({.seed = 7, .epochs = 4, .explicit_settings = {{"epochs", "4"}}, .load_time = 3s});
+BOOST_AUTO_TEST_CASE(
+    a_node_whose_settings_conflict_with_an_older_node_is_refused_before_it_trains) {
+  StartedCluster cluster(
+      {.seed = 7, .epochs = 4, .explicit_settings = {{"epochs", "4"}}, .load_time = 3s});
   cluster.options().explicit_settings = {{"epochs", "5"}};
   cluster.options().load_time = 0s;
   cluster.start({0});
@@ -65,7 +69,10 @@ BOOST_AUTO_TEST_CASE(a_node_whose_settings_conflict_with_an_older_node_is_refuse
 BOOST_AUTO_TEST_CASE(settings_outlive_the_first_node) {
   for (const auto lifetime : {0ms, 5ms, 50ms, 100ms, 1000ms}) {
     for (const auto load_time : {0ms, 3000ms}) {
-      StartedCluster cluster({.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = load_time});
+      StartedCluster cluster({.seed = 8,
+                              .epochs = 40,
+                              .explicit_settings = {{"epochs", "40"}},
+                              .load_time = load_time});
       start_with_defaults(cluster);
       require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
       cluster.run_for(lifetime);
@@ -142,7 +149,8 @@ BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_imme
 
 // The snapshot takes longer than the request timeout, so the joiner must keep retrying.
 BOOST_AUTO_TEST_CASE(a_joiner_whose_snapshot_times_out_creates_no_other_run) {
-  StartedCluster cluster({.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer_time = 70s});
+  StartedCluster cluster(
+      {.seed = 11, .epochs = 400, .updates_per_second = 10'000, .transfer_time = 70s});
   cluster.run_for(3s);
   cluster.start({0});
   cluster.run_for(250s);
@@ -188,11 +196,11 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
 // A node that joins without --train gets the run's settings and data from its peers.
 BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
   StartedCluster cluster({.seed = 25,
-                   .drop = 0.1,
-                   .epochs = 60,
-                   .expect = 3,
-                   .data_bytes = 5'000'000,
-                   .donor_bytes_per_second = 1e6});
+                          .drop = 0.1,
+                          .epochs = 60,
+                          .expect = 3,
+                          .data_bytes = 5'000'000,
+                          .donor_bytes_per_second = 1e6});
   cluster.run_for(300ms);
   const std::size_t late = cluster.start({1}, /*has_data=*/false);
   cluster.run_for(600ms);
@@ -207,11 +215,11 @@ BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
 // A donor of corrupt data is tried last, so three bad donors cost at most three bad downloads.
 BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
   StartedCluster cluster({.seed = 13,
-                   .epochs = 20,
-                   .expect = 4,
-                   .data_bytes = 30'000,
-                   .chunk_bytes = 10'000,
-                   .bad_donors = 3});
+                          .epochs = 20,
+                          .expect = 4,
+                          .data_bytes = 30'000,
+                          .chunk_bytes = 10'000,
+                          .bad_donors = 3});
   cluster.run_for(300ms);
   std::vector<std::size_t> joiners;
   for (int i = 0; i < 8; ++i) joiners.push_back(cluster.start({0}, /*has_data=*/false));

@@ -78,12 +78,13 @@ void check_run(SimCluster& cluster) {
           << ": " << std::chrono::duration<double>(cluster.now() - start).count() << " s, "
           << cluster.run(first).spec()->to_epochs(updates) << " epochs, objective "
           << result.objective << " (alone " << baseline.objective << "), test loss "
-          << result.test_loss << " (" << baseline.test_loss << "), accuracy " << result.test_accuracy
-          << " (" << baseline.test_accuracy << "), drops " << drops.link << " link, "
-          << drops.gossip_buffer << " gossip, " << drops.data_buffer << " data";
+          << result.test_loss << " (" << baseline.test_loss << "), accuracy "
+          << result.test_accuracy << " (" << baseline.test_accuracy << "), drops " << drops.link
+          << " link, " << drops.gossip_buffer << " gossip, " << drops.data_buffer << " data";
   BOOST_TEST_MESSAGE(summary.str());
 
-  const std::uint64_t block_per_node = cluster.size() * sgd::BlockSampler::rows_per_block(options.rows);
+  const std::uint64_t block_per_node =
+      cluster.size() * sgd::BlockSampler::rows_per_block(options.rows);
   BOOST_TEST(updates >= target);
   BOOST_TEST(updates <= target + std::max(target / 20, block_per_node));
   BOOST_TEST(result.objective <= kMaxObjectiveRatio * baseline.objective);
@@ -102,7 +103,8 @@ void check_run(SimCluster& cluster) {
   BOOST_TEST(idle_nodes == 0U);
   BOOST_TEST(unreached_live_nodes == 0U);
   // Only a crash may lose work, so each node's updates are part of the result.
-  if (cluster.up_nodes().size() == cluster.size()) BOOST_TEST(updates == cluster.total_trained_updates());
+  if (cluster.up_nodes().size() == cluster.size())
+    BOOST_TEST(updates == cluster.total_trained_updates());
 
   BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
   has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);

@@ -47,16 +47,16 @@ BOOST_AUTO_TEST_CASE(a_link_delays_datagrams_by_its_backlog_and_drops_them_when_
 BOOST_AUTO_TEST_CASE(a_run_with_all_limits_and_real_learning_depends_only_on_its_seed) {
   const auto run_and_hash = [](std::uint64_t seed) {
     StartedCluster cluster({.seed = seed,
-                     .rows = 5'000,
-                     .features = 2'000,
-                     .updates_per_second = 1e5,
-                     .expect = 6,
-                     .is_learning = true,
-                     .limits = {.cpu = CpuCosts::typical(),
-                                .cores = 1,
-                                .link_bytes_per_second = 1e6,
-                                .link_queue_bytes = 4'000,
-                                .data_buffer_datagrams = 1}});
+                            .rows = 5'000,
+                            .features = 2'000,
+                            .updates_per_second = 1e5,
+                            .expect = 6,
+                            .is_learning = true,
+                            .limits = {.cpu = CpuCosts::typical(),
+                                       .cores = 1,
+                                       .link_bytes_per_second = 1e6,
+                                       .link_queue_bytes = 4'000,
+                                       .data_buffer_datagrams = 1}});
     require_consistent_result(cluster, 60s);
     BOOST_TEST(cluster.drops().link > 0U);
     BOOST_TEST(cluster.drops().data_buffer > 0U);

@@ -23,7 +23,8 @@ struct StartedCluster : SimCluster {
 /// Reports a test error for each invariant violation that any node has recorded.
 inline void check_invariants(SimCluster& cluster) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
-    for (const auto& violation : cluster.node(i).violations) BOOST_ERROR("node " << i << ": " << violation);
+    for (const auto& violation : cluster.node(i).violations)
+      BOOST_ERROR("node " << i << ": " << violation);
   }
 }
 
@@ -48,7 +49,7 @@ inline void check_equal(const sgd::Run& run, const sgd::Run& other) {
 /// Requires that the run finishes within `timeout`, and that all running nodes hold the same
 /// result. With `allows_partitions`, groups that could not reach each other may differ.
 inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
-                              bool allows_partitions = false) {
+                                      bool allows_partitions = false) {
   require_within(cluster, timeout, [&] { return cluster.all_done(); });
   BOOST_TEST_CONTEXT(cluster.describe()) {
     check_invariants(cluster);

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/run/messages/outbox.hpp"
 
 namespace hogwild::sim {
@@ -43,7 +43,8 @@ class SimData {
 
   /// Returns the test loss, the test accuracy and the training objective of a state. The objective
   /// takes a pass over the training rows, so it is computed only if `with_objective` is true.
-  [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsSnapshot& state, const sgd::UpdateRule& rule,
+  [[nodiscard]] sgd::EvaluationReport evaluate(const sgd::SumsSnapshot& state,
+                                               const sgd::UpdateRule& rule,
                                                bool with_objective) const {
     const sgd::Weights weights = sgd::compute_weights(state, rule);
     const sgd::Evaluation test = sgd::evaluate(weights, test_, rule.loss, 1);

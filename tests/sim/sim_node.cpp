@@ -16,7 +16,8 @@ std::byte data_byte(std::uint64_t offset) {
 }
 
 /// Returns the summary of a shard. Even nodes have the even features, and odd nodes the odd ones.
-std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options, std::size_t index) {
+std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options,
+                                                           std::size_t index) {
   sgd::DataSummary summary{
       .rows = options.rows, .fingerprint = 100 + index, .test_fingerprint = 78, .labels = {-1, 1}};
   for (std::uint32_t j = index % 2; j < options.features; j += 2) summary.features.push_back(j);
@@ -27,7 +28,7 @@ std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& opt
 
 /// Returns the summary of a share of split text. Segments grow in size; the first may be empty.
 std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& options,
-                                                  sgd::StatsAssignment share) {
+                                                          sgd::StatsAssignment share) {
   sgd::DataSummary summary{.fingerprint = share.index, .test_fingerprint = 78, .assignment = share};
   const std::uint64_t count = options.text_segments;
   const auto first_row = [&](std::uint64_t i) { return options.rows * i * i / count / count; };
@@ -36,14 +37,16 @@ std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& opti
   }
   summary.rows = sgd::count_segment_rows(summary.segments);
   if (summary.rows > 0) summary.labels = {-1, 1};
-  for (std::uint32_t j = 0; summary.rows > 0 && j < options.features; ++j) summary.features.push_back(j);
+  for (std::uint32_t j = 0; summary.rows > 0 && j < options.features; ++j)
+    summary.features.push_back(j);
   summary.frequency.assign(summary.features.size(), 1);
   summary.mean_square.assign(summary.features.size(), 0.5);
   return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
 daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t index,
-                                     bool must_meet_peer, std::mt19937_64& random, Instant now) {
+                                          bool must_meet_peer, std::mt19937_64& random,
+                                          Instant now) {
   daemon::NodeCoreOptions core;
   // Draw in separate statements, because the evaluation order of arguments is unspecified.
   const std::uint64_t low = random();
@@ -94,8 +97,9 @@ SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t 
 
 sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
   if (!has_data) return {};
-  sgd::LocalData data{
-      .has_train = true, .has_test = index_ < options_.nodes_with_test_data, .test_fingerprint = 78};
+  sgd::LocalData data{.has_train = true,
+                      .has_test = index_ < options_.nodes_with_test_data,
+                      .test_fingerprint = 78};
   if (options_.is_sharded) data.summary = make_shard_summary(options_, index_);
   if (share.count > 0) data.summary = make_scan_summary(options_, share);
   if (options_.text_segments > 0) {
@@ -181,8 +185,10 @@ Instant SimNode::next_deadline() const {
 void SimNode::step_training(Instant now, NodeOutbox& out) {
   SimSession& session = *session_;
   if (core.run().rounds() != nullptr) {
-    if (!session.barrier.is_running() && !core.run().round_driver().is_waiting_for_commit()) update_worker_control(now);
-    core.call_run(now, out, &sgd::Run::drive_round, session.pending, session.barrier, core.can_send(now));
+    if (!session.barrier.is_running() && !core.run().round_driver().is_waiting_for_commit())
+      update_worker_control(now);
+    core.call_run(now, out, &sgd::Run::drive_round, session.pending, session.barrier,
+                  core.can_send(now));
     return;
   }
   const bool wants_rows = session.control.wants_rows;
@@ -206,9 +212,11 @@ void SimNode::feed(Instant now) {
   session_->control.wants_rows = false;
   const sgd::FeedResult supply = core.run().feed(queue, now);
   is_throttled_ = supply == sgd::FeedResult::kBlocked;
-  next_feed_ = supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
+  next_feed_ =
+      supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t half_empty = queue.popped() + (queue.pushed() - queue.popped()) / 2;
-  session_->control.refill_at = supply == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
+  session_->control.refill_at =
+      supply == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
 }
 
 void SimNode::update_worker_control(Instant now) {
@@ -228,7 +236,8 @@ std::optional<Duration> SimNode::step_worker() {
 // ── Invariants ──
 
 void SimNode::require(bool condition, const char* violation) {
-  if (!condition && std::ranges::count(violations, violation) == 0) violations.emplace_back(violation);
+  if (!condition && std::ranges::count(violations, violation) == 0)
+    violations.emplace_back(violation);
 }
 
 bool SimNode::check_progress() {

@@ -24,9 +24,9 @@ using daemon::NodeOutbox;
 /// Configures the network, the run and the processes of a simulated cluster.
 struct SimOptions {
   std::uint64_t seed = 1;  ///< Seeds the simulator's random number generator.
-  double drop = 0;  ///< The probability that a datagram is lost.
-  double duplicate = 0;  ///< The probability that a datagram is duplicated.
-  double reorder = 0;  ///< The probability of an extra delay of up to `max_reorder_delay`.
+  double drop = 0;         ///< The probability that a datagram is lost.
+  double duplicate = 0;    ///< The probability that a datagram is duplicated.
+  double reorder = 0;      ///< The probability of an extra delay of up to `max_reorder_delay`.
   std::chrono::microseconds delay{200};  ///< The one-way latency is 1 to 2 times this.
   std::chrono::milliseconds max_reorder_delay{20};
   std::uint64_t rows = 20'000;
@@ -34,7 +34,7 @@ struct SimOptions {
   double epochs = 2;
   double updates_per_second = 40'000;  ///< The speed of each worker while it has a core.
   std::size_t slow_nodes = 0;  ///< This many of the first nodes run at a quarter of the speed.
-  std::uint32_t expect = 1;  ///< `--expect`
+  std::uint32_t expect = 1;    ///< `--expect`
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
   double best_epoch = 0;  ///< The epoch with the lowest test loss, or 0 for a constant loss.
   std::uint64_t early_stopping = 0;
@@ -43,18 +43,18 @@ struct SimOptions {
   double donor_bytes_per_second = 0;
   std::size_t chunk_bytes = sgd::kMaxChunkBytes;
   std::size_t bad_donors = 0;  ///< This many of the first nodes serve corrupt data.
-  bool is_encrypted = false;  ///< True if all nodes share a cluster key.
+  bool is_encrypted = false;   ///< True if all nodes share a cluster key.
   bool is_sync = false;
   std::uint64_t round_updates = 0;
-  std::uint64_t run_seed = 0;       ///< `--seed`
-  bool is_sharded = false;  ///< `--shard`; `rows` is then the size of each shard.
-  bool is_split = false;  ///< `--split`
-  bool is_regression = false;                    ///< `--loss squared`
+  std::uint64_t run_seed = 0;  ///< `--seed`
+  bool is_sharded = false;     ///< `--shard`; `rows` is then the size of each shard.
+  bool is_split = false;       ///< `--split`
+  bool is_regression = false;  ///< `--loss squared`
   /// The segments of text under `--split`, or 0 for a cache file.
   std::uint32_t text_segments = 0;
   /// The flags that the user set, by name.
   std::map<std::string, std::string> explicit_settings{};
-  std::chrono::milliseconds load_time{0};  ///< The time that a node takes to load its data.
+  std::chrono::milliseconds load_time{0};    ///< The time that a node takes to load its data.
   std::chrono::milliseconds layout_time{0};  ///< Node n takes n times this to lay out its shard.
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};
@@ -148,7 +148,7 @@ class SimNode {
   std::optional<SimSession> session_;
   Instant next_flush_{};
   Instant next_feed_ = Instant::max();  ///< Set if the last feed() was rate-limited.
-  bool is_throttled_ = false;  ///< True if the limit on unacknowledged rows is reached.
+  bool is_throttled_ = false;           ///< True if the limit on unacknowledged rows is reached.
   Progress progress_;
 };
 

@@ -23,12 +23,12 @@ using Duration = std::chrono::nanoseconds;
 /// The CPU time that a node's network thread needs for each operation. By default, all are free.
 /// SimOptions::updates_per_second sets the cost of training.
 struct CpuCosts {
-  Duration receive{0};  ///< Per datagram.
+  Duration receive{0};       ///< Per datagram.
   Duration receive_byte{0};  ///< Per byte of a datagram or TCP message, to decode and apply it.
-  Duration send{0};  ///< Per datagram.
-  Duration send_byte{0};  ///< Per byte of a datagram or TCP message.
-  Duration tcp_message{0};  ///< Per TCP request or response, at each end.
-  Duration turn{0};  ///< Per turn of the event loop.
+  Duration send{0};          ///< Per datagram.
+  Duration send_byte{0};     ///< Per byte of a datagram or TCP message.
+  Duration tcp_message{0};   ///< Per TCP request or response, at each end.
+  Duration turn{0};          ///< Per turn of the event loop.
 
   /// Returns costs like those of the daemon on loopback: 5 to 15 µs to receive a datagram.
   [[nodiscard]] static constexpr CpuCosts typical() {

@@ -6,8 +6,8 @@
 #include <random>
 #include <utility>
 
-#include "sgd/learn/workers/worker.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/workers/worker.hpp"
 #include "tests/sim/sim_resources.hpp"
 
 namespace hogwild::sim {
@@ -22,9 +22,8 @@ class SimSession {
  public:
   /// `sums`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
   /// turn of the network thread.
-  SimSession(const sgd::RunSpec& info, const sgd::SharedSums& sums,
-             const sgd::TrainingRows* rows, std::mt19937_64& random,
-             const std::function<void()>& wake)
+  SimSession(const sgd::RunSpec& info, const sgd::SharedSums& sums, const sgd::TrainingRows* rows,
+             std::mt19937_64& random, const std::function<void()>& wake)
       : pending(info.layout()),
         control{.wake = wake},
         barrier(1, wake),
@@ -34,7 +33,7 @@ class SimSession {
     rule_ = info.rule();
     // The portable kernels give the same bits on every processor.
     learner_.emplace(sgd::WorkerContext{*rows, rule_, sums, pending, queue, control,
-                                    sgd::kPortableKernels, 1, is_sync_ ? &barrier : nullptr},
+                                        sgd::kPortableKernels, 1, is_sync_ ? &barrier : nullptr},
                      0);
   }
 

@@ -114,17 +114,17 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 random(seed);
       StartedCluster cluster({.seed = seed,
-                       .drop = static_cast<double>(random() % 3) / 10,
-                       .duplicate = 0.05,
-                       .reorder = 0.1,
-                       .rows = 8'000,
-                       .features = 50,
-                       .epochs = 4,
-                       .updates_per_second = 5'000,
-                       .expect = static_cast<std::uint32_t>(3 + random() % 3),
-                       .is_sync = random() % 2 == 0,
-                       .is_split = true,
-                       .text_segments = std::array{0U, 2U, 100U}[random() % 3]});
+                              .drop = static_cast<double>(random() % 3) / 10,
+                              .duplicate = 0.05,
+                              .reorder = 0.1,
+                              .rows = 8'000,
+                              .features = 50,
+                              .epochs = 4,
+                              .updates_per_second = 5'000,
+                              .expect = static_cast<std::uint32_t>(3 + random() % 3),
+                              .is_sync = random() % 2 == 0,
+                              .is_split = true,
+                              .text_segments = std::array{0U, 2U, 100U}[random() % 3]});
       // Some faults hit the statistics pass. Each lost node is replaced, so that --expect is met.
       for (int fault = 0; fault < 2; ++fault) {
         cluster.run_for(std::chrono::milliseconds(100 + random() % 800));

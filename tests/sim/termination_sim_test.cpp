@@ -38,7 +38,8 @@ BOOST_AUTO_TEST_CASE(time_sliced_nodes_end_close_to_the_update_limit) {
 }
 
 BOOST_AUTO_TEST_CASE(early_stopping_counts_epochs_without_improvement) {
-  StartedCluster cluster({.seed = 23, .epochs = 50, .expect = 2, .best_epoch = 1, .early_stopping = 3});
+  StartedCluster cluster(
+      {.seed = 23, .epochs = 50, .expect = 2, .best_epoch = 1, .early_stopping = 3});
   require_consistent_result(cluster, 60s);
   const sgd::Run& run = cluster.run(0);
   BOOST_TEST(run.stop_order()->reason == "early_stopping");
@@ -73,11 +74,11 @@ BOOST_AUTO_TEST_CASE(the_best_model_survives_a_crash_of_the_leader) {
 // Only epochs trigger evaluations here, not the clock. The leader crashes during an evaluation.
 BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) {
   StartedCluster cluster({.seed = 9,
-                   .epochs = 1.9,
-                   .updates_per_second = 1'000,
-                   .expect = 3,
-                   .loss_interval = 1h,
-                   .evaluation_time = 500ms});
+                          .epochs = 1.9,
+                          .updates_per_second = 1'000,
+                          .expect = 3,
+                          .loss_interval = 1h,
+                          .evaluation_time = 500ms});
   require_within(cluster, 60s, [&] { return cluster.applied_updates(0) > 20'300; });
   cluster.crash(*cluster.leader());
   require_consistent_result(cluster, 60s);
@@ -91,30 +92,35 @@ BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) 
 // Each evaluation takes longer than the last of five members would wait for an idle leader.
 BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
   StartedCluster cluster({.seed = 4,
-                   .drop = 0.1,
-                   .epochs = 15,
-                   .updates_per_second = 2'000,
-                   .expect = 5,
-                   .best_epoch = 6,
-                   .evaluation_time = 8s,
-                   .final_evaluation_time = 16s});
+                          .drop = 0.1,
+                          .epochs = 15,
+                          .updates_per_second = 2'000,
+                          .expect = 5,
+                          .best_epoch = 6,
+                          .evaluation_time = 8s,
+                          .final_evaluation_time = 16s});
   require_consistent_result(cluster, 100s);
   BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
 }
 
 // Only the first node has test data. It runs two final evaluations of 25 s each.
 BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
-  in_both_modes(
-      {.seed = 12, .epochs = 8, .expect = 3, .best_epoch = 4, .final_evaluation_time = 25s, .nodes_with_test_data = 1},
-      [](SimCluster& cluster) {
-        require_within(cluster, 60s, [&] { return cluster.run(0).stop_order().has_value(); });
-        require_consistent_result(cluster, 200s);
-        const sgd::FinalRecord& record = *cluster.run(1).final_record();
-        BOOST_TEST(record.result.test_loss > 0.0);
-        BOOST_TEST(record.best_row.has_value());
-        BOOST_TEST(record.leader == cluster.peer_id(0));
-        BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
-      });
+  in_both_modes({.seed = 12,
+                 .epochs = 8,
+                 .expect = 3,
+                 .best_epoch = 4,
+                 .final_evaluation_time = 25s,
+                 .nodes_with_test_data = 1},
+                [](SimCluster& cluster) {
+                  require_within(cluster, 60s,
+                                 [&] { return cluster.run(0).stop_order().has_value(); });
+                  require_consistent_result(cluster, 200s);
+                  const sgd::FinalRecord& record = *cluster.run(1).final_record();
+                  BOOST_TEST(record.result.test_loss > 0.0);
+                  BOOST_TEST(record.best_row.has_value());
+                  BOOST_TEST(record.leader == cluster.peer_id(0));
+                  BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
+                });
 }
 
 BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_for_it) {
@@ -183,7 +189,8 @@ BOOST_AUTO_TEST_CASE(all_reports_list_an_unreached_member) {
   };
   require_within(cluster, 60s, are_done);
   for (const std::size_t i : cluster.up_nodes()) {
-    if (i != unreachable) BOOST_TEST((cluster.run(i).unreached() == std::vector{cluster.peer_id(unreachable)}));
+    if (i != unreachable)
+      BOOST_TEST((cluster.run(i).unreached() == std::vector{cluster.peer_id(unreachable)}));
   }
 }
 
@@ -201,14 +208,16 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
 
 BOOST_AUTO_TEST_CASE(files_are_uploaded_once_however_long_it_takes_unless_the_uploader_stalls) {
   for (const bool stalls : {false, true}) {
-    in_both_modes({.seed = 3, .drop = 0.2, .expect = 4, .upload_time = 40s}, [&](SimCluster& cluster) {
-      require_consistent_result(cluster, 30s);
-      cluster.run_for(1s);
-      if (stalls) cluster.stall(*cluster.leader(), 3s);
-      cluster.run_for(50s);
-      BOOST_TEST(cluster.events(RunEventType::kUpload).size() == (stalls ? 2U : 1U));
-      for (const std::size_t i : cluster.up_nodes()) BOOST_TEST(cluster.run(i).links().has_value());
-    });
+    in_both_modes({.seed = 3, .drop = 0.2, .expect = 4, .upload_time = 40s},
+                  [&](SimCluster& cluster) {
+                    require_consistent_result(cluster, 30s);
+                    cluster.run_for(1s);
+                    if (stalls) cluster.stall(*cluster.leader(), 3s);
+                    cluster.run_for(50s);
+                    BOOST_TEST(cluster.events(RunEventType::kUpload).size() == (stalls ? 2U : 1U));
+                    for (const std::size_t i : cluster.up_nodes())
+                      BOOST_TEST(cluster.run(i).links().has_value());
+                  });
   }
 }
 

@@ -7,15 +7,15 @@
 #include <functional>
 #include <iterator>
 
+#include "daemon/node/api/predictions.hpp"
+#include "daemon/options/option_table.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/http_token.hpp"
-#include "daemon/node/api/predictions.hpp"
-#include "daemon/options/option_table.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
-#include "sgd/job/export_model.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/export_model.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -60,7 +60,8 @@ NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJ
       checkpointer_(checkpointer),
       results_(results),
       server_(context_.io, kClocks,
-              {context_.options.http_cert, context_.options.http_key, membership::to_string(context_.id)},
+              {context_.options.http_cert, context_.options.http_key,
+               membership::to_string(context_.id)},
               *this) {}
 
 void NodeBackend::listen() {
@@ -104,13 +105,16 @@ void NodeBackend::configure_access() {
 
 // ── Queries (see also status.cpp and metrics.cpp) ──
 
-http::Logs NodeBackend::logs(const http::LogQuery& query) const { return {context_.log.lines(query)}; }
+http::Logs NodeBackend::logs(const http::LogQuery& query) const {
+  return {context_.log.lines(query)};
+}
 
 http::Config NodeBackend::config() const {
   const sgd::Run& run = context_.run();
   const bool has_run = run.spec() != nullptr;
-  return make_config_response(context_.options,
-                   settings_to_json(has_run ? run.spec()->settings : run.options().settings), has_run);
+  return make_config_response(
+      context_.options, settings_to_json(has_run ? run.spec()->settings : run.options().settings),
+      has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {
@@ -146,13 +150,15 @@ std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
 void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ExportResult)> completion) {
   // Check the limit first, because model_builder() copies the whole state on the network thread.
-  if (export_jobs_.use_count() > kMaxPendingExports) return completion(std::unexpected(kTooManyRequests));
+  if (export_jobs_.use_count() > kMaxPendingExports)
+    return completion(std::unexpected(kTooManyRequests));
   auto build = model_builder();
   if (!build) return completion(std::unexpected(kNoModel));
   const sgd::RunSpec* run = context_.run().spec();
   boost::asio::post(
-      context_.background, [build = std::move(build), info = run != nullptr ? *run : sgd::RunSpec(),
-                         format, token = export_jobs_, completion = std::move(completion)]() mutable {
+      context_.background,
+      [build = std::move(build), info = run != nullptr ? *run : sgd::RunSpec(), format,
+       token = export_jobs_, completion = std::move(completion)]() mutable {
         const sgd::LinearModel model = build();
         using enum http::ModelFormat;
         const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
@@ -176,7 +182,8 @@ std::string NodeBackend::model_tag() const {
   if (run.spec() == nullptr || !context_.rule) {
     return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
   }
-  const bool uses_best_model = run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
+  const bool uses_best_model =
+      run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
   // The final model gains its calibration without a change of the digest, so the tag marks it.
   return hex(uses_best_model ? run.final_record()->best_digest : run.replica()->digest()) +
          (final_sigmoids(run).empty() ? "" : "-p");
@@ -186,11 +193,12 @@ void NodeBackend::predict(http::PredictionQuery query,
                           std::move_only_function<void(http::PredictResult)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(kNoModel));
-  if (prediction_jobs_.use_count() > kMaxPendingPredictions) return completion(std::unexpected(kTooManyRequests));
+  if (prediction_jobs_.use_count() > kMaxPendingPredictions)
+    return completion(std::unexpected(kTooManyRequests));
   const Instant now = NodeContext::Clock::now();
   const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
-  if (!cached_model_ ||
-      (cached_model_->tag != tag && (is_final || now - cached_model_->created_at >= kMaxCachedModelAge))) {
+  if (!cached_model_ || (cached_model_->tag != tag &&
+                         (is_final || now - cached_model_->created_at >= kMaxCachedModelAge))) {
     cached_model_ = std::make_shared<CachedModel>(CachedModel{tag, now, model_builder()});
   }
   boost::asio::post(
@@ -246,7 +254,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   }
   if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
     return api_error(ApiError::kConflict,
-                   "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
+                     "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
   context_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
@@ -259,7 +267,8 @@ http::ApiResult<void> NodeBackend::request_leave() {
 
 http::ApiResult<void> NodeBackend::request_join(const HostPort& peer) {
   if (seeds_.add(peer)) return {};
-  return api_error(ApiError::kConflict, "this node already has the maximum number of addresses to join");
+  return api_error(ApiError::kConflict,
+                   "this node already has the maximum number of addresses to join");
 }
 
 http::ApiResult<void> NodeBackend::set_log_level(int level) {
@@ -279,7 +288,7 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
   const auto member = std::ranges::find_if(members, matches_id);
   if (member == members.end()) {
     return api_error(ApiError::kNotFound,
-                   fmt::format("no member has an id that begins with {}; see /v1/members", id));
+                     fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
   if (std::ranges::count_if(members, matches_id) > 1) {
     return api_error(ApiError::kConflict, "several member ids have this prefix; give more digits");
@@ -287,9 +296,9 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
   if (!context_.core->remove(member->short_id(), NodeContext::Clock::now(), context_.outbox)) {
     const bool has_left = member->state == membership::MemberState::kLeft;
     return api_error(ApiError::kConflict,
-                   fmt::format("{} {}", member->profile.name,
-                               has_left ? "has left already, and is listed for 10 minutes"
-                                        : "is alive; send POST /v1/leave to that member"));
+                     fmt::format("{} {}", member->profile.name,
+                                 has_left ? "has left already, and is listed for 10 minutes"
+                                          : "is alive; send POST /v1/leave to that member"));
   }
   return {};
 }

@@ -21,20 +21,20 @@
 #include <string>
 #include <variant>
 
-#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/seeds.hpp"
 #include "daemon/node/context/transport.hpp"
-#include "daemon/node/services/trainer.hpp"
+#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
 #include "daemon/node/services/results.hpp"
-#include "daemon/node/context/seeds.hpp"
+#include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
 #include "http/api/backend.hpp"
 #include "http/server/server.hpp"
 #include "membership/swim.hpp"
-#include "sgd/model/model_file.hpp"
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/model/model_file.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::daemon {
@@ -58,9 +58,9 @@ struct CachedModel;
 class NodeBackend final : public http::Backend {
  public:
   /// All arguments must outlive the backend.
-  NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds, const DataLoader& loader,
-              const WaitMonitor& wait_monitor, const Trainer& trainer, const Checkpointer& checkpointer,
-              const RunResults& results);
+  NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
+              const DataLoader& loader, const WaitMonitor& wait_monitor, const Trainer& trainer,
+              const Checkpointer& checkpointer, const RunResults& results);
 
   /// Binds the server to --http. Throws PortInUse if the port is taken, and otherwise
   /// std::runtime_error with a message for the user.
@@ -72,7 +72,9 @@ class NodeBackend final : public http::Backend {
   void close();
   [[nodiscard]] http::Server& server() { return server_; }
   /// Returns the path of the token file that this node generated, or an empty path.
-  [[nodiscard]] const std::filesystem::path& generated_token_file() const { return generated_token_file_; }
+  [[nodiscard]] const std::filesystem::path& generated_token_file() const {
+    return generated_token_file_;
+  }
 
   /// Sends a `member` event to the clients of /v1/events, and records the change for /v1/members.
   /// `name` is the name of the log event, such as "member_joined".
@@ -150,9 +152,9 @@ class NodeBackend final : public http::Backend {
   mutable std::map<std::uint64_t, sgd::OriginId> origins_;
   /// Caches the fingerprint of the test set and the share of its largest class.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
-  std::size_t published_points_ = 0;  ///< History points already sent.
+  std::size_t published_points_ = 0;                       ///< History points already sent.
   std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< The leader and the coordinator.
-  std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.
+  std::shared_ptr<CachedModel> cached_model_;              ///< The model that serves predictions.
   /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();

@@ -1,7 +1,7 @@
 // The Prometheus metrics of a node.
 
-#include "daemon/os/version.hpp"
 #include "daemon/node/api/backend.hpp"
+#include "daemon/os/version.hpp"
 
 namespace hogwild::daemon {
 
@@ -32,7 +32,8 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
                 {{bounds.begin(), bounds.end()},
                  {swim.rtt.buckets.begin(), swim.rtt.buckets.end()},
                  swim.rtt.sum_seconds});
-  out.gauge("hogwild_local_health_score", "Lifeguard health score, which stretches timeouts; 0 is healthy.")
+  out.gauge("hogwild_local_health_score",
+            "Lifeguard health score, which stretches timeouts; 0 is healthy.")
       .sample(swim.health_score);
   out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
       .sample(swim.bytes_sent_total);
@@ -59,7 +60,8 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
       .sample(rounds && rounds->is_coordinator() && !context_.lacks_coordinator());
   out.gauge("hogwild_coordinator_term", "Term number of the latest coordinator.")
       .sample(rounds ? rounds->last_commit().term : 0);
-  out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.").sample(counters.elections_total);
+  out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
+      .sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
       .samples("outcome", {{"complete", rounds ? run.round_driver().complete_total() : 0},
                            {"partial", rounds ? run.round_driver().partial_total() : 0}});
@@ -139,7 +141,8 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_delta_rejected_total", "Delta datagrams rejected as invalid, by reason.")
       .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {
-    out.gauge("hogwild_delta_staleness_seconds", "Longest time since the last datagram from a live member.")
+    out.gauge("hogwild_delta_staleness_seconds",
+              "Longest time since the last datagram from a live member.")
         .sample(max_staleness_s());
   }
   out.counter("hogwild_udp_receive_drops_total",
@@ -198,7 +201,8 @@ void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
 void NodeBackend::metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
       .sample(1, {{"version", version()}});
-  out.gauge("hogwild_start_time_seconds", "Start time of the node, in seconds since the Unix epoch.")
+  out.gauge("hogwild_start_time_seconds",
+            "Start time of the node, in seconds since the Unix epoch.")
       .sample(static_cast<double>(context_.members().self().profile.start_time_unix_ms) / 1000.0);
   http::add_process_metrics(out);
   add_membership_metrics(out);

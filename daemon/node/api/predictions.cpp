@@ -21,7 +21,8 @@ std::unexpected<http::ApiError> bad_request(std::string reason) {
 http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* recipe,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return bad_request("the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
+    return bad_request(
+        "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
   if (const auto valid = sgd::validate_text_prefix(rows); !valid) {
     return bad_request("body: " + valid.error());
@@ -39,7 +40,8 @@ http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* rec
   const std::size_t scores_per_row = predictor.model().output_count();
   if (dataset->row_count() * scores_per_row > kMaxScoresPerRequest) {
     return bad_request(fmt::format("expected {} rows at most, since each has {} scores; got {}",
-                               kMaxScoresPerRequest / scores_per_row, scores_per_row, dataset->row_count()));
+                                   kMaxScoresPerRequest / scores_per_row, scores_per_row,
+                                   dataset->row_count()));
   }
   std::string lines;
   const auto result = predictor.predict(*dataset, /*threads=*/1, sgd::make_string_sink(lines));
@@ -68,8 +70,9 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
     }
     const bool is_csv = recipe->format == sgd::InputFormat::kCsv;
     if (is_csv != (query.from == http::RowFormat::kCsv)) {
-      return bad_request(std::string("the model was trained on another input format; expected ?from=") +
-                    (is_csv ? "csv" : "text"));
+      return bad_request(
+          std::string("the model was trained on another input format; expected ?from=") +
+          (is_csv ? "csv" : "text"));
     }
   }
   auto& predictor = predictors[(uses_recipe ? 2 : 0) + (query.with_probabilities ? 1 : 0)];

@@ -7,9 +7,9 @@
 #include <set>
 #include <string_view>
 
+#include "daemon/node/api/backend.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
-#include "daemon/node/api/backend.hpp"
 #include "daemon/report/run_report.hpp"
 
 namespace hogwild::daemon {
@@ -33,11 +33,11 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
   if (!data || !data->train) return std::nullopt;
   const auto& set = data->train->rows;
   return if_finite(rows * static_cast<double>(set.nonzero_count()) /
-               static_cast<double>(set.row_count()));
+                   static_cast<double>(set.row_count()));
 }
 
 void fill_result_metrics(const sgd::Metrics& measures, const sgd::RunSpec& run,
-                  http::ResultInfo& result) {
+                         http::ResultInfo& result) {
   if (measures.rows == 0) return;
   if (measures.is_regression()) {
     result.rmse = if_finite(measures.regression.rmse);
@@ -52,7 +52,8 @@ void fill_result_metrics(const sgd::Metrics& measures, const sgd::RunSpec& run,
   result.balanced_accuracy = measures.balanced_accuracy();
   if (!measures.is_binary()) return;
   result.f1 = sgd::compute_f1(measures.labels[1]);
-  result.positive = sgd::format_label(run.constants.labels.positive(), sgd::parse_class_names(run.recipe));
+  result.positive =
+      sgd::format_label(run.constants.labels.positive(), sgd::parse_class_names(run.recipe));
   result.roc_auc = if_finite(measures.roc_auc);
 }
 
@@ -62,7 +63,9 @@ double estimate_remaining_s(const sgd::Run& run, Instant now) {
   const auto done = static_cast<double>(run.replica()->sums().updates());
   const double rate = run.cluster_rate();
   double remaining = std::numeric_limits<double>::infinity();
-  const auto limit = [&](double seconds) { remaining = std::min(remaining, std::max(0.0, seconds)); };
+  const auto limit = [&](double seconds) {
+    remaining = std::min(remaining, std::max(0.0, seconds));
+  };
   if (settings.max_time_s > 0) {
     limit(settings.max_time_s - run.joined()->elapsed_s(now));
   }
@@ -150,7 +153,8 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = to_sampling_info(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
-  if (is_progressing) training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
+  if (is_progressing)
+    training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
   return training;
 }
 
@@ -158,10 +162,10 @@ http::ClusterInfo NodeBackend::cluster() const {
   const sgd::Run& run = context_.run();
   http::ClusterInfo cluster;
   cluster.name = context_.options.cluster;
-  cluster.mode = run.spec() != nullptr                   ? run.spec()->settings.mode
+  cluster.mode = run.spec() != nullptr                      ? run.spec()->settings.mode
                  : context_.options.mode == NodeMode::kIdle ? "idle"
                  : context_.options.mode == NodeMode::kSync ? "sync"
-                                                         : "async";
+                                                            : "async";
   const membership::MemberCounts counts = context_.members().counts();
   cluster.members = {counts.alive, counts.suspect, counts.dead, counts.left};
   // A dead member is not counted if a new process has rejoined under the same name.
@@ -176,7 +180,8 @@ http::ClusterInfo NodeBackend::cluster() const {
   if (const auto* member = context_.members().find(run.leader().bits)) {
     cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
   }
-  if (const sgd::Rounds* rounds = run.rounds(); rounds != nullptr && !context_.lacks_coordinator()) {
+  if (const sgd::Rounds* rounds = run.rounds();
+      rounds != nullptr && !context_.lacks_coordinator()) {
     if (const auto* member = context_.members().find(rounds->coordinator().bits)) {
       cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
                              rounds->last_commit().term, to_wall_time(rounds->coordinator_since()),
@@ -224,7 +229,7 @@ http::RunOverview NodeBackend::run_overview() const {
   }
   const Instant now = NodeContext::Clock::now();
   overview.started_at = to_wall_time(now - std::chrono::duration_cast<NodeContext::Clock::duration>(
-                                         duration<double>(run.joined()->elapsed_s(now))));
+                                               duration<double>(run.joined()->elapsed_s(now))));
   return overview;
 }
 
@@ -301,13 +306,15 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (const auto rtt = member.rtt.smoothed()) row.rtt_seconds = duration<double>(*rtt).count();
   row.since = to_wall_time(member.since);
   row.self = member.is_self;
-  if (const auto found = last_transitions_.find(member.short_id()); found != last_transitions_.end()) {
+  if (const auto found = last_transitions_.find(member.short_id());
+      found != last_transitions_.end()) {
     row.change = found->second.name;
     row.evidence = found->second.evidence;
   }
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
-  if (run.rounds() != nullptr && run.rounds()->coordinator() == id && !context_.lacks_coordinator()) {
+  if (run.rounds() != nullptr && run.rounds()->coordinator() == id &&
+      !context_.lacks_coordinator()) {
     row.roles.emplace_back("coordinator");
   }
   if (run.leader() == id) row.roles.emplace_back("evaluator");
@@ -323,7 +330,8 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
 http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = context_.members();
   http::MemberList list;
-  for (const membership::Member& member : table.all()) list.members.push_back(to_member_status(member));
+  for (const membership::Member& member : table.all())
+    list.members.push_back(to_member_status(member));
   list.now = wall_now();
   std::ranges::sort(list.members, {}, &http::MemberStatus::id);
   std::ranges::stable_sort(list.members, node_name_less, &http::MemberStatus::name);
@@ -357,7 +365,8 @@ http::Deltas NodeBackend::deltas() const {
     peer.bytes_sent_total = traffic.bytes_sent_total;
     peer.bytes_received_total = traffic.bytes_received_total;
     const sgd::Run& run = context_.run();
-    peer.rejected_total = label_by_reason<sgd::Rejection>(run.peers().rejections_from(sgd::PeerId(id)));
+    peer.rejected_total =
+        label_by_reason<sgd::Rejection>(run.peers().rejections_from(sgd::PeerId(id)));
     std::erase_if(peer.rejected_total, [](const auto& entry) { return entry.second == 0; });
     if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(sgd::PeerId(id)))
       origins_[id] = heartbeat->origin;
@@ -368,7 +377,8 @@ http::Deltas NodeBackend::deltas() const {
       peer.duplicate_total = counters.duplicate_total;
     }
     if (traffic.datagrams_received_total > 0) {
-      peer.staleness_seconds = duration<double>(NodeContext::Clock::now() - traffic.last_received).count();
+      peer.staleness_seconds =
+          duration<double>(NodeContext::Clock::now() - traffic.last_received).count();
     }
     deltas.peers.push_back(std::move(peer));
   }
@@ -380,8 +390,8 @@ double NodeBackend::max_staleness_s() const {
   for (const auto& [id, traffic] : context_.core->peer_traffic()) {
     const membership::Member* member = context_.members().find(id);
     if (member == nullptr || !member->is_live() || traffic.datagrams_received_total == 0) continue;
-    max_s =
-        std::max(max_s, duration<double>(NodeContext::Clock::now() - traffic.last_received).count());
+    max_s = std::max(max_s,
+                     duration<double>(NodeContext::Clock::now() - traffic.last_received).count());
   }
   return max_s;
 }
@@ -422,9 +432,9 @@ http::Health NodeBackend::health() const {
   return {.live = {{"not_failed", context_.has_failed ? "this node has had a fatal error" : ""}},
           // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
-                    {"joined", is_alone    ? "no other member was found"
+                    {"joined", is_alone     ? "no other member was found"
                                : awaits_run ? "the state of the run has not arrived yet"
-                                           : ""},
+                                            : ""},
                     {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
           .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
 }

@@ -25,11 +25,11 @@
 #include <string_view>
 #include <utility>
 
-#include "daemon/os/exit_code.hpp"
-#include "daemon/log/logging.hpp"
-#include "daemon/os/process.hpp"
 #include "daemon/core/node_core.hpp"
+#include "daemon/log/logging.hpp"
 #include "daemon/options/options.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/process.hpp"
 
 namespace hogwild::daemon {
 
@@ -54,14 +54,15 @@ struct NodeContext {
   const membership::NodeId id;
   /// The time at which this node was created.
   const Instant started_at = Clock::now();
-  boost::asio::io_context io{1};  ///< The event loop of the network thread.
+  boost::asio::io_context io{1};   ///< The event loop of the network thread.
   std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
-  NodeOutbox outbox;  ///< Messages and events that the core has queued.
-  std::shared_ptr<const sgd::UpdateRule> rule;  ///< The run's update rule; null before a run is joined.
-  int exit_code = 0;  ///< The process's exit code, as known so far.
+  NodeOutbox outbox;               ///< Messages and events that the core has queued.
+  std::shared_ptr<const sgd::UpdateRule>
+      rule;                 ///< The run's update rule; null before a run is joined.
+  int exit_code = 0;        ///< The process's exit code, as known so far.
   bool has_failed = false;  ///< True after fail().
   bool is_leaving = false;  ///< True after leave().
-  bool is_closed = false;  ///< True after shutdown. Scheduled actions no longer run.
+  bool is_closed = false;   ///< True after shutdown. Scheduled actions no longer run.
   boost::asio::thread_pool background{1};  ///< The thread for evaluations, predictions and files.
 
   /// Returns the core's state machine for training runs. It exists before any run is joined.
@@ -111,20 +112,21 @@ struct NodeContext {
   /// Runs `job` on the background thread, and then `on_done(result)` on the network thread.
   template <typename Job, typename OnDone>
   void run_in_background(Job job, OnDone on_done) {
-    boost::asio::post(background, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
-      run_and_post_result(job, std::move(on_done));
-    });
+    boost::asio::post(background,
+                      [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
+                        run_and_post_result(job, std::move(on_done));
+                      });
   }
   /// Runs `job` on the calling thread, and posts `on_done(result)` to the network thread. If `job`
   /// throws, the exception is rethrown on the network thread. Any thread may call this.
   template <typename Job, typename OnDone>
   void run_and_post_result(Job& job, OnDone on_done) {
     try {
-      boost::asio::post(
-          io, [result = job(), on_done = std::move(on_done)]() mutable { on_done(std::move(result)); });
+      boost::asio::post(io, [result = job(), on_done = std::move(on_done)]() mutable {
+        on_done(std::move(result));
+      });
     } catch (...) {
-      boost::asio::post(io,
-                        [error = std::current_exception()] { std::rethrow_exception(error); });
+      boost::asio::post(io, [error = std::current_exception()] { std::rethrow_exception(error); });
     }
   }
 };

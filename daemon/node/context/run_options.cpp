@@ -5,7 +5,7 @@
 namespace hogwild::daemon {
 
 sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& init_fingerprint,
-                            std::uint64_t seed) {
+                                 std::uint64_t seed) {
   sgd::RunOptions run;
   run.settings = make_run_settings(options, init_fingerprint, seed);
   run.explicit_settings = find_explicit_settings(options, run.settings);

@@ -6,9 +6,9 @@
 #include <boost/asio/co_spawn.hpp>
 #include <utility>
 
+#include "daemon/net/addresses.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
-#include "daemon/net/addresses.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -42,7 +42,8 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
     std::string_view line = http::take_until(text, '\n');
     if (line.empty() || line.starts_with('#')) continue;
     const auto address = parse_host_port(http::take_until(line, ' '));
-    if (!address) return std::unexpected(fmt::format("{}, line {}: {}", prefix, number, address.error()));
+    if (!address)
+      return std::unexpected(fmt::format("{}, line {}: {}", prefix, number, address.error()));
     members.push_back(*address);
   }
   return members;
@@ -57,14 +58,15 @@ void SeedJoiner::start() {
   for (const HostPort& address : *saved) add(address);
   if (saved->empty()) return;
   context_.log.event(LogLevel::kEvaluations, "peers_remembered",
-                  {{"count", saved->size()},
-                   {"first", saved->front().text()},
-                   {"file", (context_.options.state / "peers").string()},
-                   {"hint", "this node joins them; to start alone, use another --state"}});
+                     {{"count", saved->size()},
+                      {"first", saved->front().text()},
+                      {"file", (context_.options.state / "peers").string()},
+                      {"hint", "this node joins them; to start alone, use another --state"}});
 }
 
 bool SeedJoiner::add(const HostPort& address) {
-  const bool can_add = seeds_.size() < kMaxSeeds || std::ranges::count(seeds_, address, &Seed::address) > 0;
+  const bool can_add =
+      seeds_.size() < kMaxSeeds || std::ranges::count(seeds_, address, &Seed::address) > 0;
   if (can_add) contact(address);
   return can_add;
 }
@@ -75,11 +77,10 @@ void SeedJoiner::contact(const HostPort& address) {
   const auto index = static_cast<std::size_t>(known - seeds_.begin());
   if (known == seeds_.end()) seeds_.push_back({address});
   if (std::exchange(seeds_[index].is_resolving, true)) return;
-  boost::asio::co_spawn(
-      context_.io, http::resolve(address, kSeedLookupTimeout),
-      [this, index](const std::exception_ptr&, const http::ResolveResult& found) {
-        on_resolved(seeds_[index], found);
-      });
+  boost::asio::co_spawn(context_.io, http::resolve(address, kSeedLookupTimeout),
+                        [this, index](const std::exception_ptr&, const http::ResolveResult& found) {
+                          on_resolved(seeds_[index], found);
+                        });
 }
 
 void SeedJoiner::schedule_retry(milliseconds delay) {
@@ -98,12 +99,14 @@ void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   const auto is_local = [this](const auto& endpoint) {
     return to_endpoint(endpoint) == context_.members().self().profile.gossip;
   };
-  const bool is_self = is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_local));
+  const bool is_self =
+      is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_local));
   seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
   seed.may_resolve_to_others = found && !is_self;
   if (!found) return;
   for (const auto& endpoint : *found) {
-    if (!context_.core->swim().is_joined_via(to_endpoint(endpoint))) transport_.join(to_endpoint(endpoint));
+    if (!context_.core->swim().is_joined_via(to_endpoint(endpoint)))
+      transport_.join(to_endpoint(endpoint));
   }
 }
 

@@ -21,7 +21,8 @@ namespace hogwild::daemon {
 /// server is down.
 class SeedJoiner {
  public:
-  SeedJoiner(NodeContext& context, Transport& transport) : context_(context), transport_(transport) {}
+  SeedJoiner(NodeContext& context, Transport& transport)
+      : context_(context), transport_(transport) {}
 
   /// Contacts the seeds from --join and --state. Retries them with backoff while the node is alone,
   /// and afterwards resolves the host names again every 10 s.

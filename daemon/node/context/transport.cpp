@@ -4,9 +4,9 @@
 
 #include <utility>
 
-#include "daemon/os/version.hpp"
-#include "daemon/net/addresses.hpp"
 #include "daemon/core/member_meta.hpp"
+#include "daemon/net/addresses.hpp"
+#include "daemon/os/version.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -28,13 +28,14 @@ constexpr std::chrono::milliseconds kFileTrafficLogInterval{20};
 void Transport::open() {
   HostPort& address = context_.options.gossip;
   const ip::address bind = resolve(address, "gossip");
-  for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0; --attempts_left) {
+  for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0;
+       --attempts_left) {
     try {
       tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
       gossip_socket_.emplace(context_.io, ip::udp::endpoint(bind, tcp_->port()),
-                           kReceiveBufferBytes / 8, /*use_gro=*/false);
+                             kReceiveBufferBytes / 8, /*use_gro=*/false);
       data_socket_.emplace(context_.io, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
-                         /*use_gro=*/true);
+                           /*use_gro=*/true);
       break;
     } catch (const boost::system::system_error& error) {
       if (attempts_left > 1) continue;
@@ -98,11 +99,13 @@ void Transport::start() {
 
 void Transport::join(const Endpoint& seed) {
   if (context_.is_leaving) return;
-  const auto local = is_address_guessed_ ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
-                                       : std::nullopt;
+  const auto local = is_address_guessed_
+                         ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
+                         : std::nullopt;
   if (local) {
     is_address_guessed_ = false;
-    context_.core->set_address(to_endpoint(*local, address_.port), NodeContext::Clock::now(), context_.outbox);
+    context_.core->set_address(to_endpoint(*local, address_.port), NodeContext::Clock::now(),
+                               context_.outbox);
   }
   context_.core->join(seed, NodeContext::Clock::now(), context_.outbox);
 }
@@ -112,14 +115,15 @@ void Transport::send(NodeOutbox& outbox) {
     const auto bytes = outbox.datagram_bytes(datagrams);
     sent_.add(datagrams.to, (bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes,
               bytes.size());
-    (datagrams.is_data ? data_socket_ : gossip_socket_)->send(datagrams.to, bytes, datagrams.segment_bytes);
+    (datagrams.is_data ? data_socket_ : gossip_socket_)
+        ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
   for (OutgoingRequest& request : outbox.tcp_requests) {
     tcp_->request(request.to, std::move(request.bytes), request.timeout, request.max_response_bytes,
-                      [this, token = request.token](auto reply) {
-                        context_.core->on_tcp_response(token, reply, NodeContext::Clock::now(),
-                                                    context_.outbox);
-                      });
+                  [this, token = request.token](auto reply) {
+                    context_.core->on_tcp_response(token, reply, NodeContext::Clock::now(),
+                                                   context_.outbox);
+                  });
   }
 }
 
@@ -129,9 +133,9 @@ void Transport::log_traffic(Instant now) {
     const auto [datagrams, bytes, peer] = std::exchange(*totals, {});
     if (datagrams == 0) continue;
     context_.log.event(LogLevel::kTraffic, event,
-                    {{"datagrams", datagrams},
-                     {"bytes", bytes},
-                     {"peer", peer ? membership::to_string(*peer) : "several"}});
+                       {{"datagrams", datagrams},
+                        {"bytes", bytes},
+                        {"peer", peer ? membership::to_string(*peer) : "several"}});
     const bool is_shown = context_.log.is_enabled(LogLevel::kTraffic);
     next_traffic_log_at_ = now + (is_shown ? kConsoleTrafficLogInterval : kFileTrafficLogInterval);
   }
@@ -152,10 +156,9 @@ void Transport::reload_keys() {
   std::error_code error;
   key_file_mtime_ = last_write_time(file, error);
   // Reading a pipe could block the network thread.
-  const auto keys =
-      is_fifo(file, error)
-          ? std::unexpected("--key-file is a pipe, which can only be read at startup")
-          : read_key_file(file);
+  const auto keys = is_fifo(file, error)
+                        ? std::unexpected("--key-file is a pipe, which can only be read at startup")
+                        : read_key_file(file);
   if (!keys) return context_.log.warning("keys_kept", {{"reason", keys.error()}});
   context_.log.event(
       LogLevel::kMinimal, "keys_loaded",

@@ -67,7 +67,8 @@ std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
   if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its header is damaged");
   if (text.size() < kHeaderBytes) return corrupt("the checkpoint is truncated");
   const std::uint64_t name_bytes = read_word(text, kChecksumStart);
-  if (read_word(text, kMagic.size()) != compute_checksum(text) || name_bytes > text.size() - kHeaderBytes) {
+  if (read_word(text, kMagic.size()) != compute_checksum(text) ||
+      name_bytes > text.size() - kHeaderBytes) {
     return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
   }
   const auto content = std::as_bytes(std::span(text)).subspan(kHeaderBytes + name_bytes);

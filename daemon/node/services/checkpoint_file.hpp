@@ -21,7 +21,7 @@ namespace hogwild::daemon {
 ///     u64      length of the cluster's name, followed by the name
 ///     ...      content
 struct CheckpointFile {
-  std::string cluster;  ///< the name of the cluster that wrote the file
+  std::string cluster;             ///< the name of the cluster that wrote the file
   std::vector<std::byte> content;  ///< a snapshot, as encoded by sgd::encode_snapshot()
 };
 

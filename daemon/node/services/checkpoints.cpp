@@ -19,15 +19,15 @@ void Checkpointer::start() {
   if (context_.options.state.empty()) return;
   save();
   const std::chrono::duration<double> min_interval(counters_.write_seconds / kMaxWriteTimeShare);
-  context_.schedule(
-      std::max(context_.options.checkpoint_interval, std::chrono::duration_cast<Duration>(min_interval)),
-      [this] { start(); });
+  context_.schedule(std::max(context_.options.checkpoint_interval,
+                             std::chrono::duration_cast<Duration>(min_interval)),
+                    [this] { start(); });
 }
 
 bool Checkpointer::save() {
   const sgd::Run& run = context_.run();
   const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
-                         !is_discarded_ && !context_.has_failed;
+                          !is_discarded_ && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
   const std::uint64_t updates = run.replica()->sums().updates();
   const std::pair saved(run.spec()->id, run.replica()->digest());
@@ -41,7 +41,8 @@ bool Checkpointer::save() {
        path = checkpoint_path(context_.options.state), cluster = context_.options.cluster] {
         const Instant started_at = NodeContext::Clock::now();
         auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*info, state));
-        return std::pair(std::move(bytes), sgd::seconds_between(started_at, NodeContext::Clock::now()));
+        return std::pair(std::move(bytes),
+                         sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
       [this, saved, updates](const auto& result) {
         const auto& [bytes, seconds] = result;
@@ -54,7 +55,7 @@ bool Checkpointer::save() {
         counters_.bytes = *bytes;
         written_at_ = NodeContext::Clock::now();
         context_.log.event(LogLevel::kTraffic, "checkpoint_written",
-                        {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
+                           {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
       });
   return true;
 }
@@ -67,7 +68,7 @@ void Checkpointer::on_write_failed(const std::string& reason) {
   logged_reason_ = reason;
   logged_at_ = now;
   context_.log.warning("checkpoint_failed",
-                    {{"reason", reason}, {"updates_saved", counters_.updates.value_or(0)}});
+                       {{"reason", reason}, {"updates_saved", counters_.updates.value_or(0)}});
 }
 
 std::optional<http::CheckpointInfo> Checkpointer::info() const {
@@ -94,9 +95,9 @@ void Checkpointer::discard() {
       [this](std::error_code error) {
         is_removing_ = false;
         if (!error) return;
-        context_.log.warning(
-            "checkpoint_stays",
-            {{"file", checkpoint_path(context_.options.state).string()}, {"reason", error.message()}});
+        context_.log.warning("checkpoint_stays",
+                             {{"file", checkpoint_path(context_.options.state).string()},
+                              {"reason", error.message()}});
       });
 }
 

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "daemon/os/exit_code.hpp"
+#include "daemon/load/split_text.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/load/split_text.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 
@@ -29,10 +29,11 @@ std::string_view split_name(sgd::DataSplit split) {
 
 /// Adds a note that explains why this node had to read all rows despite --split.
 void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
-                        TrainingData& data) {
+                         TrainingData& data) {
   if (learn.holdout_fraction()) {
     data.notes.emplace_back(
-        "--split: each node reads all rows to hold out a test set; name a file in --test to avoid this");
+        "--split: each node reads all rows to hold out a test set; name a file in --test to avoid "
+        "this");
   } else if (!sgd::is_cache_file(learn.train)) {
     data.notes.push_back("--split: each node reads all rows, because " + obstacle +
                          "; train on a cache to avoid this, see hogwild data convert");
@@ -58,8 +59,8 @@ sgd::TrainingSet make_test_set(const TrainingData& data, const sgd::RunConstants
 /// that are generated on demand. Returns nullopt if `data` has no such rows. Test rows use the
 /// feature order of the training rows.
 std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingData> data,
-                                             const sgd::RunConstants& constants,
-                                             sgd::DataSplit split) {
+                                                const sgd::RunConstants& constants,
+                                                sgd::DataSplit split) {
   const bool is_train = split == sgd::DataSplit::kTrain;
   if (is_train ? !data->train.has_value() : !data->test.has_value()) return std::nullopt;
   const auto set = is_train
@@ -81,18 +82,18 @@ void DataLoader::load(const sgd::RunSettings& settings) {
     // Test data without training data are loaded later, once the run's feature order is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
-  start_loading([learn = std::move(learn), initial_model = initial_model_,
-         settings](sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
-    const auto splittable = settings.is_split ? validate_split(learn, settings) : std::expected<void, std::string>();
+  start_loading([learn = std::move(learn), initial_model = initial_model_, settings](
+                    sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
+    const auto splittable =
+        settings.is_split ? validate_split(learn, settings) : std::expected<void, std::string>();
     if (settings.is_split && splittable) return list_text_segments(learn, progress);
     auto data = settings.is_sharded ? load_training_data(learn, progress)
                                     : load_full_training_data(learn, progress);
     if (!data) return data;
     if (settings.is_sharded && !data->train->rows.weights().empty()) {
       return std::unexpected(DataFailure{
-          kBadData, learn.train +
-                        " has row weights, which --shard cannot compare between nodes; "
-                        "expected rows without weights, or no --shard"});
+          kBadData, learn.train + " has row weights, which --shard cannot compare between nodes; "
+                                  "expected rows without weights, or no --shard"});
     }
     if (settings.is_sharded) {
       data->summary = std::make_shared<const sgd::DataSummary>(
@@ -126,11 +127,11 @@ void DataLoader::log_progress(Instant start) {
     if (loading_since_ != start) return;
     const double seconds = std::chrono::duration<double>(NodeContext::Clock::now() - start).count();
     context_.log.event(LogLevel::kEvaluations, "data_loading",
-                    {{"bytes", progress_.bytes.load()},
-                     {"total_bytes", progress_.total_bytes.load()},
-                     {"percent", format_percent_loaded(progress_)},
-                     {"rows", progress_.rows.load()},
-                     {"seconds", seconds}});
+                       {{"bytes", progress_.bytes.load()},
+                        {"total_bytes", progress_.total_bytes.load()},
+                        {"percent", format_percent_loaded(progress_)},
+                        {"rows", progress_.rows.load()},
+                        {"seconds", seconds}});
     log_progress(start);
   });
 }
@@ -161,24 +162,24 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
   if (loaded->train) {
     const sgd::TrainingRows& rows = loaded->train->rows;
     context_.log.event(LogLevel::kMembership, "data_loaded",
-                    {{"rows", rows.row_count()},
-                     {"nonzeros", rows.nonzero_count()},
-                     {"features", rows.feature_count()},
-                     {"fingerprint", sgd::hex(loaded->train->fingerprint)},
-                     {"seconds", loaded->load_s}});
+                       {{"rows", rows.row_count()},
+                        {"nonzeros", rows.nonzero_count()},
+                        {"features", rows.feature_count()},
+                        {"fingerprint", sgd::hex(loaded->train->fingerprint)},
+                        {"seconds", loaded->load_s}});
     const auto valid = validate_calibration_rows(context_.options.learn, rows.row_count());
     if (!valid) return reject_data(valid.error(), kBadData);
-    const auto model_fits =
-        validate_model_path(context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
+    const auto model_fits = validate_model_path(
+        context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
     if (!model_fits) return reject_data(model_fits.error(), kBadData);
   }
   if (!loaded->feature_warning.text.empty()) {
     context_.log.log_sensitive(LogLevel::kMinimal, "columns_unlike", "reason",
-                             loaded->feature_warning);
+                               loaded->feature_warning);
   }
   if (loaded->unknown_test_entries > 0) {
     context_.log.event(LogLevel::kMembership, "test_entries_unknown",
-                    {{"count", loaded->unknown_test_entries}});
+                       {{"count", loaded->unknown_test_entries}});
   }
   sgd::LocalData data = to_local_data(*loaded);
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
@@ -192,12 +193,14 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
 
 void DataLoader::run_statistics_pass() {
   const sgd::StatsAssignment share = context_.run().assigned_share();
-  if (is_loading() || share.count == 0 || (data_->summary && data_->summary->assignment == share)) return;
+  if (is_loading() || share.count == 0 || (data_->summary && data_->summary->assignment == share))
+    return;
   context_.log.event(LogLevel::kMembership, "surveying_text",
-                  {{"share", share.index + 1}, {"of", share.count}});
-  start_loading([listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
-    return daemon::run_statistics_pass(*listed, share, learn, progress);
-  });
+                     {{"share", share.index + 1}, {"of", share.count}});
+  start_loading(
+      [listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
+        return daemon::run_statistics_pass(*listed, share, learn, progress);
+      });
 }
 
 // Describes the loaded data to the run.
@@ -244,7 +247,8 @@ void DataLoader::fetch_missing_data() {
 }
 
 bool DataLoader::is_fetching() const {
-  return std::ranges::any_of(downloads_, [](const auto& split) { return split && split->path.empty(); });
+  return std::ranges::any_of(downloads_,
+                             [](const auto& split) { return split && split->path.empty(); });
 }
 
 LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& info) const {
@@ -264,11 +268,12 @@ void DataLoader::lay_out_shard(const sgd::RunSpec& info) {
     const auto members =
         std::max<std::size_t>(context_.run().peers().size() + 1, info.settings.expect);
     if (const auto reason = diagnose_split(info.constants.segments, members); !reason.empty()) {
-      context_.log.warning("shares_unlike", {{"reason", reason},
-                                          {"hint", "train on a cache, see hogwild data convert"}});
+      context_.log.warning(
+          "shares_unlike",
+          {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
     }
-    return start_loading([listed = data_, learn = merged_learn_options(info), constants = info.constants,
-                  members](sgd::LoadProgress* progress) {
+    return start_loading([listed = data_, learn = merged_learn_options(info),
+                          constants = info.constants, members](sgd::LoadProgress* progress) {
       return open_text_segments(*listed, learn, constants, members, progress);
     });
   }
@@ -276,13 +281,14 @@ void DataLoader::lay_out_shard(const sgd::RunSpec& info) {
     run_learn_options_ = merged_learn_options(info);
     if (data_ || run_learn_options_.test.empty() || !context_.options.learn.train.empty()) return;
     laid_out_for_run_ = info.id;
-    return start_loading([learn = run_learn_options_, constants = info.constants](sgd::LoadProgress* progress) {
-      return load_test_data(learn, constants, progress);
-    });
+    return start_loading(
+        [learn = run_learn_options_, constants = info.constants](sgd::LoadProgress* progress) {
+          return load_test_data(learn, constants, progress);
+        });
   }
   laid_out_for_run_ = info.id;
   start_loading([shard = data_, learn = merged_learn_options(info),
-         constants = info.constants](sgd::LoadProgress* progress) {
+                 constants = info.constants](sgd::LoadProgress* progress) {
     return prepare_shard(*shard, learn, constants, progress);
   });
 }
@@ -304,10 +310,11 @@ void DataLoader::start_download(sgd::DataSplit split) {
       context_.options.state.empty() ? context_.options.out : context_.options.state, name);
   if (!file) return context_.fail(file.error());
   context_.log.event(LogLevel::kMembership, "fetching_data",
-                  {{"part", split_name(split)},
-                   {"fingerprint", sgd::hex(fingerprint)},
-                   {"have_bytes", (*file)->existing_bytes}});
-  context_.run().fetch_data(split, (*file)->cache_id, (*file)->existing_bytes, NodeContext::Clock::now());
+                     {{"part", split_name(split)},
+                      {"fingerprint", sgd::hex(fingerprint)},
+                      {"have_bytes", (*file)->existing_bytes}});
+  context_.run().fetch_data(split, (*file)->cache_id, (*file)->existing_bytes,
+                            NodeContext::Clock::now());
   download.file = std::move(*file);
 }
 
@@ -326,7 +333,7 @@ void DataLoader::store_chunk(sgd::FetchResult chunk) {
         if (!stored) return context_.fail(stored.error());
         if (!is_last) return;
         context_.log.event(LogLevel::kMembership, "data_fetched",
-                        {{"part", split_name(split)}, {"bytes", end}});
+                           {{"part", split_name(split)}, {"bytes", end}});
         current->path = file->path();
         load_downloads();
       });
@@ -340,7 +347,8 @@ void DataLoader::load_downloads() {
     if (download->path.empty()) return;  // This split is still incomplete.
     (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
   }
-  start_loading([fetched, learn = run_learn_options_, info = *context_.run().spec()](sgd::LoadProgress* progress) {
+  start_loading([fetched, learn = run_learn_options_,
+                 info = *context_.run().spec()](sgd::LoadProgress* progress) {
     return load_fetched_data(fetched, learn, info, progress);
   });
 }
@@ -351,9 +359,11 @@ bool DataLoader::retry_download() {
   const auto is_downloaded = [](const auto& split) { return split && split->file; };
   if (std::ranges::any_of(downloads_, is_downloaded)) {
     if (++bad_downloads_ == kMaxBadDownloads) return false;
-    context_.log.warning("fetched_data_unusable",
-                      {{"hint", "the data are downloaded again, from another node if possible"}});
-    for (const sgd::DataSplit split : kSplits) context_.run().report_corrupt_data(split, NodeContext::Clock::now());
+    context_.log.warning(
+        "fetched_data_unusable",
+        {{"hint", "the data are downloaded again, from another node if possible"}});
+    for (const sgd::DataSplit split : kSplits)
+      context_.run().report_corrupt_data(split, NodeContext::Clock::now());
   } else if (std::ranges::any_of(downloads_, is_stored)) {
     context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
   } else {
@@ -362,7 +372,8 @@ bool DataLoader::retry_download() {
   for (const sgd::DataSplit split : kSplits) {
     const auto& download = downloads_[static_cast<std::size_t>(split)];
     std::error_code ignored;
-    if (download && !context_.options.state.empty()) std::filesystem::remove(download->path, ignored);
+    if (download && !context_.options.state.empty())
+      std::filesystem::remove(download->path, ignored);
   }
   fetch_missing_data();
   return true;
@@ -376,7 +387,8 @@ std::shared_ptr<const TrainingData> DataLoader::run_data() const {
 // Synthetic data are not offered, because every node can generate them.
 void DataLoader::offer_data() {
   const sgd::RunSpec* info = context_.run().spec();
-  if (info == nullptr || !data_ || offered_for_run_ == info->id || info->is_built_from_summaries()) return;
+  if (info == nullptr || !data_ || offered_for_run_ == info->id || info->is_built_from_summaries())
+    return;
   offered_for_run_ = info->id;
   const bool is_train_needed = info->settings.train_source.empty();
   const bool is_test_needed = info->settings.test_source.empty();

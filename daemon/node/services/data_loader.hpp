@@ -9,10 +9,10 @@
 #include <string>
 #include <thread>
 
-#include "daemon/node/services/download.hpp"
-#include "daemon/node/context/node_context.hpp"
-#include "daemon/load/warm_start.hpp"
 #include "daemon/load/training_data.hpp"
+#include "daemon/load/warm_start.hpp"
+#include "daemon/node/context/node_context.hpp"
+#include "daemon/node/services/download.hpp"
 
 namespace hogwild::daemon {
 
@@ -39,7 +39,9 @@ class DataLoader {
   void store_chunk(sgd::FetchResult chunk);
 
   /// Returns the model from --init, or null.
-  [[nodiscard]] const std::shared_ptr<const WarmStartModel>& initial_model() const { return initial_model_; }
+  [[nodiscard]] const std::shared_ptr<const WarmStartModel>& initial_model() const {
+    return initial_model_;
+  }
   /// Returns the data as they were loaded, or null if nothing is loaded yet.
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
   /// Returns the data that the current run trains and evaluates on: the standardized copy if the
@@ -76,7 +78,7 @@ class DataLoader {
   /// The download of the training set or of the test set.
   struct SplitDownload {
     std::shared_ptr<DownloadFile> file;  ///< Null if a complete file was found in --state.
-    std::string path;  ///< Empty until the download is complete.
+    std::string path;                    ///< Empty until the download is complete.
   };
 
   NodeContext& context_;
@@ -87,7 +89,7 @@ class DataLoader {
   std::optional<Instant> loading_since_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
-  LearnOptions run_learn_options_;  ///< The result of merged_learn_options().
+  LearnOptions run_learn_options_;   ///< The result of merged_learn_options().
   sgd::RunId offered_for_run_ = 0;
   sgd::RunId laid_out_for_run_ = 0;  ///< The run whose feature order data_ uses, or 0.
 };

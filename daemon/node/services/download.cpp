@@ -45,7 +45,7 @@ std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chu
   if (error) return file_error(path(), "cannot write the run's data");
   if (!chunk.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
-                        std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
+                          std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
   if (!is_renamed) return file_error(final_path, "cannot sync and rename the download");
   return {};
 }

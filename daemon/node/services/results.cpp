@@ -10,15 +10,15 @@
 #include <ranges>
 #include <tuple>
 
-#include "daemon/os/clocks.hpp"
+#include "daemon/load/training_data.hpp"
 #include "daemon/log/console.hpp"
+#include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/metrics_report.hpp"
-#include "sgd/job/export_model.hpp"
-#include "daemon/load/training_data.hpp"
 #include "http/api/text_views.hpp"
+#include "sgd/job/export_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -53,7 +53,8 @@ std::string format_evaluation_table(const sgd::Run& run) {
 
 }  // namespace
 
-NodeReport RunResults::build_report(std::string state, std::optional<sgd::UploadLinks> links) const {
+NodeReport RunResults::build_report(std::string state,
+                                    std::optional<sgd::UploadLinks> links) const {
   NodeReport report = make_node_report(context_.run());
   report.node = {context_.options.name, std::move(state)};
   report.result.nonzero_weights = nonzero_weights_;
@@ -62,8 +63,8 @@ NodeReport RunResults::build_report(std::string state, std::optional<sgd::Upload
   }
   for (const membership::Member& member : context_.members().all()) {
     report.add_node({membership::to_string(member.profile.id), member.profile.name,
-                std::string(membership::to_string(member.state)),
-                membership::to_string(member.profile.gossip)});
+                     std::string(membership::to_string(member.state)),
+                     membership::to_string(member.profile.gossip)});
   }
   report.members = member_changes_;
   report.links = std::move(links);
@@ -79,7 +80,8 @@ std::string RunResults::render_report_html(const NodeReport& report) const {
     // The logs have temporary names until the node exits, but the page must already link to them.
     if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
   }
-  return render_html_report(report, format_val_stats_csv(history), format_train_stats_csv(history), files);
+  return render_html_report(report, format_val_stats_csv(history), format_train_stats_csv(history),
+                            files);
 }
 
 std::expected<void, std::string> RunResults::open() {
@@ -111,8 +113,8 @@ void RunResults::record_member_change(MemberChange change) {
 void RunResults::export_model() {
   const sgd::Run& run = context_.run();
   context_.log.event(LogLevel::kMembership, "run_finished",
-                  {{"digest", sgd::hex(run.replica()->digest())},
-                   {"updates", run.replica()->sums().updates()}});
+                     {{"digest", sgd::hex(run.replica()->digest())},
+                      {"updates", run.replica()->sums().updates()}});
   if (run.final_record()->result.has_diverged) {
     has_diverged_ = true;
     if (context_.exit_code == kDone) context_.exit_code = kFailed;
@@ -123,8 +125,9 @@ void RunResults::export_model() {
   }
   is_exporting_ = true;
   context_.run_in_background(
-      [snapshot = run.model_snapshot(), info = *run.spec(), history = run.history(), rule = context_.rule,
-       sigmoids = run.final_record()->result.sigmoids, options = context_.options] {
+      [snapshot = run.model_snapshot(), info = *run.spec(), history = run.history(),
+       rule = context_.rule, sigmoids = run.final_record()->result.sigmoids,
+       options = context_.options] {
         const sgd::LinearModel model =
             to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
         const sgd::FeatureInfo notes = make_feature_notes(model, info);
@@ -205,7 +208,7 @@ void RunResults::upload_if_requested() {
 // temporary names, with their current content.
 void RunResults::start_upload() {
   auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
-                                      context_.members().self().short_id());
+                                           context_.members().self().short_id());
   if (!options) return on_upload_finished({.first_error = options.error()});
   const auto report_with = [this](const http::UploadOutcome& outcome_so_far) {
     upload_errors_ = outcome_so_far.errors;
@@ -214,16 +217,21 @@ void RunResults::start_upload() {
   context_.log.drain();  // The uploaded log must include all lines so far.
   auto [files, bytes] = plan_upload(
       *out_, ".partial", context_.options.upload_model,
-      [this, report_with](const auto& outcome_so_far) { return render_report_html(report_with(outcome_so_far)); },
-      [report_with](const auto& outcome_so_far) { return http::format_json(report_with(outcome_so_far)) + '\n'; });
+      [this, report_with](const auto& outcome_so_far) {
+        return render_report_html(report_with(outcome_so_far));
+      },
+      [report_with](const auto& outcome_so_far) {
+        return http::format_json(report_with(outcome_so_far)) + '\n';
+      });
   context_.log.event(LogLevel::kMinimal, "uploading",
-                  {{"to", context_.options.upload},
-                   {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
-                   {"files", fmt::to_string(fmt::join(
-                                 files | std::views::transform(&http::Upload::name), ", "))},
-                   {"bytes", bytes}});
-  uploader_.emplace(context_.io, kClocks, std::move(*options), std::move(files),
-                    [this](http::UploadOutcome outcome) { on_upload_finished(std::move(outcome)); });
+                     {{"to", context_.options.upload},
+                      {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
+                      {"files", fmt::to_string(fmt::join(
+                                    files | std::views::transform(&http::Upload::name), ", "))},
+                      {"bytes", bytes}});
+  uploader_.emplace(
+      context_.io, kClocks, std::move(*options), std::move(files),
+      [this](http::UploadOutcome outcome) { on_upload_finished(std::move(outcome)); });
 }
 
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
@@ -232,7 +240,7 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
     for (const auto& [name, reason] : outcome.errors) {
       context_.log.event(LogLevel::kMembership, "file_not_uploaded",
-                      {{"file", name}, {"reason", reason}});
+                         {{"file", name}, {"reason", reason}});
     }
     // LogField does not own its text.
     const std::string retry_command = format_upload_command(context_.options);
@@ -284,20 +292,20 @@ void RunResults::print_result() {
   const double rmse = measures.rows > 0 ? measures.regression.rmse : sgd::kUnknown;
   const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
   context_.log.event(LogLevel::kMinimal, "result",
-                  {{metric_name, is_regression ? rmse : record.result.test_accuracy},
-                   {"test_loss", record.result.test_loss},
-                   {"objective", record.result.objective},
-                   {"diverged", has_diverged_},
-                   {"updates", record.updates},
-                   {"epochs", static_cast<double>(record.updates) / rows},
-                   {"seconds", record.result.elapsed_s},
-                   {"stop_reason", record.stop.reason},
-                   {"digest", sgd::hex(record.digest)},
-                   {"partial", !run.unreached().empty()},
-                   {"files", out_ ? out_->string() : std::string()}});
+                     {{metric_name, is_regression ? rmse : record.result.test_accuracy},
+                      {"test_loss", record.result.test_loss},
+                      {"objective", record.result.objective},
+                      {"diverged", has_diverged_},
+                      {"updates", record.updates},
+                      {"epochs", static_cast<double>(record.updates) / rows},
+                      {"seconds", record.result.elapsed_s},
+                      {"stop_reason", record.stop.reason},
+                      {"digest", sgd::hex(record.digest)},
+                      {"partial", !run.unreached().empty()},
+                      {"files", out_ ? out_->string() : std::string()}});
   if (!std::isfinite(record.result.test_loss)) {
     context_.log.event(LogLevel::kEvaluations, "advice",
-                    {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
+                       {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
   }
   if (has_diverged_ && !context_.options.log.has_viewer) {  // A viewer prints it with the result.
     context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
@@ -306,9 +314,9 @@ void RunResults::print_result() {
   }
   if (measures.is_regression()) {
     context_.log.event(LogLevel::kMinimal, "result_measures",
-                    {{"mae", measures.regression.mae},
-                     {"r2", measures.regression.r2},
-                     {"mean_rmse", measures.regression.mean_rmse}});
+                       {{"mae", measures.regression.mae},
+                        {"r2", measures.regression.r2},
+                        {"mean_rmse", measures.regression.mean_rmse}});
   } else if (measures.rows > 0 && !measures.is_multilabel) {
     std::vector<LogField> fields{{"majority_accuracy", measures.majority_accuracy()},
                                  {"balanced_accuracy", measures.balanced_accuracy()},
@@ -319,8 +327,9 @@ void RunResults::print_result() {
     context_.log.event(LogLevel::kMinimal, "result_measures", fields);
   }
   if (run.spec()->constants.labels.is_multilabel) {
-    context_.log.event(LogLevel::kMinimal, "result_labels",
-                    {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
+    context_.log.event(
+        LogLevel::kMinimal, "result_labels",
+        {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
   }
 }
 
@@ -328,7 +337,8 @@ void RunResults::print_links() {
   const sgd::UploadLinks links = context_.run().links().value_or(sgd::UploadLinks());
   // The leader had no --upload, or its upload failed.
   if (links.empty() && !uploader_ && out_ && !context_.options.upload.empty()) {
-    context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", format_upload_command(context_.options)}});
+    context_.log.event(LogLevel::kMinimal, "not_uploaded",
+                       {{"again", format_upload_command(context_.options)}});
   }
   for (const auto& [name, link] : links) {
     context_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});

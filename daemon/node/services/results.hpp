@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/context/node_context.hpp"
+#include "daemon/node/services/checkpoints.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
@@ -77,7 +77,8 @@ class RunResults {
   void write_report(std::string_view state);
   void print_result();
   void print_links();
-  [[nodiscard]] NodeReport build_report(std::string state, std::optional<sgd::UploadLinks> links) const;
+  [[nodiscard]] NodeReport build_report(std::string state,
+                                        std::optional<sgd::UploadLinks> links) const;
   [[nodiscard]] std::string render_report_html(const NodeReport& report) const;
 
   NodeContext& context_;

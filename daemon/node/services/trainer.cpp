@@ -42,11 +42,12 @@ void Trainer::start(const sgd::TrainingRows& rows) {
   is_waiting_ = false;
   session_->pool.start();
   context_.log.event(LogLevel::kMembership, "training_started",
-                  {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
-  if (const std::size_t max_trainers = run.spec()->max_trainers(); max_trainers < run.spec()->initial_members.size()) {
-    context_.log.event(
-        LogLevel::kEvaluations, "run_is_short",
-        {{"trainers", max_trainers}, {"hint", "the other nodes stand by; more --epochs use more nodes"}});
+                     {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
+  if (const std::size_t max_trainers = run.spec()->max_trainers();
+      max_trainers < run.spec()->initial_members.size()) {
+    context_.log.event(LogLevel::kEvaluations, "run_is_short",
+                       {{"trainers", max_trainers},
+                        {"hint", "the other nodes stand by; more --epochs use more nodes"}});
   }
 }
 
@@ -57,7 +58,8 @@ void Trainer::stop() {
 }
 
 bool Trainer::can_publish() const {
-  return !transport_.data_socket().has_backlog() && context_.core->can_send(NodeContext::Clock::now());
+  return !transport_.data_socket().has_backlog() &&
+         context_.core->can_send(NodeContext::Clock::now());
 }
 
 void Trainer::step(Instant now) {
@@ -79,11 +81,13 @@ void Trainer::step(Instant now) {
 void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = std::chrono::duration<double>(now - stepped_at_).count();
   stepped_at_ = now;
-  waiting_ratio_ += ((is_waiting_ ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kWaitingTimeConstantS));
-  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true)) return;
+  waiting_ratio_ +=
+      ((is_waiting_ ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kWaitingTimeConstantS));
+  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true))
+    return;
   context_.log.event(LogLevel::kEvaluations, "network_is_full",
-                  {{"waiting_ratio", waiting_ratio_},
-                   {"hint", "workers wait for the network: more nodes will not help"}});
+                     {{"waiting_ratio", waiting_ratio_},
+                      {"hint", "workers wait for the network: more nodes will not help"}});
 }
 
 Instant Trainer::next_deadline() const {
@@ -97,28 +101,30 @@ void Trainer::feed(Instant now) {
   session_->control.wants_rows.store(false, std::memory_order_relaxed);
   const sgd::FeedResult supply = context_.run().feed(session_->queue, now);
   is_throttled_ = supply == sgd::FeedResult::kBlocked;
-  next_feed_ = supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
+  next_feed_ =
+      supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t popped = session_->queue.popped();
   session_->control.refill_at.store(supply == sgd::FeedResult::kFull
-                                     ? popped + (session_->queue.pushed() - popped) / 2
-                                     : sgd::WorkerControl::kNever,
-                                 std::memory_order_relaxed);
+                                        ? popped + (session_->queue.pushed() - popped) / 2
+                                        : sgd::WorkerControl::kNever,
+                                    std::memory_order_relaxed);
 }
 
 // Relaxed stores suffice, because workers tolerate stale values (see WorkerControl).
 void Trainer::update_worker_control(Instant now) {
   session_->control.lookahead.store(static_cast<float>(context_.core->lookahead(now)),
-                                 std::memory_order_relaxed);
+                                    std::memory_order_relaxed);
   session_->control.row_weight.store(static_cast<float>(context_.run().row_weight(now)),
-                                  std::memory_order_relaxed);
+                                     std::memory_order_relaxed);
 }
 
 // The look-ahead changes only between rounds, so it is constant while the workers run.
 void Trainer::step_round(Instant now) {
   sgd::RoundBarrier& barrier = *session_->barrier;
-  if (!barrier.is_running() && !context_.run().round_driver().is_waiting_for_commit()) update_worker_control(now);
+  if (!barrier.is_running() && !context_.run().round_driver().is_waiting_for_commit())
+    update_worker_control(now);
   context_.core->call_run(now, context_.outbox, &sgd::Run::drive_round, session_->pending, barrier,
-                       can_publish());
+                          can_publish());
 }
 
 void Trainer::flush(Instant now) {
@@ -146,7 +152,8 @@ void Trainer::on_workers_exited() {
   context_.call_run(&sgd::Run::on_workers_stopped, &session->pending);
   // After an overflow, nothing more is published and the node leaves.
   if (has_overflowed) {
-    context_.fail("numeric overflow in training: the feature values are too large; scale them down");
+    context_.fail(
+        "numeric overflow in training: the feature values are too large; scale them down");
   }
 }
 

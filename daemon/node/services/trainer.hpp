@@ -19,9 +19,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "daemon/os/wake_signal.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/transport.hpp"
+#include "daemon/os/wake_signal.hpp"
 #include "daemon/training/training_session.hpp"
 
 namespace hogwild::daemon {
@@ -78,9 +78,9 @@ class Trainer {
   std::unique_ptr<TrainingSession> session_;  ///< Null while no workers run.
   Instant next_flush_{};
   Instant next_feed_ = Instant::max();  ///< Set if the last feed() was rate-limited.
-  bool is_throttled_ = false;  ///< True if the limit on unacknowledged rows is reached.
-  std::uint64_t past_nonzeros_ = 0;  ///< The total of earlier sessions.
-  std::uint64_t past_updates_ = 0;  ///< The total of earlier sessions.
+  bool is_throttled_ = false;           ///< True if the limit on unacknowledged rows is reached.
+  std::uint64_t past_nonzeros_ = 0;     ///< The total of earlier sessions.
+  std::uint64_t past_updates_ = 0;      ///< The total of earlier sessions.
   double waiting_ratio_ = 0;
   bool is_waiting_ = false;  ///< True if the workers have waited for the network since stepped_at_.
   Instant stepped_at_{};

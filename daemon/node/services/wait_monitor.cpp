@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "daemon/os/exit_code.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/version.hpp"
 
@@ -51,8 +51,9 @@ std::string WaitMonitor::describe_join_failure() const {
   }
   if (!seeds_.lookup_error().empty()) return seeds_.lookup_error();
   if (context_.options.join.front().port != kDefaultHttpPort) return "no answer";
-  return fmt::format("no answer; this is the default HTTP port, but --join needs the gossip port, usually {}",
-                     kDefaultGossipPort);
+  return fmt::format(
+      "no answer; this is the default HTTP port, but --join needs the gossip port, usually {}",
+      kDefaultGossipPort);
 }
 
 std::optional<WaitStatus> WaitMonitor::status() const {
@@ -82,13 +83,16 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   }
   const std::size_t live = context_.members().counts().live();
   if (live < options.expect) {
-    return WaitStatus{Reason::kMoreNodes,
-                      fmt::format("{} ({} of {}, see --expect)", format_count(options.expect - live, "more node"), live, options.expect)};
+    return WaitStatus{
+        Reason::kMoreNodes,
+        fmt::format("{} ({} of {}, see --expect)", format_count(options.expect - live, "more node"),
+                    live, options.expect)};
   }
   std::string loading_peer;
   bool has_run = false;
   for (const auto& [id, peer] : run.peers()) {
-    const bool is_scanning = peer.heartbeat.text_id != 0 && peer.heartbeat.summarized_share.count == 0;
+    const bool is_scanning =
+        peer.heartbeat.text_id != 0 && peer.heartbeat.summarized_share.count == 0;
     if (!peer.heartbeat.is_loaded || is_scanning) loading_peer = context_.core->member_name(id);
     has_run = has_run || peer.heartbeat.run != 0;
   }
@@ -116,7 +120,7 @@ void WaitMonitor::poll() {
   // The loading percentage changes constantly, and DataLoader logs it separately.
   const bool has_changed = waiting_for != logged_text_ && !loader_.is_loading();
   const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
-                                now - started_at_ < context_.options.join_warning_delay;
+                                  now - started_at_ < context_.options.join_warning_delay;
   if (!waiting_for.empty() && !is_in_grace_period &&
       (has_changed || now - logged_at_ >= kWaitLogInterval)) {
     logged_text_ = waiting_for;
@@ -135,8 +139,10 @@ void WaitMonitor::poll() {
   const auto& timeout = context_.options.join_timeout;
   if (is_alone() && timeout && now - started_at_ >= *timeout)
     return context_.leave(kRefused, "join timeout");
-  const Duration remaining = timeout && is_alone() ? *timeout - (now - started_at_) : Duration(kPollInterval);
-  context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval), [this] { poll(); });
+  const Duration remaining =
+      timeout && is_alone() ? *timeout - (now - started_at_) : Duration(kPollInterval);
+  context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval),
+                    [this] { poll(); });
 }
 
 }  // namespace hogwild::daemon

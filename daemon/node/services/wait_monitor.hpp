@@ -4,8 +4,8 @@
 #include <string>
 
 #include "daemon/node/context/node_context.hpp"
-#include "daemon/node/services/data_loader.hpp"
 #include "daemon/node/context/seeds.hpp"
+#include "daemon/node/services/data_loader.hpp"
 #include "http/api/types.hpp"
 
 namespace hogwild::daemon {
@@ -41,7 +41,9 @@ class WaitMonitor {
  private:
   void poll();
   /// Returns true if the node has --join but knows no other live member.
-  [[nodiscard]] bool is_alone() const { return !context_.options.join.empty() && context_.is_alone(); }
+  [[nodiscard]] bool is_alone() const {
+    return !context_.options.join.empty() && context_.is_alone();
+  }
   [[nodiscard]] std::string describe_join_failure() const;
 
   NodeContext& context_;

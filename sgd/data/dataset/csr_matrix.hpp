@@ -64,7 +64,7 @@ class CsrMatrix {
   /// Returns the offset and the number of the entries that belong to rows [first, first + count).
   /// The range is clipped to the last row. REQUIRES: first <= row_count().
   [[nodiscard]] std::pair<std::size_t, std::size_t> entry_range(std::size_t first,
-                                                               std::size_t count) const {
+                                                                std::size_t count) const {
     return {start_[first], start_[std::min(first + count, row_count())] - start_[first]};
   }
 

@@ -87,16 +87,16 @@ struct ExtraLabel {
 /// It is move-only. LabelEncoding interprets the labels, and prepare_training() converts a Dataset
 /// into the layout that is used for training.
 struct Dataset {
-  std::string name{};  ///< the path, "-" or synth:…, for messages
-  CsrMatrix rows{};  ///< feature j is svmlight id j + 1
-  std::vector<float> label{};  ///< first label of each row, or kNoLabel
+  std::string name{};                      ///< the path, "-" or synth:…, for messages
+  CsrMatrix rows{};                        ///< feature j is svmlight id j + 1
+  std::vector<float> label{};              ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
   /// The hash of each row's CSV or text record. Set only in batches, for TrainTestSplitter.
   std::vector<std::uint64_t> record_hash{};
-  std::vector<float> weight{};  ///< one per row; empty if all weights are 1
+  std::vector<float> weight{};      ///< one per row; empty if all weights are 1
   std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
-  std::uint64_t fingerprint = 0;  ///< content hash; see partial_fingerprint()
-  LineNumbers lines{};  ///< maps rows to lines of the source text
+  std::uint64_t fingerprint = 0;    ///< content hash; see partial_fingerprint()
+  LineNumbers lines{};              ///< maps rows to lines of the source text
   std::vector<SourceFile> files{};  ///< the text files that `lines` refers to
   /// A `synth:…` specification from which any node can regenerate the rows, or empty.
   std::string shared_source{};

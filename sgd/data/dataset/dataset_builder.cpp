@@ -15,7 +15,7 @@ namespace {
 /// Returns a batch with the rows in [first, last) that satisfy `is_wanted`. The other rows count as
 /// skipped lines, so that line numbers stay correct.
 Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
-                const std::function<bool(std::size_t)>& is_wanted) {
+                    const std::function<bool(std::size_t)>& is_wanted) {
   std::vector<std::size_t> rows;
   std::size_t entries = 0;
   for (std::size_t row = first; row < last; ++row) {
@@ -67,7 +67,8 @@ void MetadataCollector::add(const Dataset& batch, std::uint64_t first_row) {
 
 Dataset MetadataCollector::finish(std::string name) && {
   const std::size_t rows = collected_.label.size();
-  const bool has_weights = std::ranges::any_of(collected_.weight, [](float each) { return each != 1; });
+  const bool has_weights =
+      std::ranges::any_of(collected_.weight, [](float each) { return each != 1; });
   collected_.weight.resize(has_weights ? rows : 0, 1.0F);
   // A stable sort preserves the order of the labels within a row.
   std::ranges::stable_sort(collected_.extra_labels, {}, &ExtraLabel::row);
@@ -81,7 +82,8 @@ void DatasetBuilder::take(Dataset batch, std::uint64_t first_row) {
   metadata_.add(batch, first_row);
   if (batch.row_count() == 0) return;
   CsrMatrix rows = keeps_entries_ ? std::move(batch.rows) : std::move(batch.rows).without_entries();
-  if (const TempFileFactory create_file = spill_.factory_if_too_large(taken_bytes_ += rows.byte_count())) {
+  if (const TempFileFactory create_file =
+          spill_.factory_if_too_large(taken_bytes_ += rows.byte_count())) {
     CsrMatrix spilled = allocate_rows(rows.row_count(), rows.nonzero_count(), create_file);
     std::ranges::copy(rows.starts(), spilled.starts().begin());
     std::ranges::copy(rows.all_features(), spilled.all_features().begin());
@@ -99,8 +101,8 @@ Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
   for (auto& [first_row, rows] : batches_) {
     offsets.emplace_back(first_row, std::exchange(entries, entries + rows.starts().back()), &rows);
   }
-  dataset.rows =
-      allocate_rows(dataset.label.size(), keeps_entries_ ? entries : 0, spill_.factory_if_too_large(taken_bytes_));
+  dataset.rows = allocate_rows(dataset.label.size(), keeps_entries_ ? entries : 0,
+                               spill_.factory_if_too_large(taken_bytes_));
   parallel_for(offsets.size(), threads, [&](std::size_t i) {
     const auto [first_row, first_entry, rows] = offsets[i];
     const CsrMatrix batch = std::move(*rows);
@@ -118,7 +120,7 @@ void TrainTestSplitter::take(Dataset batch, std::uint64_t first_row) {
   const auto hashes = batch.record_hash.empty() ? hash_rows(batch) : std::move(batch.record_hash);
   const auto is_held_out = [&](std::size_t row) { return hashes[row] < hash_threshold_; };
   std::pair splits(select_rows(batch, 0, batch.row_count(), std::not_fn(is_held_out)),
-                  select_rows(batch, 0, batch.row_count(), is_held_out));
+                   select_rows(batch, 0, batch.row_count(), is_held_out));
   std::unique_lock lock(mutex_);
   pending_.emplace(first_row, std::move(splits));
   while (!pending_.empty() && pending_.begin()->first <= train_rows_ + test_rows_) {
@@ -134,9 +136,10 @@ void TrainTestSplitter::take(Dataset batch, std::uint64_t first_row) {
 
 void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink) {
   constexpr std::size_t kStep = 2048;
-  parallel_for_ranges(dataset.row_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
-    sink.take(select_rows(dataset, first, last, [](std::size_t) { return true; }), first);
-  });
+  parallel_for_ranges(
+      dataset.row_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
+        sink.take(select_rows(dataset, first, last, [](std::size_t) { return true; }), first);
+      });
 }
 
 }  // namespace hogwild::sgd

@@ -53,7 +53,7 @@ class DatasetBuilder : public RowSink {
 
   MetadataCollector metadata_;
   std::atomic<std::uint64_t> taken_bytes_{0};
-  std::mutex mutex_;  ///< guards batches_
+  std::mutex mutex_;                            ///< guards batches_
   std::map<std::uint64_t, CsrMatrix> batches_;  ///< keyed by first row
 };
 
@@ -68,7 +68,9 @@ class TrainTestSplitter : public RowSink {
   /// Sends about `test_fraction` of the rows to `test`, and the rest to `train`.
   /// REQUIRES: 0 < test_fraction < 1; both sinks outlive this object.
   TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test)
-      : hash_threshold_(static_cast<std::uint64_t>(test_fraction * 0x1p64)), train_(train), test_(test) {}
+      : hash_threshold_(static_cast<std::uint64_t>(test_fraction * 0x1p64)),
+        train_(train),
+        test_(test) {}
 
   void take(Dataset batch, std::uint64_t first_row) override;
   /// Returns the number of rows sent to the training sink. REQUIRES: no take() is running.

@@ -18,15 +18,17 @@ namespace {
 
 constexpr std::string_view kRegressionHint = ", or --loss squared to predict numbers";
 
-std::unexpected<DataError> row_error(const Dataset& dataset, std::uint64_t row, std::string reason) {
-  return std::unexpected(
-      locate_error(dataset.files, {dataset.name, dataset.lines.line_number(row), 1, std::move(reason)}));
+std::unexpected<DataError> row_error(const Dataset& dataset, std::uint64_t row,
+                                     std::string reason) {
+  return std::unexpected(locate_error(
+      dataset.files, {dataset.name, dataset.lines.line_number(row), 1, std::move(reason)}));
 }
 
 std::unexpected<DataError> too_many_labels_error(const Dataset& dataset, ExtraLabel last) {
-  return row_error(dataset, last.row,
-                 fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
-                             format_label(last.label), kMaxOutputs, kRegressionHint));
+  return row_error(
+      dataset, last.row,
+      fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
+                  format_label(last.label), kMaxOutputs, kRegressionHint));
 }
 
 /// Returns the first label that satisfies `is_wanted`, with its row. Visits the first label of
@@ -50,9 +52,10 @@ Result<void> validate_single_labels(const Dataset& dataset, const std::string& e
   const auto row = static_cast<std::uint64_t>(unlabeled - dataset.label.begin());
   if (!dataset.extra_labels.empty() && dataset.extra_labels.front().row < row) {
     const auto [extra_row, second] = dataset.extra_labels.front();
-    return row_error(dataset, extra_row,
-                   fmt::format("several labels ({},{}); expected {}",
-                               format_label(dataset.label[extra_row]), format_label(second), expected));
+    return row_error(
+        dataset, extra_row,
+        fmt::format("several labels ({},{}); expected {}", format_label(dataset.label[extra_row]),
+                    format_label(second), expected));
   }
   if (unlabeled != dataset.label.end()) {
     auto failure = row_error(dataset, row, "no label; expected " + expected);
@@ -65,7 +68,8 @@ Result<void> validate_single_labels(const Dataset& dataset, const std::string& e
 Result<LabelEncoding> find_classes(const Dataset& dataset) {
   constexpr float kFirstInexact = 0x1p24F;  // from here on, distinct integers may be equal floats
   const bool is_multilabel = !dataset.extra_labels.empty();
-  const Result<void> checked = is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
+  const Result<void> checked =
+      is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
   if (!checked) return std::unexpected(checked.error());
   std::vector<float> classes;
   std::vector recent(256, kNoLabel);  // a small cache that avoids most binary searches
@@ -81,8 +85,8 @@ Result<LabelEncoding> find_classes(const Dataset& dataset) {
   if (const auto bad = find_label(dataset, cannot_add)) {
     if (std::abs(bad->label) < kFirstInexact) return too_many_labels_error(dataset, *bad);
     return row_error(dataset, bad->row,
-                   fmt::format("label {}; expected classes from -16777215 to 16777215{}",
-                               format_label(bad->label), kRegressionHint));
+                     fmt::format("label {}; expected classes from -16777215 to 16777215{}",
+                                 format_label(bad->label), kRegressionHint));
   }
   if (classes.size() == 1) cannot_add(classes[0] == 0.0F ? 1.0F : -classes[0]);
   return LabelEncoding{std::move(classes), is_multilabel};
@@ -95,9 +99,10 @@ Result<RowLabels> encode_binary(const Dataset& dataset, float negative, float po
     // Branch-free, because the classes come in unpredictable order.
     target[row] = static_cast<float>(int{label == positive} - int{label == negative});
     if (target[row] != 0.0F) continue;
-    return row_error(dataset, row,
-                   fmt::format("label {}; expected {} or {}, the classes of the training data",
-                               format_label(label), format_label(negative), format_label(positive)));
+    return row_error(
+        dataset, row,
+        fmt::format("label {}; expected {} or {}, the classes of the training data",
+                    format_label(label), format_label(negative), format_label(positive)));
   }
   return RowLabels(std::move(target));
 }
@@ -129,10 +134,12 @@ RowLabels encode_outputs(const Dataset& dataset, const LabelEncoding& encoding) 
 }
 
 Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEncoding& encoding) {
-  const char* const expected = encoding.is_regression()  ? "a number"
-                          : encoding.is_binary() ? "one of the two classes of the training data"
-                                                 : "exactly one class, as in the training data";
-  const Result<void> checked = encoding.is_multilabel ? Result<void>() : validate_single_labels(dataset, expected);
+  const char* const expected = encoding.is_regression() ? "a number"
+                               : encoding.is_binary()
+                                   ? "one of the two classes of the training data"
+                                   : "exactly one class, as in the training data";
+  const Result<void> checked =
+      encoding.is_multilabel ? Result<void>() : validate_single_labels(dataset, expected);
   if (!checked) return std::unexpected(checked.error());
   if (encoding.is_regression()) return RowLabels(dataset.label);
   if (encoding.is_binary()) return encode_binary(dataset, encoding.negative(), encoding.positive());
@@ -140,11 +147,12 @@ Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEnco
   const std::vector<float>& known = encoding.labels;
   if (!rows.unseen().empty() && rows.unseen_count() == rows.all_positives().size()) {
     const auto [row, label] = *find_label(dataset, [](float) { return true; });
-    return row_error(dataset, row,
-                   fmt::format("label {} is not in the training data, nor is any other label here; "
-                               "expected some of its {} labels from {} to {}{}",
-                               format_label(label), known.size(), format_label(known.front()),
-                               format_label(known.back()), kRegressionHint));
+    return row_error(
+        dataset, row,
+        fmt::format("label {} is not in the training data, nor is any other label here; "
+                    "expected some of its {} labels from {} to {}{}",
+                    format_label(label), known.size(), format_label(known.front()),
+                    format_label(known.back()), kRegressionHint));
   }
   if (known.size() + rows.unseen().size() <= kMaxOutputs) return rows;
   const auto is_last = [&](float label) { return label == rows.unseen().back(); };
@@ -236,7 +244,8 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
     return LabelEncoding::regression();
   }
   auto classes = find_classes(dataset);
-  return classes || kind || !validate_single_labels(dataset, "") ? classes : LabelEncoding::regression();
+  return classes || kind || !validate_single_labels(dataset, "") ? classes
+                                                                 : LabelEncoding::regression();
 }
 
 Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
@@ -245,14 +254,15 @@ Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& enc
   for (std::uint64_t row = 0; const float weight : dataset.weight) {
     if (weight < 0.0F || !std::isfinite(weight)) {
       return row_error(dataset, row,
-                     "the row has the weight " + format_number(weight) +
-                         "; expected a finite, non-negative number");
+                       "the row has the weight " + format_number(weight) +
+                           "; expected a finite, non-negative number");
     }
     ++row;
   }
   rows->set_weights(dataset.weight);
   if (rows->mean_weight() > 0.0) return rows;
-  return file_error(dataset.name, "all rows have the weight 0; expected at least one positive weight");
+  return file_error(dataset.name,
+                    "all rows have the weight 0; expected at least one positive weight");
 }
 
 Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
@@ -293,7 +303,8 @@ std::string format_label(float label, std::span<const std::string> names) {
   return is_integer ? format_number(static_cast<std::int64_t>(label)) : format_number(label);
 }
 
-std::expected<void, std::string> validate_model_size(std::uint64_t features, std::uint64_t outputs) {
+std::expected<void, std::string> validate_model_size(std::uint64_t features,
+                                                     std::uint64_t outputs) {
   if (outputs <= kMaxOutputs && (features == 0 || outputs <= kMaxCells / features)) return {};
   const double cells = static_cast<double>(features) * static_cast<double>(outputs);
   return std::unexpected(fmt::format(

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
 
 namespace hogwild::sgd {
 
@@ -127,7 +127,7 @@ class RowLabels {
  private:
   std::uint32_t output_count_ = 1;
   bool is_multilabel_ = false;
-  std::vector<float> target_;  ///< used with one output
+  std::vector<float> target_;         ///< used with one output
   std::vector<std::uint64_t> start_;  ///< used with several outputs, as is positive_
   std::vector<std::uint32_t> positive_;
   std::vector<float> unseen_;
@@ -166,7 +166,7 @@ class RowLabels {
 /// unseen labels. REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel
 /// if `from` is; `to` is regression if `from` is.
 [[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
-                                    const LabelEncoding& to);
+                                     const LabelEncoding& to);
 
 /// The number of classes above which numeric labels may really be regression targets.
 inline constexpr std::uint64_t kManyClasses = 20;
@@ -183,6 +183,7 @@ inline constexpr std::uint64_t kManyClasses = 20;
 
 /// Checks that a model of `features` × `outputs` weights is within kMaxCells and kMaxOutputs.
 /// Returns a human-readable error if it is not.
-[[nodiscard]] std::expected<void, std::string> validate_model_size(std::uint64_t features, std::uint64_t outputs);
+[[nodiscard]] std::expected<void, std::string> validate_model_size(std::uint64_t features,
+                                                                   std::uint64_t outputs);
 
 }  // namespace hogwild::sgd

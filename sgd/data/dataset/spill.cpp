@@ -13,7 +13,6 @@
 #include <system_error>
 #include <utility>
 
-
 namespace hogwild::sgd {
 namespace {
 
@@ -53,7 +52,8 @@ CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonz
           view(values_at, nonzeros, float{})};
 }
 
-CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros, const TempFileFactory& create_file) {
+CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
+                        const TempFileFactory& create_file) {
   if (!create_file) return {rows, nonzeros};
   struct ScopedFile {
     int descriptor;
@@ -110,8 +110,8 @@ void SpillBuffer::load_into_memory() {
   clear();
   grow(bytes);
   while (resident_ < bytes) {
-    const ssize_t got =
-        pread(file, static_cast<char*>(data_) + resident_, bytes - resident_, static_cast<off_t>(resident_));
+    const ssize_t got = pread(file, static_cast<char*>(data_) + resident_, bytes - resident_,
+                              static_cast<off_t>(resident_));
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) {
       close(file);
@@ -135,7 +135,8 @@ void SpillBuffer::donate_pages(std::span<std::byte> destination) {
   const auto page = static_cast<std::uintptr_t>(getpagesize());
   const auto begin = reinterpret_cast<std::uintptr_t>(destination.data());
   const std::uintptr_t first = (begin + page - 1) / page * page;
-  const std::uintptr_t last = std::min((begin + destination.size()) / page * page, first + populated_);
+  const std::uintptr_t last =
+      std::min((begin + destination.size()) / page * page, first + populated_);
   if (first < last) {
     const std::size_t size = last - first;
     if (mremap(data_, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, first) == MAP_FAILED) {

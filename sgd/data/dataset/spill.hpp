@@ -19,7 +19,7 @@ using TempFileFactory = std::function<int()>;
 /// Limits the memory that rows may use during loading. Rows beyond the limit go to temporary files.
 struct SpillPolicy {
   std::uint64_t memory_bytes = std::uint64_t{1} << 62U;  ///< the limit; unlimited by default
-  TempFileFactory create_file{};  ///< needed if the limit can be exceeded
+  TempFileFactory create_file{};                         ///< needed if the limit can be exceeded
   std::uint64_t expected_bytes = 0;  ///< estimated size of all rows; 0 if unknown
   std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;  ///< smaller writes are deferred
   CorruptionHandler on_corruption{};  ///< called if lazily loaded rows are corrupt
@@ -53,7 +53,7 @@ inline constexpr std::size_t kCachePadding = 64;
 /// Allocates an uninitialized CsrMatrix: on the heap if `create_file` is empty, and otherwise in a
 /// new memory-mapped temporary file. Throws std::bad_alloc or std::system_error.
 [[nodiscard]] CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
-                                  const TempFileFactory& create_file);
+                                      const TempFileFactory& create_file);
 
 /// An append-only byte buffer that grows without copying and can spill to a temporary file.
 ///
@@ -99,11 +99,11 @@ class SpillBuffer {
   void grow(std::size_t bytes);
 
   void* data_ = nullptr;
-  std::size_t capacity_ = 0;  ///< size of the mapped address range in bytes
+  std::size_t capacity_ = 0;   ///< size of the mapped address range in bytes
   std::size_t populated_ = 0;  ///< bytes for which pages were requested
   std::size_t resident_ = 0;
   std::size_t spilled_ = 0;  ///< bytes in the file; they precede the resident bytes
-  int file_ = -1;  ///< the owned spill file, or -1
+  int file_ = -1;            ///< the owned spill file, or -1
 };
 
 /// An append-only array of trivial values that can spill to disk; a typed SpillBuffer.

@@ -22,7 +22,8 @@ constexpr std::size_t kMaxCompared = 10'000;
 
 }  // namespace
 
-void NumberStats::add(std::optional<double> number, const std::string& value, TextPosition position) {
+void NumberStats::add(std::optional<double> number, const std::string& value,
+                      TextPosition position) {
   if (!number) {
     if (!first_invalid && !is_missing(value)) first_invalid = InvalidValue{value, position};
     return;
@@ -101,10 +102,12 @@ bool ColumnStats::has_ambiguous_date_order() const {
 
 ColumnKind ColumnStats::kind(char decimal_separator) const {
   if (has_codes()) {
-    return has_duplicate_ || count_ < kMinRowsToInfer ? ColumnKind::kCategorical : ColumnKind::kIgnored;
+    return has_duplicate_ || count_ < kMinRowsToInfer ? ColumnKind::kCategorical
+                                                      : ColumnKind::kIgnored;
   }
   if (numbers(decimal_separator).is_all_valid()) {
-    return numbers(decimal_separator).looks_like_row_numbers() ? ColumnKind::kIgnored : ColumnKind::kNumeric;
+    return numbers(decimal_separator).looks_like_row_numbers() ? ColumnKind::kIgnored
+                                                               : ColumnKind::kNumeric;
   }
   if (dates(decimal_separator).is_all_valid()) return ColumnKind::kDate;
   if (!numbers(decimal_separator).first_invalid) return ColumnKind::kIgnored;  // all missing

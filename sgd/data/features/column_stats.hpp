@@ -25,14 +25,14 @@ struct InvalidValue {
 struct NumberStats {
   std::uint64_t count = 0;  ///< the number of values that parsed
   double mean = 0.0;
-  double squares = 0.0;  ///< sum of squared deviations (Welford, 1962)
+  double squares = 0.0;                         ///< sum of squared deviations (Welford, 1962)
   std::optional<InvalidValue> first_invalid{};  ///< the first unparsable, non-missing value
   double first = 0.0;
   double last = 0.0;
   double extreme = 0.0;  ///< the value with the largest magnitude
   std::uint64_t extreme_line = 0;
   bool is_consecutive = true;  ///< each value is its predecessor plus one
-  bool is_ascending = true;  ///< the values are strictly ascending integers
+  bool is_ascending = true;    ///< the values are strictly ascending integers
 
   /// Records the field `value` at `position`. `number` is its parsed value, or nullopt if it has
   /// none.
@@ -99,8 +99,8 @@ class ColumnStats {
   std::optional<std::size_t> digits_{};
   bool has_duplicate_ = false;
   std::unordered_set<std::string> distinct_{};  ///< the values up to the first duplicate
-  std::uint64_t sampled_ = 0;  ///< the number of values added to sample_
-  std::unordered_set<std::size_t> sample_{};  ///< hashes of values once the column is non-numeric
+  std::uint64_t sampled_ = 0;                   ///< the number of values added to sample_
+  std::unordered_set<std::size_t> sample_{};    ///< hashes of values once the column is non-numeric
 };
 
 }  // namespace hogwild::sgd

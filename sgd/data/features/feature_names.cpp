@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
 namespace hogwild::sgd {
@@ -56,7 +56,8 @@ class MajorityVote {
 
   [[nodiscard]] FeatureNames result() const {
     FeatureNames names;
-    for (const NameCandidate& candidate : candidates_) names.emplace(candidate.feature, truncate_name(candidate.name));
+    for (const NameCandidate& candidate : candidates_)
+      names.emplace(candidate.feature, truncate_name(candidate.name));
     return names;
   }
 
@@ -92,7 +93,8 @@ FeatureNames name_features(const Recipe& recipe, const TextBuffer& text) {
       } else if (column.kind == ColumnKind::kCategorical) {
         votes.vote(name.assign(column.name).append(1, '=').append(value));
       } else if (column.is_number()) {
-        const bool is_no_date = column.kind == ColumnKind::kDate && !parse_date(value, column.date_order);
+        const bool is_no_date =
+            column.kind == ColumnKind::kDate && !parse_date(value, column.date_order);
         votes.vote(is_no_date ? name.assign(column.name).append(1, '=') : column.name);
       }
     }

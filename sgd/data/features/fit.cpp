@@ -17,13 +17,13 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/features/table_reader.hpp"
+#include "sgd/data/features/column_stats.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/column_stats.hpp"
+#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/features/tokenizer.hpp"
-#include "sgd/base/strings.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -57,7 +57,8 @@ char detect_decimal_separator(const std::vector<ColumnStats>& stats, char delimi
 }
 
 /// Returns a note about an inferred column kind that the user may want to override, or "".
-std::string make_column_note(const RecipeColumn& column, const ColumnStats& stats, char decimal_separator) {
+std::string make_column_note(const RecipeColumn& column, const ColumnStats& stats,
+                             char decimal_separator) {
   const NumberStats& numbers = stats.numbers(decimal_separator);
   const NumberStats& dates = stats.dates(decimal_separator);
   const auto option = [&](std::string_view kind) {
@@ -84,14 +85,17 @@ std::string make_column_note(const RecipeColumn& column, const ColumnStats& stat
   const bool are_dates = dates.count > numbers.count;
   if (const NumberStats& majority = are_dates ? dates : numbers;
       majority.first_invalid && majority.count > stats.count() / 2) {
-    return fmt::format("{}: line {} has {}, {} of {} values are {}; {} treats the others as missing",
-                       are_dates ? "has values that are not dates" : "is not numeric", majority.first_invalid->position.line,
-                       quote_value(majority.first_invalid->value), majority.count, stats.count(),
-                       are_dates ? "dates" : "numbers", option(are_dates ? "date" : "numeric"));
+    return fmt::format(
+        "{}: line {} has {}, {} of {} values are {}; {} treats the others as missing",
+        are_dates ? "has values that are not dates" : "is not numeric",
+        majority.first_invalid->position.line, quote_value(majority.first_invalid->value),
+        majority.count, stats.count(), are_dates ? "dates" : "numbers",
+        option(are_dates ? "date" : "numeric"));
   }
   if (column.kind != ColumnKind::kCategorical || !stats.has_rare_values()) return {};
   return fmt::format(
-      "has many different values, such as {}, and the model learns a separate weight for each; {} leaves it "
+      "has many different values, such as {}, and the model learns a separate weight for each; {} "
+      "leaves it "
       "out",
       quote_value(numbers.first_invalid->value), option("ignored"));
 }
@@ -118,15 +122,16 @@ void count_terms(const TextBuffer& text, Recipe& recipe) {
     }
   }
   for (std::uint32_t feature = 0; feature < counts.size(); ++feature) {
-    if (counts[feature].texts > 0) recipe.document_frequency.emplace_back(feature, counts[feature].texts);
+    if (counts[feature].texts > 0)
+      recipe.document_frequency.emplace_back(feature, counts[feature].texts);
   }
 }
 
 /// Infers the labels and columns of a recipe in one pass. The steps of run() depend on their order.
 class RecipeFitter {
  public:
-  RecipeFitter(const RecipeOptions& options, const TextBuffer& text, const std::string& name, Recipe& recipe,
-          std::vector<std::string>& notes)
+  RecipeFitter(const RecipeOptions& options, const TextBuffer& text, const std::string& name,
+               Recipe& recipe, std::vector<std::string>& notes)
       : options_(options),
         name_(name),
         recipe_(recipe),
@@ -135,8 +140,9 @@ class RecipeFitter {
 
   Result<void> run() {
     Result<void> done = records_.status();
-    for (const auto step : {&RecipeFitter::find_label, &RecipeFitter::read, &RecipeFitter::decide_columns,
-                            &RecipeFitter::check_label, &RecipeFitter::name_classes}) {
+    for (const auto step :
+         {&RecipeFitter::find_label, &RecipeFitter::read, &RecipeFitter::decide_columns,
+          &RecipeFitter::check_label, &RecipeFitter::name_classes}) {
       if (done) done = (this->*step)();
     }
     if (done) add_label_notes();
@@ -156,11 +162,13 @@ class RecipeFitter {
     notes_.push_back(fmt::format(text, std::forward<Values>(values)...));
   }
   template <class... Values>
-  Result<void> fail(TextPosition position, fmt::format_string<Values...> text, Values&&... values) const {
+  Result<void> fail(TextPosition position, fmt::format_string<Values...> text,
+                    Values&&... values) const {
     return error_at(name_, position, fmt::format(text, std::forward<Values>(values)...));
   }
   [[nodiscard]] Result<void> fail_missing_column(const std::string& wanted) const {
-    return fail({}, R"(no column "{}"; the header has {})", wanted, format_column_names(header_, wanted));
+    return fail({}, R"(no column "{}"; the header has {})", wanted,
+                format_column_names(header_, wanted));
   }
 
   Result<void> find_label() {
@@ -218,7 +226,8 @@ class RecipeFitter {
       for (const RecipeColumn& column : recipe_.columns) {
         if (column.kind == kind) names.push_back(column.name);
       }
-      if (!names.empty()) note("{} columns: {}", enum_name(kColumnKindNames, kind), format_list(names));
+      if (!names.empty())
+        note("{} columns: {}", enum_name(kColumnKindNames, kind), format_list(names));
     }
     if (!unnamed.empty()) note("ignored columns without a name: {}", format_list(unnamed));
     if (recipe_.decimal_separator == ',') note("numbers have a decimal comma");
@@ -231,22 +240,28 @@ class RecipeFitter {
     const auto declared =
         std::ranges::find(options_.columns, name, &std::pair<std::string, ColumnKind>::first);
     const bool is_declared = declared != options_.columns.end();
-    RecipeColumn& column =
-        recipe_.columns.emplace_back(RecipeColumn{name, is_declared ? declared->second : stats.kind(decimal_separator)});
+    RecipeColumn& column = recipe_.columns.emplace_back(
+        RecipeColumn{name, is_declared ? declared->second : stats.kind(decimal_separator)});
     const bool is_date = column.kind == ColumnKind::kDate;
     if (column.kind == ColumnKind::kNumeric) column.unit = stats.unit();
     if (is_date) column.date_order = stats.date_order(decimal_separator);
-    if (const std::string column_note = is_declared ? "" : make_column_note(column, stats, decimal_separator); !column_note.empty()) {
+    if (const std::string column_note =
+            is_declared ? "" : make_column_note(column, stats, decimal_separator);
+        !column_note.empty()) {
       column_notes_.push_back(fmt::format(R"(column "{}" {})", name, column_note));
     }
     if (!column.is_number()) return {};
     column.is_lenient = is_declared;
-    const NumberStats& numbers = is_date ? stats.dates(decimal_separator) : stats.numbers(decimal_separator);
+    const NumberStats& numbers =
+        is_date ? stats.dates(decimal_separator) : stats.numbers(decimal_separator);
     if (const auto& first_invalid = numbers.first_invalid) {  // the user has chosen the kind
-      if (numbers.count == 0) return fail(first_invalid->position, "{}", format_invalid_value(first_invalid->value, column));
-      column_notes_.push_back(
-          fmt::format(R"(column "{}": values that are not {}s count as missing, such as {} in line {})", name,
-                      is_date ? "date" : "number", quote_value(first_invalid->value), first_invalid->position.line));
+      if (numbers.count == 0)
+        return fail(first_invalid->position, "{}",
+                    format_invalid_value(first_invalid->value, column));
+      column_notes_.push_back(fmt::format(
+          R"(column "{}": values that are not {}s count as missing, such as {} in line {})", name,
+          is_date ? "date" : "number", quote_value(first_invalid->value),
+          first_invalid->position.line));
     }
     column.mean = numbers.mean;
     column.deviation =
@@ -265,7 +280,8 @@ class RecipeFitter {
     if (options_.is_regression) {
       recipe_.label_unit = stats.unit();
       if (!numbers.first_invalid) return {};
-      return fail(numbers.first_invalid->position, "found the label {}; expected a number to predict",
+      return fail(numbers.first_invalid->position,
+                  "found the label {}; expected a number to predict",
                   quote_value(numbers.first_invalid->value));
     }
     if (!options_.needs_labels || !has_too_many_classes(labels_.size(), stats.count())) return {};
@@ -287,17 +303,16 @@ class RecipeFitter {
     const auto fits = [&](const auto& label) {
       return is_number(label) || is_missing(label.first);
     };
-    const bool are_numbers =
-        options_.is_regression ||
-        (std::ranges::any_of(labels_, is_number) && std::ranges::all_of(labels_, fits));
+    const bool are_numbers = options_.is_regression || (std::ranges::any_of(labels_, is_number) &&
+                                                        std::ranges::all_of(labels_, fits));
     const std::vector<std::string>& allowed = options_.classes;
     LabelStats none;
     std::uint64_t unlabelled = 0;
     for (const auto& label : labels_) {
       const auto& [text, stats] = label;
       if (!text.empty() && !allowed.empty() && !std::ranges::binary_search(allowed, text)) {
-        return fail(stats.first, "found the label {}; expected one of --labels: {}", quote_value(text),
-                    format_list(allowed));
+        return fail(stats.first, "found the label {}; expected one of --labels: {}",
+                    quote_value(text), format_list(allowed));
       }
       if (text.empty() || (are_numbers && !is_number(label))) {
         unlabelled += stats.rows;
@@ -311,7 +326,8 @@ class RecipeFitter {
     for (const std::string& name : recipe_.classes) spellings[to_lower(name)].push_back(name);
     for (const auto& [lower, names] : spellings) {
       if (names.size() < 2) continue;
-      note("{} are {} classes; if they mean the same, use one spelling", format_list(names), names.size());
+      note("{} are {} classes; if they mean the same, use one spelling", format_list(names),
+           names.size());
     }
     // If labels are required, feed_table() skips these rows and adds its own note.
     if (unlabelled == 0 || label_ == kNoField || options_.needs_labels) return {};
@@ -324,9 +340,10 @@ class RecipeFitter {
     if (label_ >= stats_.size()) return;
     const NumberStats& numbers = stats_[label_].numbers(recipe_.decimal_separator);
     if (options_.is_regression && numbers.has_extreme()) {
-      note(R"(column "{}" has an extreme value in line {}, which can distort the model; if it is a )"
-           "total or a mistake, delete that row",
-           recipe_.label_column, numbers.extreme_line);
+      note(
+          R"(column "{}" has an extreme value in line {}, which can distort the model; if it is a )"
+          "total or a mistake, delete that row",
+          recipe_.label_column, numbers.extreme_line);
     }
     // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
     if (recipe_.classes.size() > kManyClasses && numbers.count > stats_[label_].count() / 2) {
@@ -350,11 +367,12 @@ class RecipeFitter {
 
 }  // namespace
 
-Result<Recipe> fit_recipe(const RecipeOptions& options, const TextBuffer& text, const std::string& name,
-                          std::vector<std::string>& notes) {
+Result<Recipe> fit_recipe(const RecipeOptions& options, const TextBuffer& text,
+                          const std::string& name, std::vector<std::string>& notes) {
   assert(options.hash_bits >= 1 && options.hash_bits <= 24 && options.ngrams >= 1);
   Recipe recipe{options.format, options.hash_bits, options.ngrams, options.weight};
-  if (recipe.format == InputFormat::kCsv) recipe.delimiter = detect_delimiter(text.view(), options.delimiter);
+  if (recipe.format == InputFormat::kCsv)
+    recipe.delimiter = detect_delimiter(text.view(), options.delimiter);
   const Result<void> fitted = RecipeFitter(options, text, name, recipe, notes).run();
   if (!fitted) return std::unexpected(fitted.error());
   if (recipe.weight == TermWeight::kTfIdf) count_terms(text, recipe);

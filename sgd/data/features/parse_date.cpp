@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -68,7 +68,8 @@ char take_separator(std::string_view& text) {
 using DateFields = std::array<DateField, 3>;
 
 /// Reorders the first `count` of `fields` into year, month and day. Returns nullopt if invalid.
-std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_t count, char separator, DateOrder order) {
+std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_t count,
+                                            char separator, DateOrder order) {
   constexpr DateField kFirst{.value = 1, .digits = 1};
   const auto [a, b, c] = fields;
   if (count == 2) {
@@ -78,7 +79,8 @@ std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_
   }
   if (a.is_long_year()) return DateFields{a, b, c};
   // 1.2.24 is more likely a version number than a date.
-  const bool is_short_year = c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
+  const bool is_short_year =
+      c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
   if (!c.is_long_year() && !is_short_year) return std::nullopt;
   const bool is_month_first =
       a.is_name() || (!b.is_name() && separator != '.' && order == DateOrder::kMonthFirst);
@@ -102,7 +104,8 @@ std::optional<double> take_date(std::string_view& text, DateOrder order) {
     fields[count++] = *taken;
   }
   if (count < 2) return std::nullopt;
-  const auto names = std::ranges::count_if(fields.begin(), fields.begin() + count, &DateField::is_name);
+  const auto names =
+      std::ranges::count_if(fields.begin(), fields.begin() + count, &DateField::is_name);
   if (names > 1 || (names == 0 && (separator == ' ' || separator == ','))) return std::nullopt;
   const auto found = to_year_month_day(fields, count, separator, order);
   if (!found) return std::nullopt;
@@ -155,7 +158,8 @@ std::optional<double> parse_time_of_day(std::string_view text) {
   take(text, ":");
   const auto zone_minute = take_number(text, 2);
   if (!zone_hour || !text.empty()) return std::nullopt;
-  return (*hours + sign * (zone_hour->value + zone_minute.value_or(DateField{}).value / 60.0)) / 24.0;
+  return (*hours + sign * (zone_hour->value + zone_minute.value_or(DateField{}).value / 60.0)) /
+         24.0;
 }
 
 }  // namespace

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/base/text_buffer.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -32,7 +32,8 @@ constexpr std::array<std::string_view, 26> kMissing{
 
 /// Returns the first of `tokens` that is a prefix of `text`, or an empty view.
 std::string_view match_prefix(std::string_view text, Tokens tokens) {
-  const auto found = std::ranges::find_if(tokens, [&](auto token) { return text.starts_with(token); });
+  const auto found =
+      std::ranges::find_if(tokens, [&](auto token) { return text.starts_with(token); });
   return found == tokens.end() ? std::string_view() : *found;
 }
 
@@ -43,7 +44,8 @@ bool take_front(std::string_view& text, Tokens tokens) {
 }
 
 bool take_back(std::string_view& text, Tokens tokens) {
-  const auto found = std::ranges::find_if(tokens, [&](auto token) { return text.ends_with(token); });
+  const auto found =
+      std::ranges::find_if(tokens, [&](auto token) { return text.ends_with(token); });
   if (found == tokens.end()) return false;
   text.remove_suffix(found->size());
   return true;
@@ -65,7 +67,8 @@ bool ungroup(std::string_view integer_part, char decimal_separator, std::string&
   if (integer_part.empty()) return true;
   if (first == 0 || first > 3 || digits.front() == '0') return false;
   std::string_view group_separator = match_prefix(integer_part, kGroupSeparators);
-  if (integer_part.front() == (decimal_separator == '.' ? ',' : '.')) group_separator = integer_part.substr(0, 1);
+  if (integer_part.front() == (decimal_separator == '.' ? ',' : '.'))
+    group_separator = integer_part.substr(0, 1);
   if (group_separator.empty()) return false;
   while (!integer_part.empty()) {
     if (!integer_part.starts_with(group_separator)) return false;
@@ -89,7 +92,8 @@ bool is_missing(std::string_view field) {
     return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
            static_cast<unsigned char>(c) >= 0x80;
   };
-  if (std::ranges::none_of(field, is_alphanumeric)) return field.empty() || !parse_formatted_number(field);
+  if (std::ranges::none_of(field, is_alphanumeric))
+    return field.empty() || !parse_formatted_number(field);
   constexpr std::size_t kMaxLength = 19;
   if (field.size() > kMaxLength) return false;
   return std::ranges::find(kMissing, to_lower(field)) != kMissing.end();
@@ -124,11 +128,13 @@ std::optional<double> parse_formatted_number(std::string_view text, char decimal
     text.remove_suffix(1);
   }
   text = trim(text);
-  const std::size_t integer_length = std::min(text.find_first_of(decimal_separator == '.' ? ".eE" : ",eE"), text.size());
+  const std::size_t integer_length =
+      std::min(text.find_first_of(decimal_separator == '.' ? ".eE" : ",eE"), text.size());
   std::string digits;
   if (!ungroup(text.substr(0, integer_length), decimal_separator, digits)) return std::nullopt;
   digits += text.substr(integer_length);
-  if (integer_length < text.size() && text[integer_length] == decimal_separator) digits[digits.size() - text.size() + integer_length] = '.';
+  if (integer_length < text.size() && text[integer_length] == decimal_separator)
+    digits[digits.size() - text.size() + integer_length] = '.';
   const auto number = parse_finite(digits);
   return number ? std::optional(*number * unit) : std::nullopt;
 }

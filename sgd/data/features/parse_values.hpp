@@ -20,7 +20,8 @@ namespace hogwild::sgd {
 ///   1,234.5   1 234.5   1'234.5   12,34,567   digit grouping
 ///   5% = 0.05   $5   -$5   5 €   (5) = -5   +5   1.5E+03
 ///   $(5) = -5   $- = 0   - € = 0   Excel's Accounting format
-[[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator = '.');
+[[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text,
+                                                           char decimal_separator = '.');
 
 /// Returns the unit that follows the number in `text`, without a plural "s": "m²" for "194 m²", and
 /// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.

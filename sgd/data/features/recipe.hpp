@@ -29,10 +29,10 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::sgd {
 
@@ -51,7 +51,7 @@ inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"
 inline constexpr std::array<std::string_view, 3> kTermWeightNames{"tf-idf", "counts", "binary"};
 /// The names of the ColumnKind values in options, recipe files and messages.
 inline constexpr std::array<std::string_view, 6> kColumnKindNames{"numeric", "categorical", "text",
-                                                              "ignored", "weight",      "date"};
+                                                                  "ignored", "weight",      "date"};
 
 /// Returns the name of the enum `value`, given the names `words` of all values in order.
 template <std::size_t N, typename Enum>
@@ -64,10 +64,10 @@ struct RecipeColumn {
   std::string name{};
   ColumnKind kind = ColumnKind::kIgnored;
   // The remaining fields apply only to numeric and date columns.
-  double mean = 0.0;  ///< mean in the training data
-  double deviation = 0.0;  ///< standard deviation in the training data
+  double mean = 0.0;        ///< mean in the training data
+  double deviation = 0.0;   ///< standard deviation in the training data
   bool is_lenient = false;  ///< if true, unparsable values count as missing
-  std::string unit{};  ///< a suffix that numbers may have; see find_unit()
+  std::string unit{};       ///< a suffix that numbers may have; see find_unit()
   DateOrder date_order = DateOrder::kMonthFirst;
 
   /// Returns true for numeric and date columns, whose values become one standardized feature.
@@ -76,7 +76,8 @@ struct RecipeColumn {
   }
   /// Parses `value` as a number, or for a date column as days since 1970. Returns nullopt if it is
   /// missing or invalid. `decimal_separator` is '.' or ','.
-  [[nodiscard]] std::optional<double> parse_value(std::string_view value, char decimal_separator) const;
+  [[nodiscard]] std::optional<double> parse_value(std::string_view value,
+                                                  char decimal_separator) const;
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;
 };
@@ -85,12 +86,12 @@ struct RecipeColumn {
 struct RecipeOptions {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< features are hashed into 2^hash_bits buckets
-  unsigned ngrams = 1;  ///< the maximum number of consecutive words in a term
+  unsigned ngrams = 1;      ///< the maximum number of consecutive words in a term
   TermWeight weight = TermWeight::kTfIdf;
-  char delimiter = '\0';  ///< CSV only; '\0': use detect_delimiter()
-  std::string label_column{};  ///< CSV only; empty: the column "label", if it exists
-  bool needs_labels = false;  ///< if true, CSV must have a label column
-  bool is_regression = false;  ///< if true, labels are targets rather than classes
+  char delimiter = '\0';               ///< CSV only; '\0': use detect_delimiter()
+  std::string label_column{};          ///< CSV only; empty: the column "label", if it exists
+  bool needs_labels = false;           ///< if true, CSV must have a label column
+  bool is_regression = false;          ///< if true, labels are targets rather than classes
   std::vector<std::string> classes{};  ///< all class names, sorted; empty: infer them
   std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< overrides inferred kinds
 };
@@ -119,15 +120,15 @@ struct RecipeOptions {
 struct Recipe {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< 1 to 24; there are 2^hash_bits features
-  unsigned ngrams = 1;  ///< 1 to 5; the maximum number of words in a term
+  unsigned ngrams = 1;      ///< 1 to 5; the maximum number of words in a term
   TermWeight weight = TermWeight::kTfIdf;
   char delimiter = ',';
-  char decimal_separator = '.';  ///< CSV only: '.' or ','
-  std::string label_column{};  ///< CSV only; empty if there was none
-  std::string label_unit{};  ///< a suffix that regression targets may have
+  char decimal_separator = '.';         ///< CSV only: '.' or ','
+  std::string label_column{};           ///< CSV only; empty if there was none
+  std::string label_unit{};             ///< a suffix that regression targets may have
   std::vector<RecipeColumn> columns{};  ///< CSV only; excludes the label column
-  std::vector<std::string> classes{};  ///< names of labels 1, 2, …; empty if numeric
-  std::uint64_t document_count = 0;  ///< N, the number of training records
+  std::vector<std::string> classes{};   ///< names of labels 1, 2, …; empty if numeric
+  std::uint64_t document_count = 0;     ///< N, the number of training records
   /// The (feature, df) pairs, sorted by feature. Features that are not listed have df = 0.
   std::vector<std::pair<std::uint32_t, std::uint32_t>> document_frequency{};
 
@@ -151,12 +152,12 @@ struct Recipe {
 /// is optional. An unknown class name gets the label classes.size() + 1. If `notes` is not null,
 /// unlabeled rows are skipped, and a note reports their number.
 /// Errors: malformed input; no rows; a missing column; an invalid number or date.
-[[nodiscard]] Result<void> feed_table(const Recipe& recipe, const TextBuffer& text, const std::string& name,
-                               unsigned threads, RowSink& sink,
-                               std::vector<std::string>* notes = nullptr);
+[[nodiscard]] Result<void> feed_table(const Recipe& recipe, const TextBuffer& text,
+                                      const std::string& name, unsigned threads, RowSink& sink,
+                                      std::vector<std::string>* notes = nullptr);
 /// Converts CSV or text input with `recipe` and returns all rows. See feed_table() for details.
 [[nodiscard]] Result<Dataset> apply_recipe(const Recipe& recipe, const TextBuffer& text,
-                                        const std::string& name, unsigned threads);
+                                           const std::string& name, unsigned threads);
 
 /// Serializes `recipe` as text for recipe files and models. Equal recipes give equal bytes.
 [[nodiscard]] std::string format_recipe(const Recipe& recipe);

@@ -69,7 +69,8 @@ class RecipeReader {
     }
     if (recipe_.document_count == 0)
       return fail("ends without \"texts\"; expected the number of fitted records");
-    if (!recipe_.document_frequency.empty() && recipe_.document_frequency.back().first >> recipe_.hash_bits != 0) {
+    if (!recipe_.document_frequency.empty() &&
+        recipe_.document_frequency.back().first >> recipe_.hash_bits != 0) {
       return fail("a feature is not below 2^hash");
     }
     if (names_.contains(recipe_.label_column))
@@ -148,14 +149,15 @@ class RecipeReader {
 
   bool take_frequency() {
     expected_ = "ascending features below 2^hash, each with its document frequency";
-    const std::uint32_t min_feature = recipe_.document_frequency.empty() ? 0 : recipe_.document_frequency.back().first + 1;
+    const std::uint32_t min_feature =
+        recipe_.document_frequency.empty() ? 0 : recipe_.document_frequency.back().first + 1;
     auto& [feature, count] = recipe_.document_frequency.emplace_back();
     return take(feature) && take(count) && count > 0 && count <= recipe_.document_count &&
            feature >= min_feature && feature >> recipe_.hash_bits == 0;
   }
 
   std::string_view line_;  ///< the unparsed rest of the current line
-  std::string expected_;  ///< the expected input, for an error message
+  std::string expected_;   ///< the expected input, for an error message
   Recipe recipe_;
   std::set<std::string> names_;  ///< the column names seen so far
 };

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -141,8 +141,9 @@ std::vector<FoundColumn> TableReader::columns() const {
 
 std::string format_invalid_value(std::string_view value, const RecipeColumn& column) {
   const bool is_date = column.kind == ColumnKind::kDate;
-  return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)", quote_value(value),
-                     is_date ? "date" : "numeric", column.name, is_date ? "date" : "number");
+  return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)",
+                     quote_value(value), is_date ? "date" : "numeric", column.name,
+                     is_date ? "date" : "number");
 }
 
 std::string format_column_names(const std::vector<std::string>& header, std::string_view wanted) {

@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/features/csv_reader.hpp"
+#include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
 
@@ -60,7 +60,7 @@ class TableReader {
   bool is_csv_;
   CsvReader reader_;
   std::vector<std::string> header_;
-  std::string_view rest_;  ///< the unread text; CSV input does not advance it
+  std::string_view rest_;   ///< the unread text; CSV input does not advance it
   std::uint64_t line_ = 0;  ///< the number of the last line read
   bool has_records_ = false;
 };
@@ -70,6 +70,6 @@ class TableReader {
 /// Formats the names in `header` as a list for an error message, those most similar to `wanted`
 /// first. Adds a hint if the header looks like a title line.
 [[nodiscard]] std::string format_column_names(const std::vector<std::string>& header,
-                                   std::string_view wanted = {});
+                                              std::string_view wanted = {});
 
 }  // namespace hogwild::sgd

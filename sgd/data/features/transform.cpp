@@ -15,12 +15,12 @@
 #include <vector>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/base/parallel.hpp"
-#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
 namespace hogwild::sgd {
@@ -76,7 +76,7 @@ class BatchTransformer {
       starts.push_back(feature_.size());
     }
     batch_.rows = {Array<std::uint64_t>::copy_of(starts), Array<std::uint32_t>::copy_of(feature_),
-                  Array<float>::copy_of(value_)};
+                   Array<float>::copy_of(value_)};
     if (!feature_.empty()) batch_.feature_count = std::ranges::max(feature_) + 1;
     sink.take(std::move(batch_), batch.first_row);
     return {};
@@ -102,11 +102,12 @@ class BatchTransformer {
       label = static_cast<float>((found ? found.begin() : classes.end()) - classes.begin() + 1);
       return {};
     }
-    const auto number = parse_formatted_number(strip_unit(text, recipe_.label_unit), recipe_.decimal_separator);
+    const auto number =
+        parse_formatted_number(strip_unit(text, recipe_.label_unit), recipe_.decimal_separator);
     if (!number || std::abs(*number) > std::numeric_limits<float>::max()) {
       return error_at(plan_.name, record.positions[plan_.label],
-                       "found the label " + quote_value(text) +
-                           "; expected a number, because the recipe was fitted on numeric labels");
+                      "found the label " + quote_value(text) +
+                          "; expected a number, because the recipe was fitted on numeric labels");
     }
     label = static_cast<float>(*number);
     return {};
@@ -134,7 +135,8 @@ class BatchTransformer {
     return {};
   }
 
-  Result<void> add_field(const RecipeColumn& column, const std::string& value, TextPosition position) {
+  Result<void> add_field(const RecipeColumn& column, const std::string& value,
+                         TextPosition position) {
     if (column.is_number()) return add_number(column, value, position);
     if (column.kind == ColumnKind::kText) add_text(column.name, value);
     if (column.kind == ColumnKind::kCategorical) add_category(column.name, value);
@@ -142,7 +144,7 @@ class BatchTransformer {
     const auto number = parse_formatted_number(value, recipe_.decimal_separator);
     if (!number)
       return error_at(plan_.name, position,
-                       "found the weight " + quote_value(value) + "; expected a number");
+                      "found the weight " + quote_value(value) + "; expected a number");
     weight_ = weight_.value_or(1.0) * *number;
     return {};
   }
@@ -151,7 +153,8 @@ class BatchTransformer {
     entries_.emplace_back(hash_term(name_buffer_.assign(column).append(1, '=').append(value)), 1.0);
   }
 
-  Result<void> add_number(const RecipeColumn& column, const std::string& value, TextPosition position) {
+  Result<void> add_number(const RecipeColumn& column, const std::string& value,
+                          TextPosition position) {
     const auto number = column.parse_value(value, recipe_.decimal_separator);
     if (!number && (column.is_lenient || is_missing(value))) {
       if (column.kind == ColumnKind::kDate) add_category(column.name, "");
@@ -212,25 +215,28 @@ class BatchTransformer {
 
 }  // namespace
 
-std::optional<double> RecipeColumn::parse_value(std::string_view value, char decimal_separator) const {
-  return kind == ColumnKind::kDate ? parse_date(value, date_order)
-                                   : parse_formatted_number(strip_unit(value, unit), decimal_separator);
+std::optional<double> RecipeColumn::parse_value(std::string_view value,
+                                                char decimal_separator) const {
+  return kind == ColumnKind::kDate
+             ? parse_date(value, date_order)
+             : parse_formatted_number(strip_unit(value, unit), decimal_separator);
 }
 
-Result<void> feed_table(const Recipe& recipe, const TextBuffer& text, const std::string& name, unsigned threads,
-                 RowSink& sink, std::vector<std::string>* notes) {
+Result<void> feed_table(const Recipe& recipe, const TextBuffer& text, const std::string& name,
+                        unsigned threads, RowSink& sink, std::vector<std::string>* notes) {
   constexpr std::size_t kRecordsPerBatch = 1024;
   TableReader records(recipe, text, name);
   if (!records.status()) return records.status();
   for (const RecipeColumn& column : recipe.columns) {
-    const bool is_needed = recipe.format == InputFormat::kCsv && column.kind != ColumnKind::kWeight &&
+    const bool is_needed = recipe.format == InputFormat::kCsv &&
+                           column.kind != ColumnKind::kWeight &&
                            column.kind != ColumnKind::kIgnored;
     if (!is_needed || records.find_field(column.name) != kNoField) continue;
     return error_at(name, {},
-                     fmt::format("no column \"{0}\", which the model was trained with; the header "
-                                 "has {1}; add it, even empty, or train a new model with "
-                                 "--columns '{0}=ignored'",
-                                 column.name, format_column_names(records.header(), column.name)));
+                    fmt::format("no column \"{0}\", which the model was trained with; the header "
+                                "has {1}; add it, even empty, or train a new model with "
+                                "--columns '{0}=ignored'",
+                                column.name, format_column_names(records.header(), column.name)));
   }
   const TransformPlan plan{recipe, name, records.columns(), records.label_field()};
   std::uint64_t skipped = 0;
@@ -268,7 +274,7 @@ Result<void> feed_table(const Recipe& recipe, const TextBuffer& text, const std:
 }
 
 Result<Dataset> apply_recipe(const Recipe& recipe, const TextBuffer& text, const std::string& name,
-                          unsigned threads) {
+                             unsigned threads) {
   DatasetBuilder builder;
   if (auto fed = feed_table(recipe, text, name, threads, builder); !fed) {
     return std::unexpected(fed.error());

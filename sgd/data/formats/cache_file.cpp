@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "sgd/base/block_hash.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -71,16 +71,19 @@ Result<CacheHeader> read_header(const std::string& path, std::string_view file) 
   if (!file.starts_with(kCacheMagic)) {
     return corrupt_cache_error(path, "the cache was truncated or altered in transfer");
   }
-  if (file.size() < sizeof header) return corrupt_cache_error(path, "the file ends within its header");
+  if (file.size() < sizeof header)
+    return corrupt_cache_error(path, "the file ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.byte_order == std::byteswap(kCacheByteOrder)) {
-    return corrupt_cache_error(path, "the cache was written on a machine with a different byte order");
+    return corrupt_cache_error(path,
+                               "the cache was written on a machine with a different byte order");
   }
   if (header.byte_order == kCacheByteOrder && header.version != kCacheVersion) {
     return file_error(
         path,
-        fmt::format("a cache of version {}; expected version {}; recreate the cache with data convert",
-                    header.version, kCacheVersion));
+        fmt::format(
+            "a cache of version {}; expected version {}; recreate the cache with data convert",
+            header.version, kCacheVersion));
   }
   if (header.byte_order != kCacheByteOrder || header.header_hash != hash_header(header)) {
     return corrupt_cache_error(path, "the header is damaged");
@@ -132,10 +135,12 @@ struct MappedCache {
     if (labels.empty()) return positives.empty() && all_finite(targets);
     const auto is_sign = [](float sign) { return std::abs(sign) == 1.0F; };
     if (starts.empty()) return positives.empty() && all_of_branchless(targets, is_sign);
-    if (!is_valid_offset_array(starts, positives.size()) || !all_below(positives, header.labels)) return false;
+    if (!is_valid_offset_array(starts, positives.size()) || !all_below(positives, header.labels))
+      return false;
     for (std::size_t row = 0; row < header.rows; ++row) {
       const auto outputs = positives.subspan(starts[row], starts[row + 1] - starts[row]);
-      if (header.is_multilabel != 0 ? !is_strictly_ascending(outputs) : outputs.size() != 1) return false;
+      if (header.is_multilabel != 0 ? !is_strictly_ascending(outputs) : outputs.size() != 1)
+        return false;
     }
     return true;
   }
@@ -182,16 +187,23 @@ std::array<std::span<const std::byte>, kCacheSections> list_sections(
     const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> block_hashes) {
   const CsrMatrix& rows = set.rows.unverified();
   const RowLabels& labels = set.rows.labels();
-  return {as_byte_span(rows.starts()),     as_byte_span(rows.all_features()),
-          as_byte_span(rows.all_values()),      as_byte_span(set.feature_index.features()),
-          as_byte_span(set.mean_square),   as_byte_span(set.labels.labels),
-          as_byte_span(labels.targets()),    as_byte_span(labels.starts()),
-          as_byte_span(labels.all_positives()), as_byte_span(labels.weights()),
-          as_byte_span(set.shared_source), as_byte_span(names),
+  return {as_byte_span(rows.starts()),
+          as_byte_span(rows.all_features()),
+          as_byte_span(rows.all_values()),
+          as_byte_span(set.feature_index.features()),
+          as_byte_span(set.mean_square),
+          as_byte_span(set.labels.labels),
+          as_byte_span(labels.targets()),
+          as_byte_span(labels.starts()),
+          as_byte_span(labels.all_positives()),
+          as_byte_span(labels.weights()),
+          as_byte_span(set.shared_source),
+          as_byte_span(names),
           as_byte_span(block_hashes)};
 }
 
-CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count, std::string_view names) {
+CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count,
+                        std::string_view names) {
   return {.fingerprint = set.fingerprint,
           .rows = set.rows.row_count(),
           .nonzeros = set.rows.nonzero_count(),
@@ -208,13 +220,15 @@ CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count, std
           .has_weights = set.rows.weights().empty() ? 0U : 1U};
 }
 
-std::uint64_t count_checksum_blocks(std::uint64_t rows) { return (rows + kChecksumBlockRows - 1) / kChecksumBlockRows; }
+std::uint64_t count_checksum_blocks(std::uint64_t rows) {
+  return (rows + kChecksumBlockRows - 1) / kChecksumBlockRows;
+}
 
 std::vector<std::uint64_t> hash_checksum_blocks(const TrainingRows& rows, unsigned threads) {
   if (rows.verifier() != nullptr) return rows.verifier()->hashes;
   std::vector<std::uint64_t> hashes(count_checksum_blocks(rows.row_count()));
   parallel_for(hashes.size(), threads,
-                [&](std::size_t i) { hashes[i] = hash_checksum_block(rows.unverified(), i); });
+               [&](std::size_t i) { hashes[i] = hash_checksum_block(rows.unverified(), i); });
   return hashes;
 }
 
@@ -296,17 +310,18 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
     progress->bytes += bytes.size();
     if (hash_bytes(bytes, threads) == header->section_hash[section]) continue;
     const auto [offset, size] = cache.layout.extents[section];
-    return corrupt_cache_error(path, fmt::format("damaged between bytes {} and {}", offset + 1, offset + size));
+    return corrupt_cache_error(
+        path, fmt::format("damaged between bytes {} and {}", offset + 1, offset + size));
   }
-  const auto invalid_contents =
-      file_error(path, "the checksums match, but the contents are invalid; hogwild did not write this file");
-  if (!is_valid_offset_array(cache.rows().starts(), header->nonzeros) || !cache.has_valid_features() ||
-      !cache.has_valid_labels()) {
+  const auto invalid_contents = file_error(
+      path, "the checksums match, but the contents are invalid; hogwild did not write this file");
+  if (!is_valid_offset_array(cache.rows().starts(), header->nonzeros) ||
+      !cache.has_valid_features() || !cache.has_valid_labels()) {
     return invalid_contents;
   }
   const auto block_error = [path](std::uint64_t index) {
-    return corrupt_cache_error(path, fmt::format("damaged in the {} rows after row {}", kChecksumBlockRows,
-                                     index * kChecksumBlockRows));
+    return corrupt_cache_error(path, fmt::format("damaged in the {} rows after row {}",
+                                                 kChecksumBlockRows, index * kChecksumBlockRows));
   };
   const auto verifier =
       std::make_shared<RowVerifier>(cache.copy<std::uint64_t>(CacheSection::kBlockHashes));
@@ -318,7 +333,7 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
   if (!on_corruption) {
     auto& is_valid = verifier->is_verified;
     parallel_for(is_valid.size(), threads,
-                  [&](std::size_t i) { is_valid[i] = cache.is_block_valid(i); });
+                 [&](std::size_t i) { is_valid[i] = cache.is_block_valid(i); });
     const auto bad = std::find(is_valid.begin(), is_valid.end(), false);
     if (bad != is_valid.end()) return block_error(static_cast<std::size_t>(bad - is_valid.begin()));
     progress->bytes += 8 * header->nonzeros;
@@ -334,8 +349,8 @@ std::optional<std::uint64_t> read_cache_id(std::span<const std::byte> bytes) {
   return header ? std::optional(header->header_hash) : std::nullopt;
 }
 
-VirtualCacheFile::VirtualCacheFile(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
-                       unsigned threads)
+VirtualCacheFile::VirtualCacheFile(const TrainingSet& set, std::uint32_t feature_count,
+                                   std::string_view names, unsigned threads)
     : block_hashes_(hash_checksum_blocks(set.rows, threads)),
       header_(make_header(set, feature_count, names)),
       layout_(CacheLayout::from_header(header_).value()),
@@ -358,7 +373,8 @@ void VirtualCacheFile::read(std::uint64_t offset, std::span<std::byte> out) cons
   }
 }
 
-WriteResult VirtualCacheFile::write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const {
+WriteResult VirtualCacheFile::write(std::uint64_t first, std::uint64_t last,
+                                    const ByteSink& sink) const {
   WriteResult written;
   for (std::string chunk; written && first < last; first += chunk.size()) {
     chunk.resize(std::min<std::uint64_t>(1U << 20U, last - first));

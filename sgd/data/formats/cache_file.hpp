@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/training/training_rows.hpp"
-#include "sgd/data/io/file_type.hpp"
 #include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -31,17 +31,17 @@ namespace hogwild::sgd {
 /// rows so that they can be verified lazily. Any change to this layout, the training order, the
 /// feature numbering or a hash function requires a new kCacheVersion.
 enum class CacheSection : std::size_t {
-  kStarts,  ///< u64[rows + 1]: row offsets into kIndices and kValues
-  kIndices,  ///< u32[nonzeros]: feature indices, per row in source feature order
-  kValues,  ///< f32[nonzeros]: scaled values
-  kFeatures,  ///< u32[index_count]: the source feature of each index
+  kStarts,       ///< u64[rows + 1]: row offsets into kIndices and kValues
+  kIndices,      ///< u32[nonzeros]: feature indices, per row in source feature order
+  kValues,       ///< f32[nonzeros]: scaled values
+  kFeatures,     ///< u32[index_count]: the source feature of each index
   kMeanSquares,  ///< f64[index_count]: TrainingSet::mean_square
-  kLabels,  ///< f32[labels]: the label value of each class
-  kTargets,  ///< f32[rows] for binary and regression, else empty
+  kLabels,       ///< f32[labels]: the label value of each class
+  kTargets,      ///< f32[rows] for binary and regression, else empty
   kLabelStarts,  ///< u64[rows + 1] for multiclass and multilabel, else empty
-  kPositives,  ///< u32[positives]: the positive outputs of each row
-  kWeights,  ///< f32[rows] if the rows have sample weights, else empty
-  kSource,  ///< bytes: TrainingSet::shared_source
+  kPositives,    ///< u32[positives]: the positive outputs of each row
+  kWeights,      ///< f32[rows] if the rows have sample weights, else empty
+  kSource,       ///< bytes: TrainingSet::shared_source
   kNames,        ///< bytes: TrainingSet::names
   kBlockHashes,  ///< u64 per checksum block: hash_checksum_block()
   kCount
@@ -66,9 +66,9 @@ struct CacheHeader {
   double median_norm{};
   double max_norm{};
   float scale{};
-  std::uint32_t index_count{};  ///< the number of feature indices
+  std::uint32_t index_count{};    ///< the number of feature indices
   std::uint32_t feature_count{};  ///< the largest 1-based feature id
-  std::uint32_t labels{};  ///< the number of classes; 0 for regression
+  std::uint32_t labels{};         ///< the number of classes; 0 for regression
   std::uint32_t is_multilabel{};
   std::uint32_t has_weights{};
   std::array<std::uint64_t, kCacheSections> section_hash{};
@@ -110,7 +110,7 @@ struct CacheLayout {
   /// Returns a view of the rows in the cache that is mapped at `file`. The view keeps `owner`
   /// alive.
   [[nodiscard]] CsrMatrix view_rows(const char* file,
-                                   const std::shared_ptr<const void>& owner) const;
+                                    const std::shared_ptr<const void>& owner) const;
 };
 
 /// Returns the checksum of all fields of `header` that precede CacheHeader::header_hash.
@@ -134,7 +134,8 @@ struct CacheLayout {
                                              const CorruptionHandler& on_corruption = {});
 
 /// Serializes `set` in the cache format (`.hwd`) to `sink`. Fails only if the sink does.
-[[nodiscard]] WriteResult write_cache(const TrainingSet& set, unsigned threads, const ByteSink& sink);
+[[nodiscard]] WriteResult write_cache(const TrainingSet& set, unsigned threads,
+                                      const ByteSink& sink);
 
 /// Turns `file`, in which TrainingSetBuilder::finish() built the rows of `set`, into a valid cache
 /// by writing the header and the remaining sections. Throws std::system_error on I/O errors.
@@ -151,7 +152,7 @@ class VirtualCacheFile {
   /// must outlive this object. Hashes all rows, unless they come from a cache with stored
   /// checksums.
   VirtualCacheFile(const TrainingSet& set, std::uint32_t feature_count, std::string_view names,
-             unsigned threads);
+                   unsigned threads);
 
   [[nodiscard]] std::uint64_t file_bytes() const { return layout_.file_bytes; }
   [[nodiscard]] const CacheLayout& layout() const { return layout_; }
@@ -160,7 +161,8 @@ class VirtualCacheFile {
   /// Fills `out` with the bytes from `offset` on. REQUIRES: offset + out.size() <= file_bytes().
   void read(std::uint64_t offset, std::span<std::byte> out) const;
   /// Passes the byte range [first, last) to `sink`, in chunks of up to 1 MiB.
-  [[nodiscard]] WriteResult write(std::uint64_t first, std::uint64_t last, const ByteSink& sink) const;
+  [[nodiscard]] WriteResult write(std::uint64_t first, std::uint64_t last,
+                                  const ByteSink& sink) const;
 
  private:
   std::vector<std::uint64_t> block_hashes_;

@@ -13,8 +13,8 @@
 #include <span>
 #include <utility>
 
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 static_assert(std::endian::native == std::endian::little, "arrays are used where they are mapped");
 
@@ -46,23 +46,26 @@ struct CsrArrays {
     for (std::uint64_t i = starts[row]; i < starts[row + 1]; ++i) {
       const std::uint32_t feature = features[i];
       if (feature >= kMaxFeatures)
-        return std::unexpected(fmt::format("feature {}; expected less than {}", feature, kMaxFeatures));
+        return std::unexpected(
+            fmt::format("feature {}; expected less than {}", feature, kMaxFeatures));
       if (feature < min_feature) {
-        return std::unexpected(fmt::format("feature {} after {}; expected strictly ascending features", feature,
-                           min_feature - 1));
+        return std::unexpected(fmt::format(
+            "feature {} after {}; expected strictly ascending features", feature, min_feature - 1));
       }
       if (!std::isfinite(values[i])) {
-        return std::unexpected(fmt::format("the value of feature {} is {}; expected a finite number", feature,
-                           values[i]));
+        return std::unexpected(fmt::format(
+            "the value of feature {} is {}; expected a finite number", feature, values[i]));
       }
       min_feature = std::uint64_t{feature} + 1;
     }
     if (!std::isinf(labels[row])) return {};
-    return std::unexpected(fmt::format("label {}; expected a finite number, or NaN for none", labels[row]));
+    return std::unexpected(
+        fmt::format("label {}; expected a finite number, or NaN for none", labels[row]));
   }
 
   /// Returns rows [first, last) as a batch that views the mapping and keeps `file` alive.
-  [[nodiscard]] Dataset make_batch(std::size_t first, std::size_t last, const MappedFile& file) const {
+  [[nodiscard]] Dataset make_batch(std::size_t first, std::size_t last,
+                                   const MappedFile& file) const {
     const std::uint64_t begin = starts[first];
     const std::uint64_t size = starts[last] - begin;
     Array<std::uint64_t> batch_starts(last - first + 1);
@@ -94,17 +97,20 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   if (file.size() < sizeof header) return file_error(path, "the file ends within its header");
   std::memcpy(&header, file.data(), sizeof header);
   if (header.has_weights > 1) {
-    return file_error(path,
-                    fmt::format("the weights flag in the header is {}; expected 1 for rows with weights, else 0",
-                                header.has_weights));
+    return file_error(
+        path, fmt::format(
+                  "the weights flag in the header is {}; expected 1 for rows with weights, else 0",
+                  header.has_weights));
   }
   // If is_possible holds, both counts are below the file size, so the products cannot overflow.
   const std::uint64_t rest = file.size() - sizeof header;
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
-  const std::uint64_t four_byte_items = 2 * header.nonzeros + (1 + header.has_weights) * header.rows;
+  const std::uint64_t four_byte_items =
+      2 * header.nonzeros + (1 + header.has_weights) * header.rows;
   if (!is_possible || rest != 8 * (header.rows + 1) + 4 * four_byte_items) {
-    return file_error(path, fmt::format("has {} bytes, which does not match {} rows with {} nonzeros",
-                                      file.size(), header.rows, header.nonzeros));
+    return file_error(path,
+                      fmt::format("has {} bytes, which does not match {} rows with {} nonzeros",
+                                  file.size(), header.rows, header.nonzeros));
   }
   if (header.rows == 0) return file_error(path, "no rows; expected at least one");
   const char* at = file.data() + sizeof header;
@@ -122,7 +128,7 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   if (arrays.starts.front() != 0 || arrays.starts.back() != header.nonzeros ||
       !std::ranges::is_sorted(arrays.starts)) {
     return file_error(path,
-                    "its row offsets do not ascend from 0 to " + std::to_string(header.nonzeros));
+                      "its row offsets do not ascend from 0 to " + std::to_string(header.nonzeros));
   }
   return arrays;
 }
@@ -130,12 +136,13 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
 }  // namespace
 
 Result<void> feed_csr_file(const std::string& path, unsigned threads, LoadProgress* progress,
-                      RowSink& sink) {
+                           RowSink& sink) {
   const auto file = InputFile(path, progress).map();
   if (!file) return std::unexpected(file.error());
   const auto arrays = locate_arrays(path, **file);
   if (!arrays) return std::unexpected(arrays.error());
-  const auto feed = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) -> Result<void> {
+  const auto feed = [&](std::size_t first, std::size_t last,
+                        OrderedTicket& ticket) -> Result<void> {
     for (std::size_t row = first; row < last; ++row) {
       if (const auto valid = arrays->validate_row(row); !valid) {
         return file_error(path, fmt::format("row {}, counted from 0: {}", row, valid.error()));

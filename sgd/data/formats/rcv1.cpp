@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -49,7 +49,7 @@ std::optional<std::uint32_t> parse_document(std::string_view word) {
 
 /// Returns an error at the position of `word`, which must be a view into `text`.
 std::unexpected<DataError> token_error(const std::string& file, const TextBuffer& text,
-                                    std::string_view word, const std::string& expected) {
+                                       std::string_view word, const std::string& expected) {
   const std::string found = word.empty() ? "the end of the line" : quote_value(word);
   const auto offset = static_cast<std::size_t>(word.data() - text.view().data());
   return std::unexpected(
@@ -80,7 +80,8 @@ Result<Topics> read_topics(const std::string& file) {
     const auto document = parse_document(id);
     if (!document) return token_error(file, *text, id, "a document id, as in TOPIC DID 1");
     if (one != "1") return token_error(file, *text, one, "1, as in TOPIC DID 1");
-    if (!more.empty()) return token_error(file, *text, more, "the end of the line, as in TOPIC DID 1");
+    if (!more.empty())
+      return token_error(file, *text, more, "the end of the line, as in TOPIC DID 1");
     documents[topic].push_back(*document);
   }
   if (documents.empty()) return file_error(file, "no lines; expected TOPIC DID 1");
@@ -117,9 +118,11 @@ Result<Dataset> assign_topics(Dataset rows, const Topics& topics, const std::str
     const auto judgements =
         std::ranges::equal_range(topics.judgements, document, {}, &Topics::Judgement::document);
     if (judgements.empty()) {
-      return error_at(rows.name, {rows.lines.line_number(row), 1},
-                       fmt::format("document {} has no topic in {}; expected at least one topic for every document",
-                                   document, kQrels));
+      return error_at(
+          rows.name, {rows.lines.line_number(row), 1},
+          fmt::format(
+              "document {} has no topic in {}; expected at least one topic for every document",
+              document, kQrels));
     }
     if (!wanted.empty()) {
       rows.label[row] = std::ranges::any_of(judgements, is_wanted) ? 1.0F : -1.0F;
@@ -143,8 +146,8 @@ std::string resolve_path(const std::string& directory, std::string_view name) {
 
 }  // namespace
 
-Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic, unsigned threads, LoadProgress* progress,
-                      RowSink& sink) {
+Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic,
+                           unsigned threads, LoadProgress* progress, RowSink& sink) {
   const auto topics = read_topics(resolve_path(directory, kQrels));
   if (!topics) return std::unexpected(topics.error());
   // Open all files before reading any, so that a missing file is reported immediately.
@@ -157,9 +160,9 @@ Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const 
   }
   if (!topic.empty() && !std::ranges::binary_search(topics->names, topic)) {
     return file_error(fmt::format("{}/{}", directory, kQrels),
-                    fmt::format("no document has topic \"{}\"; expected one of {}, such as {}",
-                                topic, topics->names.size(),
-                                fmt::join(find_similar_names(topic, topics->names, 3), ", ")));
+                      fmt::format("no document has topic \"{}\"; expected one of {}, such as {}",
+                                  topic, topics->names.size(),
+                                  fmt::join(find_similar_names(topic, topics->names, 3), ", ")));
   }
   const auto parse = [&](const TextBuffer& text, const std::string& file) {
     auto batch = parse_vectors(text, file);

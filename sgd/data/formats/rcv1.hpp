@@ -22,7 +22,8 @@ namespace hogwild::sgd {
 /// Errors: an unreadable file; a malformed line; an unknown topic; a document without a topic,
 /// which means that the files do not belong together. Throws std::bad_alloc.
 /// Source: Lewis, Yang, Rose and Li (2004), online appendices 8 and 13.
-[[nodiscard]] Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic, unsigned threads,
-                                    LoadProgress* progress, RowSink& sink);
+[[nodiscard]] Result<void> feed_lyrl2004(const std::string& directory, DataSplit split,
+                                         const std::string& topic, unsigned threads,
+                                         LoadProgress* progress, RowSink& sink);
 
 }  // namespace hogwild::sgd

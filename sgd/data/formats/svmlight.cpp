@@ -111,7 +111,8 @@ class SvmlightParser {
         return expect(at, "a label (a number such as +1, -1 or 0)");
       }
       if (label.state == DecimalState::kTooLarge) {
-        return fail(at, "label " + describe_token(at) + "; expected a number that a 32-bit float can hold");
+        return fail(
+            at, "label " + describe_token(at) + "; expected a number that a 32-bit float can hold");
       }
       const ExtraLabel next{row, label.value};
       if (std::isnan(first)) {
@@ -232,8 +233,8 @@ class SvmlightParser {
   }
 
   const char* fail(const char* at, std::string reason) {
-    error_ =
-        error_at_offset(rows_.name, text_, static_cast<std::size_t>(at - text_.data()), std::move(reason));
+    error_ = error_at_offset(rows_.name, text_, static_cast<std::size_t>(at - text_.data()),
+                             std::move(reason));
     return nullptr;
   }
 
@@ -309,7 +310,8 @@ WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteS
   };
   // Each thread holds the text of one range, so wide rows get short ranges.
   constexpr std::size_t kEntriesPerRange = 1 << 17;
-  const std::size_t row_entries = 1 + dataset.rows.all_features().size() / (1 + dataset.row_count());
+  const std::size_t row_entries =
+      1 + dataset.rows.all_features().size() / (1 + dataset.row_count());
   const auto rows = std::clamp<std::size_t>(kEntriesPerRange / row_entries, 1, 1024);
   return parallel_for_ranges_ordered(dataset.row_count(), rows, threads, write_rows);
 }

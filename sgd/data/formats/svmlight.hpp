@@ -17,9 +17,9 @@
 
 #include <string>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/dataset/dataset.hpp"
 
 namespace hogwild::sgd {
 
@@ -54,6 +54,6 @@ inline constexpr const char* kWeightHint =
 /// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
 /// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
 [[nodiscard]] WriteResult write_svmlight(const Dataset& dataset, unsigned threads,
-                                     const ByteSink& write);
+                                         const ByteSink& write);
 
 }  // namespace hogwild::sgd

@@ -11,13 +11,13 @@
 #include <string_view>
 #include <utility>
 
-#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -35,7 +35,7 @@ Result<std::vector<float>> load_row_weights(const std::string& path) {
     const auto weight = parse_number<float>(line);
     if (!weight)
       return error_at(path, {weights.size() + 1, 1},
-                       "found " + quote_value(line) + "; expected a weight");
+                      "found " + quote_value(line) + "; expected a weight");
     weights.push_back(*weight);
   }
   return weights;
@@ -46,7 +46,8 @@ Result<std::vector<float>> load_row_weights(const std::string& path) {
 class OrderedFileReader : public RowSink {
  public:
   /// `before` holds the totals of all earlier files. It is valid only while `ticket` is ready.
-  OrderedFileReader(const OrderedTicket& ticket, const TextExtent& before, std::uint64_t memory_bytes, RowSink& next)
+  OrderedFileReader(const OrderedTicket& ticket, const TextExtent& before,
+                    std::uint64_t memory_bytes, RowSink& next)
       : ticket_(ticket), before_(before), memory_bytes_(memory_bytes), next_(next) {}
 
   Result<TextExtent> read(const std::string& path, unsigned threads, LoadProgress* progress) {
@@ -58,7 +59,7 @@ class OrderedFileReader : public RowSink {
     auto fed = feed_chunks(reader, parse_svmlight_lines, threads, progress, *this);
     if (!fed || !has_weight_file(path) || fed->rows == weights_.size()) return fed;
     return file_error(weight_path, fmt::format("{} weights for {} rows; expected one per row",
-                                             weights_.size(), fed->rows));
+                                               weights_.size(), fed->rows));
   }
 
   /// Buffers or forwards a batch. Blocks until the ticket is ready if the buffer is full.
@@ -140,14 +141,16 @@ Result<std::vector<SourceFile>> feed_text_files(const std::string& path, unsigne
   const unsigned threads_per_file = std::max(threads / concurrent_files, std::min(threads, 2U));
   std::vector<SourceFile> files;
   TextExtent read;
-  const auto feed = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) -> Result<void> {
+  const auto feed = [&](std::size_t i, std::size_t /*last*/,
+                        OrderedTicket& ticket) -> Result<void> {
     // Opening the file adds its size again.
     if (progress != nullptr) progress->total_bytes -= regular_file_size(names[i]);
     OrderedFileReader file(ticket, read, memory_bytes / concurrent_files, sink);
     const auto extent = file.read(names[i], threads_per_file, progress);
     if (!extent) return std::unexpected(extent.error());
     if (!ticket.wait()) return {};
-    const TextExtent before = std::exchange(read, {read.rows + extent->rows, read.lines + extent->lines});
+    const TextExtent before =
+        std::exchange(read, {read.rows + extent->rows, read.lines + extent->lines});
     files.push_back({.name = names[i], .lines_before = before.lines});
     ticket.release();
     file.flush(before.rows);
@@ -175,7 +178,8 @@ std::vector<TextSegment> split_text_files(const std::vector<std::string>& files)
   return segments;
 }
 
-Result<void> feed_segment(const TextSegment& segment, RowSink& sink, const CancelCheck& is_cancelled) {
+Result<void> feed_segment(const TextSegment& segment, RowSink& sink,
+                          const CancelCheck& is_cancelled) {
   const auto parse = [&](const TextBuffer& text, const std::string& name) {
     return is_cancelled && is_cancelled() ? file_error(name, "reading was cancelled")
                                           : parse_svmlight_lines(text, name);

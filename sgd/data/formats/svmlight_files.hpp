@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
 
@@ -52,7 +52,7 @@ struct TextExtent {
 /// Parses one segment on the calling thread and passes its rows, numbered from 0, to `sink`. There
 /// may be no rows. Fails if it is cancelled or the text is invalid; line numbers refer to the file.
 [[nodiscard]] Result<void> feed_segment(const TextSegment& segment, RowSink& sink,
-                                   const CancelCheck& is_cancelled = {});
+                                        const CancelCheck& is_cancelled = {});
 
 /// Returns a sample of rows: the first rows of up to 32 evenly spaced segments, from 1 to 8 MiB of
 /// text in total. The sample's line numbers are meaningless. Fails if the sampled text is invalid.

@@ -87,7 +87,8 @@ class AliasTable {
       const std::uint32_t underfull = small.back();
       const std::uint32_t overfull = large.back();
       small.pop_back();
-      columns_[underfull] = {.probability = static_cast<float>(filled[underfull]), .alias = overfull};
+      columns_[underfull] = {.probability = static_cast<float>(filled[underfull]),
+                             .alias = overfull};
       filled[overfull] -= 1.0 - filled[underfull];
       if (filled[overfull] < 1.0) {
         large.pop_back();
@@ -117,7 +118,7 @@ constexpr std::uint32_t kTopics = 50;
 constexpr std::uint64_t kCalibrationRows = 23'149;
 constexpr double kTopicSpread = 0.7;    // standard deviation of a topic effect
 constexpr double kEffectDensity = 0.2;  // fraction of terms that depend on the class
-constexpr double kEffectSize = 1.0;  // standard deviation of a class effect
+constexpr double kEffectSize = 1.0;     // standard deviation of a class effect
 constexpr double kLabelFlip = 0.04;
 constexpr double kPositive = 0.474;
 constexpr double kRepeat = 0.35;  // probability of each additional occurrence of a term
@@ -170,7 +171,7 @@ std::vector<double> term_intensities() {
   constexpr std::array kRank{1.,   2.,  5.,  10., 20., 50., 100.,  200.,
                              500., 1e3, 2e3, 5e3, 1e4, 2e4, 47236.};
   constexpr std::array kFraction{.56,   .43,  .38,   .29,   .247,  .164,   .1205, .0765,
-                              .0375, .018, .0066, .0015, .0004, .00011, .00004};
+                                 .0375, .018, .0066, .0015, .0004, .00011, .00004};
   std::vector<double> intensities(kTerms);
   std::size_t knot = 0;
   for (std::uint32_t i = 0; i < kTerms; ++i) {
@@ -235,7 +236,7 @@ Corpus make_corpus(std::uint64_t seed, unsigned threads) {
   const std::vector<ClassEffect> effects = class_effects(seed);
   const double one = 1.0;
   Corpus corpus{.topics = std::vector<AliasTable>(kTopics, AliasTable(std::span(&one, 1))),
-              .feature_by_rank = shuffled_features(seed)};
+                .feature_by_rank = shuffled_features(seed)};
   parallel_for(kTopics, threads, [&](std::size_t topic) {
     corpus.topics[topic] =
         topic_table(seed, static_cast<std::uint32_t>(topic), intensities, effects);
@@ -304,7 +305,8 @@ std::vector<float> inverse_frequencies(const Corpus& corpus, std::uint64_t seed,
 
 }  // namespace
 
-void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split, unsigned threads, RowSink& sink) {
+void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split,
+                         unsigned threads, RowSink& sink) {
   constexpr std::size_t kStep = 512;
   const std::uint64_t stream = split == DataSplit::kTrain ? kTrainStream : kTestStream;
   const Corpus corpus = make_corpus(seed, threads);

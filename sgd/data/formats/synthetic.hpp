@@ -11,6 +11,7 @@ namespace hogwild::sgd {
 /// Like RCV1, it has 47,236 features and unit-norm rows of about 76 nonzeros. Values have six
 /// significant digits, so they survive a round trip through text. A row depends only on the seed,
 /// the split and its index, so a larger set starts with the smaller. The output must never change.
-void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split, unsigned threads, RowSink& sink);
+void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split,
+                         unsigned threads, RowSink& sink);
 
 }  // namespace hogwild::sgd

@@ -19,7 +19,9 @@ namespace hogwild::sgd {
 
 namespace {
 
-std::string describe_read_error() { return "cannot be read: " + std::generic_category().message(errno); }
+std::string describe_read_error() {
+  return "cannot be read: " + std::generic_category().message(errno);
+}
 
 }  // namespace
 
@@ -97,7 +99,7 @@ Result<MappedFile> InputFile::map() const {
   if (!status_) return std::unexpected(status_.error());
   if (size_ == 0) {
     return file_error(name_,
-                    "cannot be mapped; expected the name of a regular file that is not empty");
+                      "cannot be mapped; expected the name of a regular file that is not empty");
   }
   void* const memory = mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, descriptor_, 0);
   if (memory == MAP_FAILED) return file_error(name_, describe_read_error());

@@ -37,7 +37,7 @@ std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
 /// Calls `code` once on a zlib or bzip2 stream. Returns its result code and the progress made.
 template <class Stream, class Code>
 std::pair<int, LineReader::DecompressStep> run_step(Stream& stream, std::string_view compressed,
-                                           std::span<char> buffer, Code code) {
+                                                    std::span<char> buffer, Code code) {
   const auto clamp_size = [](std::size_t size) {
     return static_cast<unsigned>(std::min<std::size_t>(size, 1U << 30U));
   };
@@ -55,8 +55,8 @@ LineReader::Decompressor begin_gzip() {
   const auto stream = new_stream(inflateEnd);
   if (inflateInit2(stream.get(), MAX_WBITS + kGzipOnly) != Z_OK) throw std::bad_alloc();
   return [stream](std::string_view compressed, std::span<char> buffer) -> StepResult {
-    auto [result, step] =
-        run_step(*stream, compressed, buffer, [](z_stream* state) { return inflate(state, Z_NO_FLUSH); });
+    auto [result, step] = run_step(*stream, compressed, buffer,
+                                   [](z_stream* state) { return inflate(state, Z_NO_FLUSH); });
     if (result == Z_MEM_ERROR) throw std::bad_alloc();
     step.has_ended_member = result == Z_STREAM_END;
     if (result == Z_OK || result == Z_STREAM_END || result == Z_BUF_ERROR) return step;
@@ -131,14 +131,16 @@ std::string describe_unsupported_format(std::string_view prefix) {
 }
 
 std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
-  if (looks_compressed(prefix)) return std::unexpected("the text is still compressed; decompress it first");
+  if (looks_compressed(prefix))
+    return std::unexpected("the text is still compressed; decompress it first");
   if (!looks_like_cache(prefix) && !looks_like_csr(prefix)) {
     std::string reason = describe_unsupported_format(prefix);
     if (reason.empty()) return {};
     return std::unexpected(std::move(reason));
   }
-  return std::unexpected(fmt::format("{}, not text; such rows must be the only DATA, in a regular, uncompressed file",
-                     looks_like_csr(prefix) ? "rows as CSR (.csr)" : "a cache (.hwd)"));
+  return std::unexpected(
+      fmt::format("{}, not text; such rows must be the only DATA, in a regular, uncompressed file",
+                  looks_like_csr(prefix) ? "rows as CSR (.csr)" : "a cache (.hwd)"));
 }
 
 LineReader::LineReader(std::string path, LoadProgress* progress)
@@ -218,9 +220,8 @@ bool LineReader::begin_member() {
 }
 
 void LineReader::fail(const std::string& what) {
-  input_.fail(
-      fmt::format("the {} data {} after {} bytes of text; expected complete {}",
-                  compression_->name, what, text_bytes_, compression_->members));
+  input_.fail(fmt::format("the {} data {} after {} bytes of text; expected complete {}",
+                          compression_->name, what, text_bytes_, compression_->members));
 }
 
 Result<TextBuffer> read_decompressed(const std::string& path) {

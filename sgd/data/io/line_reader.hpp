@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::sgd {
 
@@ -87,9 +87,9 @@ class LineReader {
   InputFile input_;
   std::size_t chunk_bytes_ = kChunkBytes;
   const Compression* compression_ = nullptr;  ///< null for plain text
-  Decompressor decompressor_;                     ///< empty between members
+  Decompressor decompressor_;                 ///< empty between members
   bool at_end_ = false;
-  std::string partial_line_;  ///< the start of the next chunk
+  std::string partial_line_;      ///< the start of the next chunk
   std::uint64_t text_bytes_ = 0;  ///< decompressed bytes read so far
 };
 

@@ -79,8 +79,8 @@ std::expected<void, std::string> apply_schema(const DeclaredSchema& schema, Trai
       schema.features != 0 && last > schema.features) {
     return std::unexpected(fmt::format("feature {}, and --features is {}", last, schema.features));
   }
-  const auto valid =
-      validate_model_size(std::max(schema.features, set.rows.feature_count()), labels.output_count());
+  const auto valid = validate_model_size(std::max(schema.features, set.rows.feature_count()),
+                                         labels.output_count());
   if (!valid) return valid;
   if (labels != set.labels) set.relabel(std::move(labels));
   return add_missing(std::views::iota(0U, schema.features), set);

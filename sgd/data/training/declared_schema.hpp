@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// Declaring them fixes the size of the model, so that it can accommodate rows that arrive later,
 /// for example on another node with --shard.
 struct DeclaredSchema {
-  std::uint32_t features = 0;  ///< the model has ids 1 to `features`; 0: infer from rows
+  std::uint32_t features = 0;   ///< the model has ids 1 to `features`; 0: infer from rows
   std::vector<float> labels{};  ///< ascending; empty: infer from the rows
 
   static constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
@@ -38,7 +38,7 @@ struct DeclaredSchema {
 /// the last indices, in id order. Fails and leaves `set` unchanged if a row has an undeclared label
 /// or feature, or if the model would be too large.
 [[nodiscard]] std::expected<void, std::string> apply_schema(const DeclaredSchema& schema,
-                                                       TrainingSet& set);
+                                                            TrainingSet& set);
 
 /// Gives each of the 0-based `features` that `set` lacks a new index after the existing ones. Fails
 /// if the model would be too large. REQUIRES: `features` is ascending.

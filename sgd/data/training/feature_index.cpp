@@ -34,7 +34,7 @@ std::vector<std::uint32_t> collect_features(std::span<const FeatureIndex::Featur
 }  // namespace
 
 FeatureIndex::Builder::Builder(std::span<const Features> sample, std::span<const Features> all,
-                                   std::uint32_t feature_count, unsigned threads) {
+                               std::uint32_t feature_count, unsigned threads) {
   std::size_t entries = 0;
   for (const Features chunk : all) entries += chunk.size();
   const bool is_dense = feature_count <= std::max(kSmallTable, 8 * entries);
@@ -60,7 +60,8 @@ FeatureIndex::Builder::Builder(std::span<const Features> sample, std::span<const
   }
   std::vector<std::uint64_t> frequent;
   for (std::size_t i = 0; i < seen.size(); ++i) {
-    if (i + kPrefetchDistance < seen.size()) __builtin_prefetch(table.data() + seen[i + kPrefetchDistance], 1);
+    if (i + kPrefetchDistance < seen.size())
+      __builtin_prefetch(table.data() + seen[i + kPrefetchDistance], 1);
     const std::uint32_t feature = seen[i];
     const std::uint64_t rarity = std::exchange(table[result_.to_slot(feature)], kNoIndex);
     if (rarity < kNoIndex - 1) frequent.push_back(rarity << 32U | feature);
@@ -84,12 +85,13 @@ inline std::uint32_t FeatureIndex::Builder::add(std::uint32_t feature) {
 
 // Three short loops are faster than one, because more table reads are in flight at a time.
 std::optional<std::size_t> FeatureIndex::Builder::assign_indices(std::span<std::uint32_t> features,
-                                                           OrderedTicket& ticket) {
+                                                                 OrderedTicket& ticket) {
   constexpr std::uint32_t kNew = 1U << 31U;  // larger than any feature or index
   std::uint32_t* const table = result_.indices_.data();
   const bool is_dense = result_.ids_.empty();
   for (std::size_t i = 0; i < features.size(); ++i) {
-    if (i + kPrefetchDistance < features.size()) __builtin_prefetch(table + features[i + kPrefetchDistance]);
+    if (i + kPrefetchDistance < features.size())
+      __builtin_prefetch(table + features[i + kPrefetchDistance]);
     const std::atomic_ref index(table[is_dense ? features[i] : result_.find_slot(features[i])]);
     features[i] = std::min(index.load(std::memory_order_relaxed), features[i] + kNew);
   }
@@ -103,7 +105,8 @@ std::optional<std::size_t> FeatureIndex::Builder::assign_indices(std::span<std::
 
   if (!ticket.wait()) return std::nullopt;
   for (std::size_t i = 0; i < count; ++i) {
-    if (i + kPrefetchDistance < count) __builtin_prefetch(table + (*unassigned[i + kPrefetchDistance] - kNew), 1);
+    if (i + kPrefetchDistance < count)
+      __builtin_prefetch(table + (*unassigned[i + kPrefetchDistance] - kNew), 1);
     *unassigned[i] = add(*unassigned[i] - kNew);
   }
   const std::size_t index_count = result_.size();
@@ -112,7 +115,8 @@ std::optional<std::size_t> FeatureIndex::Builder::assign_indices(std::span<std::
 }
 
 FeatureIndex FeatureIndex::Builder::finish() && {
-  while (!result_.indices_.empty() && result_.indices_.back() == kNoIndex) result_.indices_.pop_back();
+  while (!result_.indices_.empty() && result_.indices_.back() == kNoIndex)
+    result_.indices_.pop_back();
   return std::move(result_);
 }
 
@@ -122,7 +126,8 @@ FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features
   const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
   if (table_size <= std::max(kSmallTable, 32 * features.size())) {
     result.indices_.assign(table_size, kNoIndex);
-    for (std::uint32_t index = 0; index < result.size(); ++index) result.indices_[features[index]] = index;
+    for (std::uint32_t index = 0; index < result.size(); ++index)
+      result.indices_[features[index]] = index;
     return result;
   }
   std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half
@@ -141,8 +146,8 @@ FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features
 std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partition(
     std::size_t partition, std::size_t partition_count) const {
   const std::size_t first = indices_.size() * partition / partition_count;
-  std::vector<std::pair<std::uint32_t, std::uint32_t>> entries(indices_.size() * (partition + 1) / partition_count -
-                                                             first);
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> entries(
+      indices_.size() * (partition + 1) / partition_count - first);
   std::size_t count = 0;
   for (std::size_t slot = first; slot < first + entries.size(); ++slot) {
     entries[count] = {ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot], indices_[slot]};
@@ -153,7 +158,8 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partitio
 }
 
 bool FeatureIndex::has_unique_features() const {
-  const auto unused = static_cast<std::size_t>(std::count(indices_.begin(), indices_.end(), kNoIndex));
+  const auto unused =
+      static_cast<std::size_t>(std::count(indices_.begin(), indices_.end(), kNoIndex));
   return indices_.size() - unused == size() && std::ranges::adjacent_find(ids_) == ids_.end();
 }
 

@@ -42,13 +42,9 @@ class FeatureIndex {
   [[nodiscard]] bool has_unique_features() const;
 
   /// Returns the number of features that have an index.
-  [[nodiscard]] std::uint32_t size() const {
-    return static_cast<std::uint32_t>(features_.size());
-  }
+  [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(features_.size()); }
   /// Returns the 0-based source feature with the given `index`. REQUIRES: index < size().
-  [[nodiscard]] std::uint32_t to_feature(std::uint32_t index) const {
-    return features_[index];
-  }
+  [[nodiscard]] std::uint32_t to_feature(std::uint32_t index) const { return features_[index]; }
   /// Returns the largest feature that has an index, plus one. This is the largest 1-based id.
   [[nodiscard]] std::uint32_t id_count() const {
     return ids_.empty() ? static_cast<std::uint32_t>(indices_.size()) : ids_.back() + 1;
@@ -95,7 +91,7 @@ class FeatureIndex::Builder {
   /// span per sampled row. `all` holds the features of all rows, in any order and grouping.
   /// REQUIRES: every feature is below `feature_count`.
   Builder(std::span<const Features> sample, std::span<const Features> all,
-            std::uint32_t feature_count, unsigned threads);
+          std::uint32_t feature_count, unsigned threads);
 
   /// Returns a generous estimate of the final number of features. It assumes that new features keep
   /// appearing at the same rate as at the end of the sample (Good, 1953).
@@ -103,7 +99,8 @@ class FeatureIndex::Builder {
   /// Replaces each element of `features` by its index, and assigns indices to new features. New
   /// indices are assigned in `ticket` order, so they do not depend on the number of threads.
   /// Returns the number of indices assigned so far, or nullopt if another work item has failed.
-  [[nodiscard]] std::optional<std::size_t> assign_indices(std::span<std::uint32_t> features, OrderedTicket& ticket);
+  [[nodiscard]] std::optional<std::size_t> assign_indices(std::span<std::uint32_t> features,
+                                                          OrderedTicket& ticket);
   /// Returns the finished mapping. REQUIRES: assign_indices() was called for all rows.
   [[nodiscard]] FeatureIndex finish() &&;
 

@@ -38,7 +38,7 @@ struct FeatureMoments {
   double sum = 0.0;
   double squares = 0.0;
   double max_square = 0.0;
-  double mean = 0.0;  ///< mean over all sampled rows if it will be centred, else 0
+  double mean = 0.0;       ///< mean over all sampled rows if it will be centred, else 0
   double magnitude = 0.0;  ///< root mean square of the entries, after centring
 };
 
@@ -68,7 +68,7 @@ void for_each_value(const TrainingRows& rows, std::uint64_t sample, const Visit&
 /// Returns the statistics of the leading features, up to the last that can be frequent. Feature
 /// indices are ordered by frequency, so all later features are rare.
 std::vector<FeatureMoments> compute_moments(const TrainingRows& rows, bool may_centre = false,
-                                         bool is_warm_start = false) {
+                                            bool is_warm_start = false) {
   const std::uint64_t sample = sample_size(rows);
   const double per_row =
       static_cast<double>(rows.nonzero_count()) / static_cast<double>(rows.row_count());
@@ -113,11 +113,12 @@ std::vector<FeatureMoments> compute_moments(const TrainingRows& rows, bool may_c
 /// The scale of typical columns and rows.
 struct TypicalScale {
   double magnitude = 1.0;  ///< median column magnitude, weighted by entries
-  double norm = 1.0;  ///< norm of an average-length row of such entries
-  bool is_table = false;  ///< most entries are in columns that over half of the rows have
+  double norm = 1.0;       ///< norm of an average-length row of such entries
+  bool is_table = false;   ///< most entries are in columns that over half of the rows have
 };
 
-TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns, std::uint64_t sample) {
+TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns,
+                                   std::uint64_t sample) {
   double entries = 0.0;
   double dense_entries = 0.0;
   double not_centred = 0.0;
@@ -133,7 +134,8 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns, s
   std::vector<std::pair<double, double>> sizes;
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
-    sizes.emplace_back(is_text_like ? std::hypot(column.magnitude, column.mean) : column.magnitude, column.rows);
+    sizes.emplace_back(is_text_like ? std::hypot(column.magnitude, column.mean) : column.magnitude,
+                       column.rows);
   }
   std::sort(sizes.begin(), sizes.end());
   double passed = 0.0;
@@ -179,7 +181,9 @@ class ValueTransform {
       : standardization_(standardization.changes_rows() ? standardization : kNone) {
     for (std::uint32_t j = 0; j < standardization.factor.size(); ++j) {
       if (standardization.mean[j] != 0.0F) centred_.push_back(j);
-      if (standardization.mean[j] != 0.0F || standardization.factor[j] != standardization.common_factor) uniform_from_ = j + 1;
+      if (standardization.mean[j] != 0.0F ||
+          standardization.factor[j] != standardization.common_factor)
+        uniform_from_ = j + 1;
     }
   }
 
@@ -204,7 +208,8 @@ class ValueTransform {
 };
 
 /// Transforms the values in place. Returns false and does nothing if a row lacks a centred column.
-bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_value, unsigned threads) {
+bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_value,
+                          unsigned threads) {
   constexpr std::size_t kStep = std::size_t{1} << 16U;
   const std::span<const std::uint32_t> features = rows.sparse().all_features();
   std::atomic<std::uint64_t> centred{0};
@@ -250,19 +255,21 @@ Standardization fit_standardization(const TrainingSet& set, bool may_centre, boo
     typical = {.magnitude = one, .norm = one * typical.norm / typical.magnitude, .is_table = true};
   }
   std::map<std::uint32_t, double> factors;  // only factors other than 1
-  std::map<std::uint32_t, double> means;  // only means other than 0
+  std::map<std::uint32_t, double> means;    // only means other than 0
   std::vector<std::uint32_t> ill_scaled;
   const auto is_rare = [&](std::uint32_t j) {
     return j >= columns.size() || columns[j].rows < kRareFraction * static_cast<double>(sample);
   };
-  const double max_ratio = typical.is_table && !is_wide_table(rows) ? kMaxScaleRatioInTable : kMaxScaleRatio;
+  const double max_ratio =
+      typical.is_table && !is_wide_table(rows) ? kMaxScaleRatioInTable : kMaxScaleRatio;
   for (std::uint32_t j = 0; j < columns.size(); ++j) {
     const FeatureMoments& column = columns[j];
     if (is_rare(j) || column.magnitude == 0.0) continue;
     if (column.mean != 0.0) means[j] = column.mean;
     const double ratio = typical.magnitude / column.magnitude;
     const bool is_far = std::abs(column.mean) > kMaxScaleRatioInTable * column.magnitude;
-    if (ratio < 1.0 / kMaxScaleRatio || (typical.is_table && (is_far || ratio > kMaxScaleRatio))) ill_scaled.push_back(j);
+    if (ratio < 1.0 / kMaxScaleRatio || (typical.is_table && (is_far || ratio > kMaxScaleRatio)))
+      ill_scaled.push_back(j);
     if (ratio > max_ratio || ratio < 1.0 / max_ratio) factors[j] = nearest_power_of_two(ratio);
   }
   // A rare column with huge values may be missing from the sample, but it shows in the maximum
@@ -287,62 +294,69 @@ Standardization fit_standardization(const TrainingSet& set, bool may_centre, boo
   if (factors.empty() && means.empty()) return {};
 
   Standardization standardization{.mean = std::vector<float>(rows.feature_count()),
-                         .factor = std::vector<float>(rows.feature_count(), 1.0F),
-                         .ill_scaled = std::move(ill_scaled)};
-  for (const auto& [feature, mean] : means) standardization.mean[feature] = static_cast<float>(mean);
-  for (const auto& [feature, factor] : factors) standardization.factor[feature] = static_cast<float>(factor);
+                                  .factor = std::vector<float>(rows.feature_count(), 1.0F),
+                                  .ill_scaled = std::move(ill_scaled)};
+  for (const auto& [feature, mean] : means)
+    standardization.mean[feature] = static_cast<float>(mean);
+  for (const auto& [feature, factor] : factors)
+    standardization.factor[feature] = static_cast<float>(factor);
   standardization.common_factor = compute_common_factor(standardize_sample(rows, standardization));
   for (float& factor : standardization.factor) factor *= standardization.common_factor;
   return standardization;
 }
 
 TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
-                          const Standardization& standardization, unsigned threads,
-                          const TempFileFactory& create_file) {
+                               const Standardization& standardization, unsigned threads,
+                               const TempFileFactory& create_file) {
   const ValueTransform transform_value(standardization);
   const std::vector<std::uint32_t> centred = transform_value.centred();
   std::vector<std::uint64_t> lengths(selected.size());  // including all centred columns
-  parallel_for_ranges(selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
-    for (std::size_t row = first; row < last; ++row) {
-      const auto features = rows.features(selected[row]);
-      lengths[row] = features.size() + centred.size() - transform_value.count_centred(features);
-    }
-  });
+  parallel_for_ranges(
+      selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
+        for (std::size_t row = first; row < last; ++row) {
+          const auto features = rows.features(selected[row]);
+          lengths[row] = features.size() + centred.size() - transform_value.count_centred(features);
+        }
+      });
   const auto entries = std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
   CsrMatrix changed = allocate_rows(selected.size(), entries, create_file);
   std::inclusive_scan(lengths.begin(), lengths.end(), changed.starts().begin() + 1);
-  parallel_for_ranges(selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
-    // Per feature: 1 + the last row that had it. Centred features are frequent, so this is short.
-    std::vector<std::uint64_t> seen_in(centred.empty() ? 0 : centred.back() + 1);
-    for (std::size_t row = first; row < last; ++row) {
-      const auto features = rows.features(selected[row]);
-      const auto values = rows.values(selected[row]);
-      std::uint64_t entry = changed.starts()[row];
-      const auto add = [&](std::uint32_t j, float value) {
-        changed.all_features()[entry] = j;
-        changed.all_values()[entry++] = transform_value(j, value);
-      };
-      for (std::size_t i = 0; i < features.size(); ++i) {
-        add(features[i], values[i]);
-        if (features[i] < seen_in.size()) seen_in[features[i]] = row + 1;
-      }
-      if (entry == changed.starts()[row + 1]) continue;
-      for (const std::uint32_t j : centred) {
-        if (seen_in[j] != row + 1) add(j, 0.0F);
-      }
-    }
-  });
+  parallel_for_ranges(
+      selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
+        // Per feature: 1 + the last row that had it. Centred features are frequent, so this is
+        // short.
+        std::vector<std::uint64_t> seen_in(centred.empty() ? 0 : centred.back() + 1);
+        for (std::size_t row = first; row < last; ++row) {
+          const auto features = rows.features(selected[row]);
+          const auto values = rows.values(selected[row]);
+          std::uint64_t entry = changed.starts()[row];
+          const auto add = [&](std::uint32_t j, float value) {
+            changed.all_features()[entry] = j;
+            changed.all_values()[entry++] = transform_value(j, value);
+          };
+          for (std::size_t i = 0; i < features.size(); ++i) {
+            add(features[i], values[i]);
+            if (features[i] < seen_in.size()) seen_in[features[i]] = row + 1;
+          }
+          if (entry == changed.starts()[row + 1]) continue;
+          for (const std::uint32_t j : centred) {
+            if (seen_in[j] != row + 1) add(j, 0.0F);
+          }
+        }
+      });
   return {std::move(changed), rows.labels().select_rows(selected), rows.feature_count()};
 }
 
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill) {
-  if (rows.owns_memory() && standardize_in_place(rows, ValueTransform(standardization), threads)) return;
+  if (rows.owns_memory() && standardize_in_place(rows, ValueTransform(standardization), threads))
+    return;
   if (rows.unverified().byte_count() <= spill.memory_bytes) {
     rows = copy_standardized(rows, make_index_range(0, rows.row_count()), standardization, threads);
     return;
   }
-  const std::vector<std::uint64_t> segments = split_into_segments(rows.row_count(), rows.row_count());
+  const std::vector<std::uint64_t> segments =
+      split_into_segments(rows.row_count(), rows.row_count());
   const auto make = [=](std::size_t i, const CancelCheck&) {
     const auto selected = make_index_range(i * segments.front(), segments[i]);
     return copy_standardized(rows, selected, standardization, threads, spill.create_file);
@@ -352,7 +366,8 @@ void standardize(TrainingRows& rows, const Standardization& standardization, uns
 
 void standardize(TrainingSet& set, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill) {
-  const std::vector<FeatureMoments> changed = compute_moments(standardize_sample(set.rows, standardization));
+  const std::vector<FeatureMoments> changed =
+      compute_moments(standardize_sample(set.rows, standardization));
   const auto sample = static_cast<double>(sample_size(set.rows));
   for (std::size_t j = 0; j < set.mean_square.size(); ++j) {
     const auto factor = static_cast<double>(standardization.factor[j]);

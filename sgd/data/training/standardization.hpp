@@ -47,15 +47,16 @@ struct Standardization {
 /// constant columns are not centred, because they may distinguish these rows from earlier ones.
 /// If some row is much longer than usual, it may scan all rows for rare features with huge values.
 [[nodiscard]] Standardization fit_standardization(const TrainingSet& set, bool may_centre,
-                                                 bool is_warm_start = false);
+                                                  bool is_warm_start = false);
 
 /// Returns a standardized copy of the `selected` rows, in the given order. The copy is on the heap,
 /// or in a temporary file if `create_file` is set. It grows by 8 bytes for each row and centred
 /// feature that had no entry.
 [[nodiscard]] TrainingRows copy_standardized(const TrainingRows& rows,
-                                        std::span<const std::size_t> selected,
-                                        const Standardization& standardization, unsigned threads,
-                                        const TempFileFactory& create_file = {});
+                                             std::span<const std::size_t> selected,
+                                             const Standardization& standardization,
+                                             unsigned threads,
+                                             const TempFileFactory& create_file = {});
 
 /// Applies `standardization` to `rows`, in place if possible. Other copies of `rows` are not
 /// affected. If a copy is needed and exceeds the memory limit of `spill`, the rows become lazy.

@@ -69,8 +69,9 @@ TrainingRows::TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t featu
   assert(labels_->row_count() == row_count_);
 }
 
-TrainingRows::TrainingRows(const TrainingRows& reference, std::span<const std::uint64_t> segment_rows,
-                           std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption)
+TrainingRows::TrainingRows(const TrainingRows& reference,
+                           std::span<const std::uint64_t> segment_rows, std::uint64_t nonzeros,
+                           SegmentLoader loader, CorruptionHandler on_corruption)
     : lazy_(std::make_shared<Segments>(std::vector<Segments::Segment>(segment_rows.size()),
                                        std::move(loader), std::move(on_corruption))),
       labels_(reference.labels_),
@@ -111,14 +112,15 @@ TrainingRows::Location TrainingRows::find(std::uint64_t row) const {
 }
 
 bool TrainingRows::is_loaded(std::uint64_t row) const {
-  return lazy_ ? lazy_->find(row).is_loaded.load() : !verifier_ || verifier_->is_verified[row / kChecksumBlockRows];
+  return lazy_ ? lazy_->find(row).is_loaded.load()
+               : !verifier_ || verifier_->is_verified[row / kChecksumBlockRows];
 }
 
 std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows) {
   // Each segment takes a memory mapping, and Linux allows 65,530 per process by default.
-  const std::uint64_t size =
-      std::max(std::clamp<std::uint64_t>(std::bit_floor(total_rows / 256), kChecksumBlockRows, 1U << 20U),
-               std::bit_ceil(total_rows / 16'384 + 1));
+  const std::uint64_t size = std::max(
+      std::clamp<std::uint64_t>(std::bit_floor(total_rows / 256), kChecksumBlockRows, 1U << 20U),
+      std::bit_ceil(total_rows / 16'384 + 1));
   std::vector<std::uint64_t> segments(rows / size, size);
   if (rows % size != 0) segments.push_back(rows % size);
   return segments;
@@ -171,8 +173,9 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
         if (source[row] * passes / source.size() != pass) continue;
         const std::uint64_t entry = starts[source[row]];
         // Renumbering kept the order of the entries, so the restored features ascend again.
-        std::ranges::transform(from.features(row), dataset.rows.all_features().data() + entry,
-                               [&](std::uint32_t index) { return set.feature_index.to_feature(index); });
+        std::ranges::transform(
+            from.features(row), dataset.rows.all_features().data() + entry,
+            [&](std::uint32_t index) { return set.feature_index.to_feature(index); });
         std::ranges::transform(from.values(row), dataset.rows.all_values().data() + entry,
                                [factor = set.scale.factor](float value) { return value / factor; });
       }
@@ -181,18 +184,23 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
   return dataset;
 }
 
-Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference, unsigned threads) {
+Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
+                                     unsigned threads) {
   constexpr std::size_t kStep = std::size_t{1} << 17U;
   auto labels = encode_labels(dataset, reference.labels);
   if (!labels) return std::unexpected(labels.error());
   CsrMatrix& rows = dataset.rows;
   std::atomic<bool> has_unknown{false};
-  parallel_for_ranges(rows.nonzero_count(), kStep, threads, [&](std::size_t first, std::size_t last) {
-    const std::span features = rows.all_features().subspan(first, last - first);
-    for (std::uint32_t& feature : features) feature = reference.feature_index.to_index(feature);
-    for (float& value : rows.all_values().subspan(first, last - first)) value *= reference.scale.factor;
-    if (std::ranges::count(features, FeatureIndex::kNoIndex) > 0) has_unknown = true;
-  });
+  parallel_for_ranges(rows.nonzero_count(), kStep, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        const std::span features = rows.all_features().subspan(first, last - first);
+                        for (std::uint32_t& feature : features)
+                          feature = reference.feature_index.to_index(feature);
+                        for (float& value : rows.all_values().subspan(first, last - first))
+                          value *= reference.scale.factor;
+                        if (std::ranges::count(features, FeatureIndex::kNoIndex) > 0)
+                          has_unknown = true;
+                      });
   if (has_unknown) drop_unknown(rows);
   return TrainingRows(std::move(rows), std::move(*labels), reference.feature_index.size());
 }

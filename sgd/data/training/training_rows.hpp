@@ -30,13 +30,13 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/training/feature_index.hpp"
-#include "sgd/data/dataset/labels.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/dataset/csr_matrix.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 
@@ -52,7 +52,8 @@ struct RowVerifier {
   std::function<void(std::uint64_t block)> verify_block{};
   /// One flag per block. Relaxed ordering suffices, because the rows are immutable and the flag
   /// publishes no data.
-  mutable std::vector<std::atomic<bool>> is_verified = std::vector<std::atomic<bool>>(hashes.size());
+  mutable std::vector<std::atomic<bool>> is_verified =
+      std::vector<std::atomic<bool>>(hashes.size());
 };
 
 /// The labeled sparse rows that the learner reads, with dense feature indices and scaled values.
@@ -70,7 +71,8 @@ class TrainingRows {
  public:
   /// A callback that loads the rows of one lazy segment into a mapped file, so that the kernel can
   /// evict them. It may throw, and may return an error if it is cancelled.
-  using SegmentLoader = std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
+  using SegmentLoader =
+      std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
 
   /// Creates an empty set of rows.
   TrainingRows() : TrainingRows(CsrMatrix(), RowLabels(), 0) {}
@@ -149,7 +151,8 @@ class TrainingRows {
   /// been verified yet. Does not return if they are corrupt; see CorruptionHandler.
   void verify(std::uint64_t first, std::uint64_t count) const {
     if (!verifier_ || count == 0) return;
-    for (std::uint64_t i = first / kChecksumBlockRows; i * kChecksumBlockRows < first + count; ++i) {
+    for (std::uint64_t i = first / kChecksumBlockRows; i * kChecksumBlockRows < first + count;
+         ++i) {
       if (verifier_->is_verified[i].load(std::memory_order_relaxed)) continue;
       verifier_->verify_block(i);
       verifier_->is_verified[i].store(true, std::memory_order_relaxed);
@@ -182,7 +185,7 @@ class TrainingRows {
   }
 
   std::shared_ptr<CsrMatrix> rows_;  ///< null if the rows are lazy
-  std::shared_ptr<Segments> lazy_;  ///< null unless the rows are lazy
+  std::shared_ptr<Segments> lazy_;   ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
   std::uint64_t nonzero_count_;
@@ -193,16 +196,17 @@ class TrainingRows {
 /// Splits the first `rows` rows of a set of `total_rows` into segments, and returns the number of
 /// rows in each. All but the last have the same size, a power of two that depends only on
 /// `total_rows`. A large set has a few hundred segments, and never more than 16,384.
-[[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows);
+[[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows,
+                                                             std::uint64_t total_rows);
 
 /// The power of two c by which all values are multiplied, so that row norms are about 1 at most and
 /// the fixed-point gradient sums stay in range.
 ///
 /// Training on c·x with λ·c² finds w' = w/c. The objective is thus unchanged, and w = c·w'.
 struct RowScale {
-  float factor = 1.0F;  ///< c; at most 1 before standardization
+  float factor = 1.0F;       ///< c; at most 1 before standardization
   double median_norm = 0.0;  ///< median row norm before scaling; 0 if max_norm <= 1.001
-  double max_norm = 0.0;  ///< largest row norm before scaling
+  double max_norm = 0.0;     ///< largest row norm before scaling
   /// True if dividing by `factor` restores every source value exactly. It is false only if a tiny
   /// value lost digits by becoming subnormal.
   bool is_exact = true;
@@ -219,15 +223,15 @@ struct RowScale {
 ///
 /// It depends only on the source rows, so it is bit-identical on all nodes that load the same data.
 struct TrainingSet {
-  TrainingRows rows{};  ///< in row_key() order
+  TrainingRows rows{};           ///< in row_key() order
   FeatureIndex feature_index{};  ///< maps between source features and indices
-  LabelEncoding labels{};  ///< maps between label values and model outputs
+  LabelEncoding labels{};        ///< maps between label values and model outputs
   RowScale scale{};
   std::vector<double> mean_square{};  ///< per feature index: mean of the scaled x_j² over all rows
-  std::uint64_t fingerprint = 0;  ///< content hash of the source; see Dataset::fingerprint
-  std::uint32_t feature_count = 0;  ///< the largest 1-based feature id in the source
-  std::string shared_source{};  ///< a `synth:…` spec that regenerates the rows, or empty
-  std::string names{};  ///< feature names of CSV or text input; see join_names()
+  std::uint64_t fingerprint = 0;      ///< content hash of the source; see Dataset::fingerprint
+  std::uint32_t feature_count = 0;    ///< the largest 1-based feature id in the source
+  std::string shared_source{};        ///< a `synth:…` spec that regenerates the rows, or empty
+  std::string names{};                ///< feature names of CSV or text input; see join_names()
 
   /// Re-encodes the labels of all rows under `to`. See remap_labels() for the preconditions.
   void relabel(LabelEncoding to) {

@@ -39,7 +39,8 @@ class SquareSums {
     std::uint64_t* const sums = sums_[lane].data();
     const double units = units_;
     for (std::size_t i = 0; i < indices.size(); ++i) {
-      if (i + kPrefetchDistance < indices.size()) __builtin_prefetch(sums + indices[i + kPrefetchDistance], 1);
+      if (i + kPrefetchDistance < indices.size())
+        __builtin_prefetch(sums + indices[i + kPrefetchDistance], 1);
       const auto value = static_cast<double>(values[i]);
       sums[indices[i]] +=
           static_cast<std::uint64_t>(static_cast<std::int64_t>(value * value * units + 0.5));
@@ -81,7 +82,8 @@ bool scale_exactly(std::span<float> values, float factor) {
 /// Returns log2 of the number of buckets. There are 64, or up to 256 if that is needed to keep a
 /// bucket well below the memory limit.
 unsigned bucket_bits(const SpillPolicy& spill) {
-  const std::uint64_t wanted = 4 * (spill.expected_bytes / std::max<std::uint64_t>(spill.memory_bytes, 1));
+  const std::uint64_t wanted =
+      4 * (spill.expected_bytes / std::max<std::uint64_t>(spill.memory_bytes, 1));
   const std::uint64_t max_buckets = spill.memory_bytes >> 20U;  // each bucket takes a few pages
   return static_cast<unsigned>(
       std::bit_width(std::clamp<std::uint64_t>(std::min(wanted, max_buckets), 64, 256)) - 1);
@@ -108,7 +110,8 @@ void TrainingSetBuilder::Bucket::copy_shuffled(CsrMatrix& rows, std::span<std::s
   for (std::uint64_t i = 0, entry = first_entry; i < keyed.size(); ++i) {
     // Prefetch, because the shuffled rows are scattered over the bucket.
     const Keyed& upcoming = keyed[std::min<std::size_t>(i + 6, keyed.size() - 1)];
-    for (std::size_t at = upcoming.first; at < upcoming.first + upcoming.entries; at += 64 / sizeof(float)) {
+    for (std::size_t at = upcoming.first; at < upcoming.first + upcoming.entries;
+         at += 64 / sizeof(float)) {
       __builtin_prefetch(features + at);
       __builtin_prefetch(values + at);
     }
@@ -137,15 +140,17 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
   for (std::size_t row = 0; row < batch.row_count(); ++row) ++ends[bucket_index(row) + 1];
   for (std::size_t i = 0; i < buckets_.size(); ++i) ends[i + 1] += ends[i];
   std::vector<std::size_t> by_bucket(batch.row_count());
-  for (std::size_t row = 0; row < batch.row_count(); ++row) by_bucket[ends[bucket_index(row)]++] = row;
+  for (std::size_t row = 0; row < batch.row_count(); ++row)
+    by_bucket[ends[bucket_index(row)]++] = row;
 
   const CsrMatrix& rows = batch.rows;
   const std::uint64_t taken = taken_bytes_ +=
       rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
       rows.row_count() * sizeof(Bucket::Row);
   // Half of the memory holds the first buckets, and the other half buffers writes for the rest.
-  const std::size_t resident =
-      taken <= spill_.memory_bytes ? buckets_.size() : buckets_.size() * (spill_.memory_bytes / 2) / taken;
+  const std::size_t resident = taken <= spill_.memory_bytes
+                                   ? buckets_.size()
+                                   : buckets_.size() * (spill_.memory_bytes / 2) / taken;
   const std::size_t spill_threshold =
       std::max(spill_.min_write_bytes, spill_.memory_bytes / (4 * buckets_.size()));
   std::size_t next = 0;
@@ -184,7 +189,7 @@ RowScale TrainingSetBuilder::find_scale() const {
 }
 
 FeatureIndex::Builder TrainingSetBuilder::make_index_builder(const Dataset& metadata,
-                                                         unsigned threads) const {
+                                                             unsigned threads) const {
   const std::uint64_t rows = metadata.label.size();
   // Keys are uniformly distributed, so about kSampleRows rows have a key up to last_key.
   constexpr auto kLastKey = std::numeric_limits<std::uint64_t>::max();
@@ -204,7 +209,7 @@ FeatureIndex::Builder TrainingSetBuilder::make_index_builder(const Dataset& meta
 }
 
 Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned threads,
-                                            std::optional<int> file, LoadProgress* progress) && {
+                                               std::optional<int> file, LoadProgress* progress) && {
   const Dataset metadata = std::move(metadata_).finish(std::move(name));
   auto labels = infer_label_encoding(metadata, kind_);
   if (!labels) return std::unexpected(labels.error());
@@ -225,8 +230,9 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
                   .fingerprint = metadata.fingerprint,
                   .feature_count = metadata.feature_count};
   FeatureIndex::Builder index_builder = make_index_builder(metadata, threads);
-  CsrMatrix rows = file ? allocate_rows_in_file(*file, row_count, entries)
-                         : allocate_rows(row_count, entries, spill_.factory_if_too_large(taken_bytes_));
+  CsrMatrix rows =
+      file ? allocate_rows_in_file(*file, row_count, entries)
+           : allocate_rows(row_count, entries, spill_.factory_if_too_large(taken_bytes_));
   // The arrays will receive the buckets' pages, which are not huge pages.
   advise_pages(std::as_bytes(rows.all_features()), MADV_NOHUGEPAGE);
   advise_pages(std::as_bytes(rows.all_values()), MADV_NOHUGEPAGE);
@@ -235,19 +241,23 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   // Limit the number of threads, so that their sums of squares together are no larger than the
   // rows, and the buckets in progress fit in memory.
   const std::uint64_t bucket_bytes = taken_bytes_ / buckets_.size() + 1;
-  const auto lanes = static_cast<unsigned>(std::clamp<std::uint64_t>(
-      std::min(2 * entries / (index_builder.expected_size() + 1), spill_.memory_bytes / bucket_bytes / 2), 1,
-      threads));
-  SquareSums squares(row_count, set.scale.max_norm * static_cast<double>(set.scale.factor),
-                     lanes, index_builder.expected_size());
+  const auto lanes = static_cast<unsigned>(
+      std::clamp<std::uint64_t>(std::min(2 * entries / (index_builder.expected_size() + 1),
+                                         spill_.memory_bytes / bucket_bytes / 2),
+                                1, threads));
+  SquareSums squares(row_count, set.scale.max_norm * static_cast<double>(set.scale.factor), lanes,
+                     index_builder.expected_size());
   std::atomic<bool> is_exact{true};
   std::vector<Bucket*> used(lanes);  // the bucket that each thread processed last
-  const auto lay_out = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) -> Result<void> {
+  const auto lay_out = [&](std::size_t i, std::size_t /*last*/,
+                           OrderedTicket& ticket) -> Result<void> {
     Bucket& bucket = buckets_[i];
-    const std::span features = rows.all_features().subspan(bucket.first_entry, bucket.feature.size());
+    const std::span features =
+        rows.all_features().subspan(bucket.first_entry, bucket.feature.size());
     const std::span values = rows.all_values().subspan(bucket.first_entry, bucket.value.size());
     if (Bucket* const before = std::exchange(used[ticket.thread()], &bucket)) {
-      const std::size_t reused = rows.owns_memory() ? values.size() : 0;  // files cannot adopt pages
+      const std::size_t reused =
+          rows.owns_memory() ? values.size() : 0;  // files cannot adopt pages
       before->feature.donate_pages(std::as_writable_bytes(features.first(reused)));
       before->value.donate_pages(std::as_writable_bytes(values.first(reused)));
     }
@@ -268,7 +278,8 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   if (progress != nullptr) progress->laid_out_rows = 0;  // reset for the next data set
   set.scale.is_exact = is_exact;
   set.mean_square = squares.means(set.feature_index.size(), row_count, threads);
-  set.rows = TrainingRows(std::move(rows), file_labels->select_rows(source), set.feature_index.size());
+  set.rows =
+      TrainingRows(std::move(rows), file_labels->select_rows(source), set.feature_index.size());
   return set;
 }
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/base/error.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
@@ -31,7 +31,8 @@ namespace hogwild::sgd {
 class TrainingSetBuilder : public RowSink {
  public:
   /// Creates a builder. If `kind` is nullopt, it is inferred; see infer_label_encoding().
-  explicit TrainingSetBuilder(std::optional<LabelKind> kind = LabelKind::kClasses, SpillPolicy spill = {});
+  explicit TrainingSetBuilder(std::optional<LabelKind> kind = LabelKind::kClasses,
+                              SpillPolicy spill = {});
 
   /// Adds a batch to the buckets. Throws std::system_error if spilling to disk fails.
   void take(Dataset batch, std::uint64_t first_row) override;
@@ -71,7 +72,7 @@ class TrainingSetBuilder : public RowSink {
 
   [[nodiscard]] RowScale find_scale() const;
   [[nodiscard]] FeatureIndex::Builder make_index_builder(const Dataset& metadata,
-                                                        unsigned threads) const;
+                                                         unsigned threads) const;
 
   // Fixed after construction.
   std::optional<LabelKind> kind_;

@@ -64,7 +64,8 @@ struct RowArrays {
 
 RowArrays get_row_arrays(const TrainingRows& rows) {
   const CsrMatrix& sparse = rows.unverified();  // the worker has verified the checksums
-  return {sparse.starts().data(), sparse.all_features().data(), sparse.all_values().data(), rows.row_count()};
+  return {sparse.starts().data(), sparse.all_features().data(), sparse.all_values().data(),
+          rows.row_count()};
 }
 
 /// Returns −ℓ′(margin)·class_weight. For the squared hinge loss, it is clipped at `max_slope`.
@@ -107,7 +108,7 @@ inline float soft_threshold(float u, float threshold) {
 /// The last rows use a scalar loop, because the Isa functions could read past the arrays.
 template <class Isa, bool kL1>
 inline float row_dot(const RowArrays& arrays, std::uint64_t row, const LocalModelView& model,
-                    float threshold) {
+                     float threshold) {
   const std::uint32_t* const feature = arrays.feature + arrays.start[row];
   const float* const value = arrays.value + arrays.start[row];
   const std::size_t size = arrays.size(row);
@@ -121,7 +122,8 @@ inline float row_dot(const RowArrays& arrays, std::uint64_t row, const LocalMode
   float sum = 0.0F;
   for (std::size_t i = 0; i < size; ++i) {
     const std::uint32_t j = feature[i];
-    const float u = kL1 ? soft_threshold(model.u[j], threshold * model.inverse_scale[j]) : model.u[j];
+    const float u =
+        kL1 ? soft_threshold(model.u[j], threshold * model.inverse_scale[j]) : model.u[j];
     sum += value[i] * u;
   }
   return sum;
@@ -162,18 +164,20 @@ inline void add_row(const std::uint32_t* feature, const float* value, std::size_
 /// (Karampatziakis and Langford 2011). Steps shrink over time, so later in a run the full weight
 /// applies.
 inline float limit_row_weight(Loss loss, float weight, const RowArrays& arrays, std::uint64_t row,
-                            const WindowParams& params, const LocalModelView& model,
-                            std::size_t output, float denominator) {
+                              const WindowParams& params, const LocalModelView& model,
+                              std::size_t output, float denominator) {
   if (weight <= 1.0F) return weight;
   const std::size_t outputs = params.bias.size();
   float squares = 0.0F;
   for (std::uint64_t i = arrays.start[row]; i < arrays.start[row + 1]; ++i) {
-    squares += arrays.value[i] * arrays.value[i] * model.inverse_scale[arrays.feature[i] * outputs + output];
+    squares += arrays.value[i] * arrays.value[i] *
+               model.inverse_scale[arrays.feature[i] * outputs + output];
   }
   // The change of the row's score that a slope of 1 causes.
   const float score_change =
       static_cast<float>(params.lookahead) * (squares / denominator + params.bias_step[output]);
-  return std::clamp(1.0F / (static_cast<float>(initial_denominator(loss)) * score_change), 1.0F, weight);
+  return std::clamp(1.0F / (static_cast<float>(initial_denominator(loss)) * score_change), 1.0F,
+                    weight);
 }
 
 /// Returns the L1 threshold after updates of total weight `weight` in this window; 0 without L1.
@@ -185,7 +189,7 @@ inline float l1_threshold(const WindowParams& params, double weight) {
 /// so that the loads of different rows overlap. Then updates the rows that have a nonzero slope.
 template <class Isa, Loss kLoss, bool kMarkDirty, bool kL1>
 void train_single_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                 LocalModelView model, WindowStats& stats) {
+                         LocalModelView model, WindowStats& stats) {
   // The logistic loss updates every row, so a small group keeps the rows in the L1 cache. With the
   // squared losses, similar rows in one group overshoot together, and more so in a larger group.
   constexpr std::uint32_t kGroup = kLoss == Loss::kHinge ? 16 : 4;
@@ -211,7 +215,8 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     const double update_weight = params.weight_after(stats.updates);
     const auto row_weight = static_cast<float>(update_weight);
     const auto row_growth = static_cast<float>(growth * update_weight);
-    const float bias = params.bias[0] + bias_increment(stats.bias[0], params.bias_step[0], lookahead);
+    const float bias =
+        params.bias[0] + bias_increment(stats.bias[0], params.bias_step[0], lookahead);
     float slope[kGroup];
     float loss[kGroup];
     std::uint32_t is_error[kGroup];
@@ -235,7 +240,7 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
       const float sample_weight = sample_weights[first + r] * params.inverse_mean_weight;
       if (slope[r] != 0.0F) {
         slope[r] *= limit_row_weight(kLoss, sample_weight, arrays, first + r, params, model, 0,
-                                   denominator + row_growth * static_cast<float>(r));
+                                     denominator + row_growth * static_cast<float>(r));
       }
       loss[r] *= sample_weight;
     }
@@ -263,8 +268,8 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     for (std::uint32_t k = 0; k < active_count; ++k) {
       const std::uint64_t row = first + active[k];
       const float step = lookahead * target[active[k]] * slope[active[k]];
-      add_row<kMarkDirty>(arrays.feature + arrays.start[row], arrays.value + arrays.start[row], arrays.size(row), step,
-                      model);
+      add_row<kMarkDirty>(arrays.feature + arrays.start[row], arrays.value + arrays.start[row],
+                          arrays.size(row), step, model);
     }
   }
 }
@@ -273,8 +278,8 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
 /// kLogistic, and otherwise the loss described at kOneVsRestWeight. Writes the weighted −ℓ′ of each
 /// class to `slope`, without the sign of its target.
 template <Loss kLoss>
-inline float multiclass_loss(const float* score, std::size_t classes, std::size_t true_class, float weight,
-                        float max_slope, float* slope) {
+inline float multiclass_loss(const float* score, std::size_t classes, std::size_t true_class,
+                             float weight, float max_slope, float* slope) {
   if constexpr (kLoss == Loss::kLogistic) {
     const float max_score = *std::max_element(score, score + classes);
     float others = 0.0F;
@@ -307,7 +312,7 @@ inline float multiclass_loss(const float* score, std::size_t classes, std::size_
 /// updates the weights, and skips the outputs with a zero slope if at most 1 in 8 is nonzero.
 template <class Isa, Loss kLoss, bool kL1>
 void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                   LocalModelView model, WindowStats& stats) {
+                        LocalModelView model, WindowStats& stats) {
   const RowArrays arrays = get_row_arrays(rows);
   const std::size_t outputs = params.bias.size();
   float* const margin = stats.scratch.data();
@@ -327,8 +332,7 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
     for (std::size_t i = 0; i < nonzeros; ++i) {
       const float* const cell = model.u + std::size_t{feature[i]} * outputs;
       if constexpr (kL1) {
-        const float* const inverse_scale =
-            model.inverse_scale + std::size_t{feature[i]} * outputs;
+        const float* const inverse_scale = model.inverse_scale + std::size_t{feature[i]} * outputs;
         for (std::size_t c = 0; c < outputs; ++c) {
           margin[c] += value[i] * soft_threshold(cell[c], threshold * inverse_scale[c]);
         }
@@ -337,25 +341,27 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
       }
     }
     const double row_weight = params.weight_after(stats.updates);
-    const float sample_weight = rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
+    const float sample_weight =
+        rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
     std::size_t active = 0;
     const double growth = params.lambda * params.lookahead;
     const auto inverse = static_cast<float>(1.0 / (params.denominator + growth * stats.weight));
     const std::size_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
     const float step_weight =
-        static_cast<float>(row_weight) *
-          limit_row_weight(kLoss, sample_weight, arrays, row, params, model, true_class, 1.0F / inverse);
+        static_cast<float>(row_weight) * limit_row_weight(kLoss, sample_weight, arrays, row, params,
+                                                          model, true_class, 1.0F / inverse);
     for (std::size_t c = 0; c < outputs; ++c) {
-      const float bias = params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
+      const float bias =
+          params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
       margin[c] = margin[c] * inverse + bias;
     }
     bool is_wrong = false;  // a multiclass error is counted for every output
     if (is_multiclass) {
       is_wrong = std::max_element(margin, margin + outputs) != margin + true_class;
       const float weight = params.class_weight[true_class].positive;
-        stats.loss[true_class] += static_cast<double>(
-            sample_weight * multiclass_loss<kLoss>(margin, outputs, true_class, weight,
-                                       params.max_slope, step));
+      stats.loss[true_class] += static_cast<double>(
+          sample_weight *
+          multiclass_loss<kLoss>(margin, outputs, true_class, weight, params.max_slope, step));
     }
     for (std::size_t c = 0; c < outputs; ++c) {
       const float m = target[c] * margin[c];
@@ -365,10 +371,10 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
           step_weight *
           (is_multiclass ? step[c] : margin_slope(kLoss, m, class_weight, params.max_slope));
       if (!is_multiclass)
-          stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
-        stats.squared_gradients[c] += static_cast<double>(slope * slope);
-        stats.bias[c] += static_cast<double>(target[c] * slope);
-        stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? 1U : 0U;
+        stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
+      stats.squared_gradients[c] += static_cast<double>(slope * slope);
+      stats.bias[c] += static_cast<double>(target[c] * slope);
+      stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? 1U : 0U;
       step[c] = lookahead * target[c] * slope;
       active += slope != 0.0F ? 1U : 0U;
     }
@@ -406,7 +412,7 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
 
 template <class Isa, Loss kLoss, bool kL1>
 void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                 LocalModelView model, WindowStats& stats) {
+                         LocalModelView model, WindowStats& stats) {
   if constexpr (!is_regression(kLoss)) {  // A regression has one column.
     if (params.bias.size() > 1) {
       return train_multi_output<Isa, kLoss, kL1>(rows, range, params, model, stats);
@@ -421,9 +427,9 @@ void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowP
 
 template <class Isa, Loss kLoss>
 void dispatch_by_l1(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                     LocalModelView model, WindowStats& stats) {
+                    LocalModelView model, WindowStats& stats) {
   (params.l1 > 0.0 ? dispatch_by_outputs<Isa, kLoss, true>
-                  : dispatch_by_outputs<Isa, kLoss, false>)(rows, range, params, model, stats);
+                   : dispatch_by_outputs<Isa, kLoss, false>)(rows, range, params, model, stats);
 }
 
 template <class Isa>
@@ -446,11 +452,10 @@ void train_window(const TrainingRows& rows, RowRange range, Loss loss, const Win
 /// Implements exchange_tile(). The arrays do not alias and no branch depends on the data, so the
 /// compiler can vectorise the loop. Integer additions wrap.
 inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
-                                    float* __restrict start, float* __restrict inverse_scale,
-                                    const float* __restrict preconditioner,
-                                    const float* __restrict rho,
-                                    std::int32_t* __restrict unsent,
-                                    const std::int32_t* __restrict shared) {
+                                  float* __restrict start, float* __restrict inverse_scale,
+                                  const float* __restrict preconditioner,
+                                  const float* __restrict rho, std::int32_t* __restrict unsent,
+                                  const std::int32_t* __restrict shared) {
   constexpr auto kUnit = static_cast<float>(kSumUnit);
   constexpr auto kUnits = static_cast<float>(1.0 / kSumUnit);
   const float inverse_built = 1.0F / tile.built_lookahead;
@@ -464,7 +469,8 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     // These comparisons turn NaN into the lower bound, so that NaN is never cast to an integer.
     const float scaled = learned * kUnits;
     const float above = scaled > -kMaxMergeUnits ? scaled : -kMaxMergeUnits;
-    const float units = ((above < kMaxMergeUnits ? above : kMaxMergeUnits) + kRoundingConstant) - kRoundingConstant;
+    const float units =
+        ((above < kMaxMergeUnits ? above : kMaxMergeUnits) + kRoundingConstant) - kRoundingConstant;
     const auto add = static_cast<std::int32_t>(units);
     changed |= add;
     more |= std::abs(add) == static_cast<std::int32_t>(kMaxMergeUnits) ? 1 : 0;

@@ -29,10 +29,10 @@
 #include <string_view>
 #include <vector>
 
+#include "sgd/base/row_range.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/base/row_range.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::sgd {
@@ -44,7 +44,7 @@ namespace hogwild::sgd {
 /// instruction set. Nodes exchange integers, so nodes with different instruction sets still agree.
 enum class InstructionSet : std::uint8_t {
   kPortable,  ///< Any CPU. Builds with the thread sanitizer use only this variant.
-  kAvx2,  ///< AVX2 and FMA (x86-64-v3).
+  kAvx2,      ///< AVX2 and FMA (x86-64-v3).
 };
 
 /// Returns `portable` or `avx2`.
@@ -60,15 +60,15 @@ enum class InstructionSet : std::uint8_t {
 /// The parameters that stay constant while a worker trains on one window, the rows between two
 /// exchanges with the shared state (docs/algorithm.md, "The worker").
 struct WindowParams {
-  double lookahead = 1.0;  ///< s, the multiplier of this worker's gradients.
-  double denominator = 1.0;  ///< δ + λ·t at the start of the window.
-  double lambda = 0.0;  ///< The L2 strength λ.
-  std::vector<float> bias;  ///< Each output's intercept at the start of the window.
-  std::vector<float> bias_step;  ///< Each output's intercept step size; 0 without one.
+  double lookahead = 1.0;                 ///< s, the multiplier of this worker's gradients.
+  double denominator = 1.0;               ///< δ + λ·t at the start of the window.
+  double lambda = 0.0;                    ///< The L2 strength λ.
+  std::vector<float> bias;                ///< Each output's intercept at the start of the window.
+  std::vector<float> bias_step;           ///< Each output's intercept step size; 0 without one.
   std::vector<ClassWeight> class_weight;  ///< The class weights of each output.
-  float inverse_mean_weight = 1.0F;  ///< 1 / the mean sample weight.
-  double threshold = 0.0;  ///< The L1 threshold λ₁·t at the start of the window.
-  double l1 = 0.0;  ///< The L1 strength λ₁; 0 turns thresholding off.
+  float inverse_mean_weight = 1.0F;       ///< 1 / the mean sample weight.
+  double threshold = 0.0;                 ///< The L1 threshold λ₁·t at the start of the window.
+  double l1 = 0.0;                        ///< The L1 strength λ₁; 0 turns thresholding off.
   /// The weight θ of the first update. It decays at the end of a run; values above 1 count as 1.
   double weight = 1.0;
   double weight_decrement = 0.0;  ///< The decrease of θ per update.
@@ -99,14 +99,14 @@ struct WindowParams {
 /// The statistics that a worker accumulates while it trains on one window of rows. The vectors have
 /// one entry per output. Losses and errors are measured before each row's own update.
 struct WindowStats {
-  std::uint64_t updates = 0;  ///< The number of rows processed.
-  std::uint64_t nonzeros = 0;  ///< The number of nonzero feature values in these rows.
-  double weight = 0.0;  ///< Σ θ, the total decay weight of the updates.
-  std::vector<std::uint64_t> errors;  ///< The number of misclassified rows.
+  std::uint64_t updates = 0;              ///< The number of rows processed.
+  std::uint64_t nonzeros = 0;             ///< The number of nonzero feature values in these rows.
+  double weight = 0.0;                    ///< Σ θ, the total decay weight of the updates.
+  std::vector<std::uint64_t> errors;      ///< The number of misclassified rows.
   std::vector<double> squared_gradients;  ///< Σ ℓ′².
-  std::vector<double> loss;  ///< Σ ℓ.
-  std::vector<double> bias;  ///< Σ −ℓ′·y, the negative gradient of the intercept.
-  std::vector<float> scratch;  ///< Kernel scratch: kScratchPerOutput floats per output.
+  std::vector<double> loss;               ///< Σ ℓ.
+  std::vector<double> bias;           ///< Σ −ℓ′·y, the negative gradient of the intercept.
+  std::vector<float> scratch;         ///< Kernel scratch: kScratchPerOutput floats per output.
   std::vector<std::uint32_t> active;  ///< Kernel scratch: the outputs that a row updates.
 
   static constexpr std::size_t kScratchPerOutput = 3;
@@ -123,9 +123,9 @@ struct WindowStats {
 /// Non-owning pointers to the arrays of a LocalModel that the training kernel uses. The float
 /// arrays are indexed by feature·outputs + output.
 struct LocalModelView {
-  float* u;  ///< The weights, multiplied by δ + λ·t.
+  float* u;                    ///< The weights, multiplied by δ + λ·t.
   const float* inverse_scale;  ///< im = 1/(1 + ρ·sv), the factor of each step.
-  std::uint8_t* is_dirty;  ///< One flag per tile, set when u changes. May be null.
+  std::uint8_t* is_dirty;      ///< One flag per tile, set when u changes. May be null.
 };
 
 /// The arguments of Kernels::exchange_tile, which merges one tile of a worker's local model into
@@ -134,22 +134,22 @@ struct LocalModelView {
 /// Each pointer refers to kTileSize entries, and the arrays must not overlap. The last tile of a
 /// model is padded with unused entries.
 struct TileExchange {
-  float* u;  ///< In and out: the local model.
-  float* start;  ///< In and out: u without the unmerged gradients.
-  float* inverse_scale;  ///< In and out: im = 1/(1 + ρ·sv).
+  float* u;                     ///< In and out: the local model.
+  float* start;                 ///< In and out: u without the unmerged gradients.
+  float* inverse_scale;         ///< In and out: im = 1/(1 + ρ·sv).
   const float* preconditioner;  ///< sv.
-  const float* rho;  ///< The new ρ = √(A + 1)/(δ + λ·t).
-  std::int32_t* unsent;  ///< In and out: the pending delta W. The caller locks it.
-  const std::int32_t* shared;  ///< The shared sums S, which may change concurrently.
-  float built_lookahead;  ///< The look-ahead s with which u was trained.
-  float lookahead;  ///< The look-ahead s of the next window.
-  float cluster_lookahead;  ///< s_cluster, the multiplier of W in the next window.
+  const float* rho;             ///< The new ρ = √(A + 1)/(δ + λ·t).
+  std::int32_t* unsent;         ///< In and out: the pending delta W. The caller locks it.
+  const std::int32_t* shared;   ///< The shared sums S, which may change concurrently.
+  float built_lookahead;        ///< The look-ahead s with which u was trained.
+  float lookahead;              ///< The look-ahead s of the next window.
+  float cluster_lookahead;      ///< s_cluster, the multiplier of W in the next window.
 };
 
 /// The result of merging one tile of a local model with Kernels::exchange_tile.
 struct TileResult {
-  bool has_changed;  ///< True if a nonzero integer was added to the pending delta.
-  bool has_more;  ///< True if a gradient was too large to merge in one call.
+  bool has_changed;     ///< True if a nonzero integer was added to the pending delta.
+  bool has_more;        ///< True if a gradient was too large to merge in one call.
   bool has_overflowed;  ///< True if a shared plus pending sum is outside ±SharedSums::kMaxSum.
 };
 

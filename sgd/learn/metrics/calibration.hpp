@@ -55,7 +55,7 @@ using Sigmoids = std::vector<Sigmoid>;
 /// at most 20,000. Returns 0 if probabilities are not wanted, or for the logistic loss, which needs
 /// no calibration. Callers hold out the last rows, which are a random sample after the shuffle.
 [[nodiscard]] constexpr std::uint64_t calibration_row_count(Loss loss, bool wants_probabilities,
-                                                     std::uint64_t rows) {
+                                                            std::uint64_t rows) {
   constexpr std::uint64_t kMaxCalibrationRows = 20'000;
   if (!wants_probabilities || loss == Loss::kLogistic) return 0;
   return rows / 10 < kMaxCalibrationRows ? rows / 10 : kMaxCalibrationRows;
@@ -64,7 +64,7 @@ using Sigmoids = std::vector<Sigmoid>;
 /// Returns the sigmoids that map a model's scores to probabilities: `fitted` if it is not empty, or
 /// else `outputs` logistic functions if `loss` is logistic. Otherwise returns an empty vector.
 [[nodiscard]] Sigmoids resolve_sigmoids(std::optional<Loss> loss, const Sigmoids& fitted,
-                                   std::size_t outputs);
+                                        std::size_t outputs);
 
 /// Converts the scores of one row to probabilities, in place.
 ///

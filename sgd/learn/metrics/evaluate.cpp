@@ -48,8 +48,10 @@ class RowEvaluator {
         continue;
       }
       const auto positives = positive_outputs(rows_, row);
-      chunk.loss += weight * (is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives));
-      chunk.correct += (is_multiclass_ ? is_best_class(positives) : count_predictions(positives)) ? 1U : 0U;
+      chunk.loss +=
+          weight * (is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives));
+      chunk.correct +=
+          (is_multiclass_ ? is_best_class(positives) : count_predictions(positives)) ? 1U : 0U;
     }
     return chunk;
   }
@@ -72,9 +74,8 @@ class RowEvaluator {
     }
     const float weight = is_known ? class_weight_[true_class].positive : 1.0F;
     if (loss_ != Loss::kLogistic) {
-      return static_cast<double>(weight) *
-             (loss_value(loss_, score - best_other) +
-              static_cast<double>(kOneVsRestWeight) * one_vs_rest);
+      return static_cast<double>(weight) * (loss_value(loss_, score - best_other) +
+                                            static_cast<double>(kOneVsRestWeight) * one_vs_rest);
     }
     double others = 0.0;
     for (std::size_t c = 0; c < score_.size(); ++c) {
@@ -135,7 +136,8 @@ class RowEvaluator {
 };
 
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ in the units of the loss. See UpdateRule::penalty_factor.
-double penalty(const Weights& weights, const UpdateRule& rule, std::span<const double> penalty_factor) {
+double penalty(const Weights& weights, const UpdateRule& rule,
+               std::span<const double> penalty_factor) {
   const Eigen::Map<const Eigen::VectorXd> w(weights.w.data(),
                                             static_cast<Eigen::Index>(weights.w.size()));
   const double unit = rule.target.unit;  // training divides the targets by this unit
@@ -150,7 +152,7 @@ double penalty(const Weights& weights, const UpdateRule& rule, std::span<const d
 }  // namespace
 
 void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
-               std::span<double> score) {
+                    std::span<double> score) {
   const auto feature = rows.features(row);
   const auto value = rows.values(row);
   const std::size_t outputs = score.size();
@@ -178,7 +180,8 @@ std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::u
 
 double compute_f1(const LabelCounts& counts) {
   const std::uint64_t sum = counts.actual + counts.predicted;  // 2·tp + fp + fn
-  return sum == 0 ? 0.0 : 2.0 * static_cast<double>(counts.true_positives) / static_cast<double>(sum);
+  return sum == 0 ? 0.0
+                  : 2.0 * static_cast<double>(counts.true_positives) / static_cast<double>(sum);
 }
 
 F1Scores compute_f1(std::span<const LabelCounts> labels) {

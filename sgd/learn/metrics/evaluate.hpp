@@ -23,19 +23,19 @@
 
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/rule/loss.hpp"
-#include "sgd/learn/rule/weights.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
 
 /// Writes the score w·x + b of each output for row `row` to `score`.
 /// REQUIRES: score.size() == weights.output_count().
 void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
-               std::span<double> score);
+                    std::span<double> score);
 /// Returns the outputs for which `row` is a positive example, in ascending order. With two classes,
 /// the result is {0} for a positive row and empty for a negative row.
 [[nodiscard]] std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows,
-                                                          std::uint64_t row);
+                                                              std::uint64_t row);
 
 /// The averaged F1 scores of a multi-label model, over all labels of the training and evaluated
 /// rows. F1 = 2·tp / (2·tp + fp + fn), where 0/0 counts as 0 (scikit-learn's zero_division=0).
@@ -48,8 +48,8 @@ struct F1Scores {
 
 /// The row counts from which the precision, recall and F1 score of one label are computed.
 struct LabelCounts {
-  std::uint64_t actual = 0;  ///< Rows that have the label.
-  std::uint64_t predicted = 0;  ///< Rows for which the label was predicted.
+  std::uint64_t actual = 0;          ///< Rows that have the label.
+  std::uint64_t predicted = 0;       ///< Rows for which the label was predicted.
   std::uint64_t true_positives = 0;  ///< Rows that have the label and for which it was predicted.
 
   friend bool operator==(const LabelCounts&, const LabelCounts&) = default;
@@ -69,7 +69,7 @@ struct LabelCounts {
 /// The errors of a regression model, in the unit of the targets. All are 0 if there are no rows.
 struct RegressionScores {
   double rmse = 0.0;  ///< The root mean squared error.
-  double mae = 0.0;  ///< The mean absolute error.
+  double mae = 0.0;   ///< The mean absolute error.
   /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
   double mean_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
@@ -117,7 +117,7 @@ struct Evaluation {
   /// The mean loss per row, summed over the outputs and weighted by class and sample weights. It
   /// excludes the regularisation penalty.
   double mean_loss = 0.0;
-  std::optional<F1Scores> f1{};  ///< Set only for multi-label data.
+  std::optional<F1Scores> f1{};                  ///< Set only for multi-label data.
   std::optional<RegressionScores> regression{};  ///< Set only for regression.
 
   /// Returns correct / rows. Returns 0 if there are no rows, and NaN for regression.
@@ -160,6 +160,7 @@ struct RowSpan {
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.
 /// REQUIRES: the rows are training rows, so that each label has an output.
-[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule);
+[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span,
+                                     const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 struct EvaluationRequest {
   std::uint64_t number = 0;  ///< Identifies the request. The report must repeat it.
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
-  SumsSnapshot sums;  ///< The state from which the model's weights are computed.
+  SumsSnapshot sums;      ///< The state from which the model's weights are computed.
 };
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
@@ -22,7 +22,7 @@ struct EvaluationReport {
   double test_loss = kUnknown;
   double test_accuracy = kUnknown;
   double test_rmse = kUnknown;  ///< Only for regression.
-  double test_r2 = kUnknown;  ///< Only for regression.
+  double test_r2 = kUnknown;    ///< Only for regression.
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
   double micro_f1 = kUnknown;
   double macro_f1 = kUnknown;

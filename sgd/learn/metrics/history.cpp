@@ -14,7 +14,8 @@ constexpr double kMinRelativeImprovement = 1e-4;
 
 double next_milestone_epoch(double epoch) {
   constexpr std::array kFirstMilestones = {0.1, 0.2, 0.5, 1.0, 2.0, 3.0, 4.0, 5.0};
-  if (const auto first = std::ranges::upper_bound(kFirstMilestones, epoch); first != kFirstMilestones.end()) {
+  if (const auto first = std::ranges::upper_bound(kFirstMilestones, epoch);
+      first != kFirstMilestones.end()) {
     return *first;
   }
   double unit = 10.0;
@@ -28,11 +29,13 @@ void RecentLosses::add(double train_loss, double test_loss) {
   min_test = std::fmin(min_test, test_loss);
 }
 
-std::string diagnose_model(const RecentLosses& losses, const Metrics& metrics, std::string_view search_options) {
+std::string diagnose_model(const RecentLosses& losses, const Metrics& metrics,
+                           std::string_view search_options) {
   std::string advice;
   if (losses.test > 1.02 * losses.min_test) {
     if (!search_options.empty())
-      advice = "the test loss rose again: " + std::string(search_options) + " may find a better model";
+      advice =
+          "the test loss rose again: " + std::string(search_options) + " may find a better model";
   } else if (!(losses.test > losses.min_test) &&
              losses.previous_train - losses.train > std::max(0.02 * losses.previous_train, 5e-3)) {
     advice = "the training loss still falls: more --epochs may give a better model";
@@ -42,7 +45,8 @@ std::string diagnose_model(const RecentLosses& losses, const Metrics& metrics, s
     advice = "--class-weight balanced may find the rare classes";
   }
   return std::string("the model is no better than always predicting the ") +
-         (metrics.is_regression() ? "mean" : "largest class") + (advice.empty() ? "" : "; ") + advice;
+         (metrics.is_regression() ? "mean" : "largest class") + (advice.empty() ? "" : "; ") +
+         advice;
 }
 
 bool can_add_history_point(std::span<const HistoryPoint> points, std::uint64_t updates) {
@@ -51,15 +55,17 @@ bool can_add_history_point(std::span<const HistoryPoint> points, std::uint64_t u
   return points.size() < kMaxHistoryPoints && updates > last && updates - last >= last / 5000;
 }
 
-bool is_improvement(double loss, double baseline) { return baseline - loss > kMinRelativeImprovement * std::abs(baseline); }
+bool is_improvement(double loss, double baseline) {
+  return baseline - loss > kMinRelativeImprovement * std::abs(baseline);
+}
 
-EarlyStoppingState compute_early_stopping_state(std::span<const HistoryPoint> points, std::uint64_t rows_per_epoch) {
+EarlyStoppingState compute_early_stopping_state(std::span<const HistoryPoint> points,
+                                                std::uint64_t rows_per_epoch) {
   EarlyStoppingState state;
   for (std::size_t row = 0; row < points.size(); ++row) {
     const HistoryPoint& point = points[row];
     if (point.updates < rows_per_epoch || !std::isfinite(point.test_loss)) continue;
-    if (!state.best_row ||
-        is_improvement(point.test_loss, points[*state.best_row].test_loss)) {
+    if (!state.best_row || is_improvement(point.test_loss, points[*state.best_row].test_loss)) {
       state.best_row = row;
     }
     // After a snapshot was installed, a point may have fewer updates than an earlier point.

@@ -40,7 +40,7 @@ void append(std::vector<double>& to, std::vector<double>&& from) {
 
 /// Adds one row to `accumulator`. May overwrite `score`.
 void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
-                 std::span<double> score, MetricsAccumulator& accumulator) {
+                     std::span<double> score, MetricsAccumulator& accumulator) {
   const auto positives = positive_outputs(rows, row);
   const auto unseen = [&](std::uint32_t output) {
     return rows.labels().unseen()[output - score.size()];
@@ -77,9 +77,13 @@ void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids
 
 }  // namespace
 
-double compute_precision(const LabelCounts& counts) { return ratio(counts.true_positives, counts.predicted); }
+double compute_precision(const LabelCounts& counts) {
+  return ratio(counts.true_positives, counts.predicted);
+}
 
-double compute_recall(const LabelCounts& counts) { return ratio(counts.true_positives, counts.actual); }
+double compute_recall(const LabelCounts& counts) {
+  return ratio(counts.true_positives, counts.actual);
+}
 
 double Metrics::majority_accuracy() const {
   std::uint64_t max_count = 0;
@@ -219,7 +223,7 @@ double roc_auc(std::vector<double>& positive, std::vector<double>& negative) {
 }
 
 Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const Sigmoids& sigmoids,
-                 unsigned threads) {
+                        unsigned threads) {
   assert(weights.output_count() == rows.output_count());
   assert(sigmoids.empty() || sigmoids.size() == rows.output_count());
   const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel());
@@ -239,7 +243,8 @@ Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const 
 }
 
 Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan calibration_rows) {
-  assert(calibration_rows.first < calibration_rows.last && calibration_rows.last <= rows.row_count());
+  assert(calibration_rows.first < calibration_rows.last &&
+         calibration_rows.last <= rows.row_count());
   const std::size_t outputs = rows.output_count();
   const std::size_t count = calibration_rows.count();
   std::vector<double> score(outputs);

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/weights.hpp"
-#include "sgd/learn/metrics/calibration.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,7 +34,7 @@ struct Metrics {
   std::uint64_t rows = 0;
   bool is_multilabel = false;
   std::vector<LabelCounts> labels{};  ///< The counts of each label; empty for regression.
-  std::vector<float> unseen{};  ///< The values of the labels that the model does not know.
+  std::vector<float> unseen{};        ///< The values of the labels that the model does not know.
   /// The confusion matrix: entry i·labels.size() + j counts the rows of class i that were predicted
   /// as class j. It is empty for multi-label data and for more than kMaxConfusionClasses classes.
   std::vector<std::uint64_t> confusion{};
@@ -136,7 +136,7 @@ class MetricsAccumulator {
 /// `sigmoids` may be empty, and the log loss is then NaN. Takes O(nonzeros·outputs) time, and 8
 /// bytes per row with two classes. REQUIRES: all arguments have the same number of outputs.
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
-                               const Sigmoids& sigmoids, unsigned threads);
+                                      const Sigmoids& sigmoids, unsigned threads);
 
 /// Fits one probability sigmoid per output (Platt scaling) to the scores of `calibration_rows`,
 /// which the model should not have been trained on. REQUIRES: `calibration_rows` is not empty.

@@ -40,7 +40,8 @@ std::string ClassWeightSetting::to_string() const {
 std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) {
   ClassWeightSetting updated = *this;
   if (text == kBalanced) {
-    if (!by_label.empty()) return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
+    if (!by_label.empty())
+      return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     is_balanced = true;
     return {};
   }
@@ -52,13 +53,15 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
     const std::size_t equals = item.rfind('=');
     float number = 0;
     float weight = 0;
-    if (equals == std::string_view::npos || equals == 0 || !parse_finite_float(item.substr(equals + 1), weight) ||
-        weight <= 0 || weight > kMaxWeight) {
+    if (equals == std::string_view::npos || equals == 0 ||
+        !parse_finite_float(item.substr(equals + 1), weight) || weight <= 0 ||
+        weight > kMaxWeight) {
       return std::unexpected(
           "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at "
           "most 1e6");
     }
-    if (is_balanced) return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
+    if (is_balanced)
+      return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     std::string label(item.substr(0, equals));
     if (parse_finite_float(label, number)) label = format_label(number);
     if (!updated.by_label.emplace(label, weight).second) {
@@ -79,7 +82,8 @@ std::expected<ClassWeightSetting, std::string> ClassWeightSetting::parse(std::st
   return setting;
 }
 
-ClassWeightSetting ClassWeightSetting::with_numeric_labels(std::span<const std::string> names) const {
+ClassWeightSetting ClassWeightSetting::with_numeric_labels(
+    std::span<const std::string> names) const {
   ClassWeightSetting numbered = *this;
   for (std::size_t i = 0; i < names.size(); ++i) {
     auto label = numbered.by_label.extract(names[i]);
@@ -90,8 +94,9 @@ ClassWeightSetting ClassWeightSetting::with_numeric_labels(std::span<const std::
   return numbered;
 }
 
-std::expected<void, std::string> validate_class_weights(const ClassWeightSetting& setting, const LabelEncoding& labels,
-                                   std::span<const std::string> names) {
+std::expected<void, std::string> validate_class_weights(const ClassWeightSetting& setting,
+                                                        const LabelEncoding& labels,
+                                                        std::span<const std::string> names) {
   if (setting.by_label.empty()) return {};
   std::set<std::string, std::less<>> known;
   for (const float label : labels.labels) known.insert(format_label(label, names));
@@ -109,9 +114,10 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
 }
 
 std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
-                                          const LabelEncoding& labels,
-                                          std::span<const std::uint64_t> positives,
-                                          std::uint64_t rows, std::span<const std::string> names) {
+                                               const LabelEncoding& labels,
+                                               std::span<const std::uint64_t> positives,
+                                               std::uint64_t rows,
+                                               std::span<const std::string> names) {
   if (setting.empty()) return {};
   assert(positives.size() == labels.output_count());
   const auto find_weight = [&](float label) {

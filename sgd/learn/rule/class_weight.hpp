@@ -48,9 +48,9 @@ struct ClassWeightSetting {
 
 /// Checks that every label in `setting` occurs in `labels`, and returns an error message if not.
 /// `names` holds the class names of the labels 1, 2, …, and is empty if classes have no names.
-[[nodiscard]] std::expected<void, std::string> validate_class_weights(const ClassWeightSetting& setting,
-                                                 const LabelEncoding& labels,
-                                                 std::span<const std::string> names = {});
+[[nodiscard]] std::expected<void, std::string> validate_class_weights(
+    const ClassWeightSetting& setting, const LabelEncoding& labels,
+    std::span<const std::string> names = {});
 
 /// Returns the class weights of each output of a model, or an empty vector if `setting` is empty.
 ///
@@ -61,11 +61,10 @@ struct ClassWeightSetting {
 ///
 /// `positives` holds the number of positive rows of each output, and `rows` is n.
 /// REQUIRES: validate_class_weights() succeeds.
-[[nodiscard]] std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
-                                                        const LabelEncoding& labels,
-                                                        std::span<const std::uint64_t> positives,
-                                                        std::uint64_t rows,
-                                                        std::span<const std::string> names = {});
+[[nodiscard]] std::vector<ClassWeight> compute_class_weights(
+    const ClassWeightSetting& setting, const LabelEncoding& labels,
+    std::span<const std::uint64_t> positives, std::uint64_t rows,
+    std::span<const std::string> names = {});
 
 /// Returns the number of positive rows of each output.
 [[nodiscard]] std::vector<std::uint64_t> count_positives(const RowLabels& labels);

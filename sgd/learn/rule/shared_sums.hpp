@@ -21,7 +21,7 @@ struct CellDelta {
 /// A copy of all cells of SharedSums at one point in time.
 struct SumsSnapshot {
   std::vector<std::int64_t> scalars;  ///< Counters and intercepts, indexed by cell.
-  std::vector<std::int32_t> sums;  ///< Gradient sums, indexed by feature·outputs + output.
+  std::vector<std::int32_t> sums;     ///< Gradient sums, indexed by feature·outputs + output.
 
   /// Returns the number of training rows that the snapshot includes.
   [[nodiscard]] std::uint64_t updates() const { return static_cast<std::uint64_t>(scalars[0]); }
@@ -39,9 +39,9 @@ struct SumsSnapshot {
 /// same digest, in any order of arrival. compute_weights() derives the model from the cells.
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
-/// call scalar(), sum(), updates() and version(). The result may be stale, which has the same effect
-/// as a delayed message.
-/// Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
+/// call scalar(), sum(), updates() and version(). The result may be stale, which has the same
+/// effect as a delayed message. Source: dual averaging for sparse data (Duchi, Jordan and McMahan
+/// 2013).
 class SharedSums {
  public:
   /// The maximum magnitude of a gradient sum. A run stops beyond it, well before the sum wraps.
@@ -135,7 +135,7 @@ class SharedSums {
   // Written by the network thread and read by any thread. They are mutable because std::atomic_ref
   // cannot refer to a const object before C++26.
   mutable std::vector<std::int64_t> scalars_;
-  mutable std::vector<std::int32_t> sums_;  ///< Padded to whole tiles.
+  mutable std::vector<std::int32_t> sums_;      ///< Padded to whole tiles.
   mutable std::vector<std::uint32_t> version_;  ///< One per tile.
   // Network thread only.
   std::uint64_t digest_ = 0;

@@ -81,8 +81,9 @@ inline constexpr std::uint64_t kSharedBytesPerCell = 72;
 inline constexpr std::uint64_t kWorkerBytesPerCell = 16;
 
 /// Returns the peak memory in bytes that training with `threads` workers needs, without the rows.
-[[nodiscard]] constexpr std::uint64_t estimate_learner_bytes(std::uint64_t features, std::uint64_t outputs,
-                                                    std::uint64_t threads) {
+[[nodiscard]] constexpr std::uint64_t estimate_learner_bytes(std::uint64_t features,
+                                                             std::uint64_t outputs,
+                                                             std::uint64_t threads) {
   return features * outputs * (kSharedBytesPerCell + kWorkerBytesPerCell * threads);
 }
 

@@ -37,7 +37,8 @@ double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd&
     for (const double each : residual) magnitudes.push_back(static_cast<float>(std::abs(each)));
     const double spread = kMadToStddev * select_median(magnitudes) * optimism;
     if (iteration == kIterations || !(spread > 0)) return spread;
-    const Eigen::VectorXd weight = (kHuberTuningConstant * spread / residual.array().abs()).min(1.0);
+    const Eigen::VectorXd weight =
+        (kHuberTuningConstant * spread / residual.array().abs()).min(1.0);
     const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
     Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
     gram.diagonal() *= 1 + 1e-10;  // columns may be linearly dependent
@@ -83,7 +84,8 @@ TargetStats compute_target_stats(const TrainingRows& rows) {
     y[i] = static_cast<double>(rows.target(row)) - stats.median;
   }
   const double desired_width = kHuberTuningConstant * estimate_residual_spread(x, y);
-  const double width = static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
+  const double width =
+      static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
   // Only powers of two are used, so that CPUs that round differently get the same result.
   while (stats.huber_halvings < kMaxHuberHalvings &&
          width / (1U << stats.huber_halvings) > std::sqrt(2.0) * desired_width) {
@@ -98,8 +100,8 @@ TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias
   const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
   const double centre = is_robust ? stats.median : stats.mean;
   const double spread = is_robust ? kMadToStddev * stats.median_abs_deviation : stats.stddev;
-  const double unit =
-      has_bias ? std::max(spread, kMinRelativeSpread * std::abs(centre)) : std::hypot(spread, centre);
+  const double unit = has_bias ? std::max(spread, kMinRelativeSpread * std::abs(centre))
+                               : std::hypot(spread, centre);
   const double narrowed = is_robust && has_bias ? unit / (1U << stats.huber_halvings) : unit;
   return {.centre = has_bias ? static_cast<double>(static_cast<float>(centre)) : 0.0,
           .unit = unit > 0.0 ? narrowed : 1.0};

@@ -37,7 +37,7 @@ inline constexpr std::uint32_t kMaxHuberHalvings = 5;
 /// its step sizes do not depend on the magnitude of the targets.
 struct TargetScale {
   double centre = 0.0;  ///< Exactly representable as a 32-bit float.
-  double unit = 1.0;  ///< Always positive.
+  double unit = 1.0;    ///< Always positive.
 };
 
 /// Returns the normalisation of regression targets for `loss`, or the identity for classification.

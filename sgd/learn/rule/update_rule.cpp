@@ -5,7 +5,8 @@
 
 namespace hogwild::sgd {
 
-std::vector<float> compute_preconditioner(const std::vector<double>& mean_square, std::size_t rows) {
+std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,
+                                          std::size_t rows) {
   const double floor = 0.01 / static_cast<double>(std::max<std::size_t>(rows, 1));
   std::vector<float> preconditioner(mean_square.size());
   std::transform(mean_square.begin(), mean_square.end(), preconditioner.begin(),

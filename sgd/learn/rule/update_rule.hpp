@@ -34,10 +34,10 @@
 namespace hogwild::sgd {
 
 /// Fixed-point units of the integers that nodes exchange (docs/algorithm.md, "State").
-inline constexpr double kSumUnit = 1.0 / 64.0;  ///< Unit q of a gradient sum.
+inline constexpr double kSumUnit = 1.0 / 64.0;               ///< Unit q of a gradient sum.
 inline constexpr double kSquaredGradientUnit = 1.0 / 256.0;  ///< Unit of Σ ℓ′².
-inline constexpr double kLossUnit = 1.0 / 256.0;  ///< Unit of the summed training loss.
-inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept.
+inline constexpr double kLossUnit = 1.0 / 256.0;             ///< Unit of the summed training loss.
+inline constexpr double kBiasUnit = 1.0 / (1 << 20);         ///< Unit of an intercept.
 
 /// Holds the constants of the formula that turns gradient sums into weights:
 ///
@@ -114,6 +114,6 @@ struct UpdateRule {
 /// Returns the per-feature step scale sv_j = √max(v_j, 0.01/rows), where v_j = mean_square[j] is
 /// the mean of x_j² over the `rows` training rows.
 [[nodiscard]] std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,
-                                           std::size_t rows);
+                                                        std::size_t rows);
 
 }  // namespace hogwild::sgd

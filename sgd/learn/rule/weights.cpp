@@ -17,7 +17,8 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   weights.bias.resize(outputs);
   for (std::uint32_t c = 0; c < outputs; ++c) {
     const double squared_gradients =
-        static_cast<double>(snapshot.scalars[SumsLayout::squared_gradient_cell(c)]) * kSquaredGradientUnit;
+        static_cast<double>(snapshot.scalars[SumsLayout::squared_gradient_cell(c)]) *
+        kSquaredGradientUnit;
     gradient_norm[c] = std::sqrt(squared_gradients + 1.0);
     const double bias = static_cast<double>(snapshot.scalars[SumsLayout::bias_cell(c)]) * kBiasUnit;
     weights.bias[c] = rule.target.centre + rule.target.unit * bias;
@@ -48,7 +49,7 @@ std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const
   const std::uint32_t outputs = start.weights.output_count();
   const SumsLayout layout(rule.feature_count(), outputs);
   SumsSnapshot snapshot{std::vector<std::int64_t>(layout.scalar_count()),
-                  std::vector<std::int32_t>(layout.sum_count())};
+                        std::vector<std::int32_t>(layout.sum_count())};
   // Half of the overflow limit, so that the sums can still grow during training.
   constexpr double kMaxInitialSum = SharedSums::kMaxSum / 2.0;
   constexpr double kMaxInitialScalar = 0x1p62;
@@ -60,8 +61,10 @@ std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const
   };
   for (std::uint32_t c = 0; c < outputs; ++c) {
     const double squared_gradients =
-        to_units(start.mean_squared_gradient[c] * rule.initial_gradient_count, kSquaredGradientUnit, kMaxInitialScalar);
-    snapshot.scalars[SumsLayout::squared_gradient_cell(c)] = static_cast<std::int64_t>(squared_gradients);
+        to_units(start.mean_squared_gradient[c] * rule.initial_gradient_count, kSquaredGradientUnit,
+                 kMaxInitialScalar);
+    snapshot.scalars[SumsLayout::squared_gradient_cell(c)] =
+        static_cast<std::int64_t>(squared_gradients);
     const double bias = (start.weights.bias[c] - rule.target.centre) / rule.target.unit;
     snapshot.scalars[SumsLayout::bias_cell(c)] =
         static_cast<std::int64_t>(to_units(bias, kBiasUnit, kMaxInitialScalar));
@@ -74,7 +77,8 @@ std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const
       const double denominator =
           rule.denominator(0) + static_cast<double>(rule.preconditioner[j]) * gradient_norm;
       const double sum = w * denominator + subgradient * rule.threshold(0);
-      snapshot.sums[j * outputs + c] = static_cast<std::int32_t>(to_units(sum, kSumUnit, kMaxInitialSum));
+      snapshot.sums[j * outputs + c] =
+          static_cast<std::int32_t>(to_units(sum, kSumUnit, kMaxInitialSum));
     }
   }
   return fits ? std::optional(std::move(snapshot)) : std::nullopt;

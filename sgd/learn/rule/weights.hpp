@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 ///
 /// The weights of a feature are adjacent, so that one pass over a row computes all its scores.
 struct Weights {
-  std::vector<double> w;  ///< Feature j, output c is at w[j·output_count() + c].
+  std::vector<double> w;           ///< Feature j, output c is at w[j·output_count() + c].
   std::vector<double> bias = {0};  ///< The intercept of each output.
   /// TargetScale::unit, which the Huber loss needs. `w` and `bias` are already multiplied by it.
   double unit = 1.0;
@@ -45,6 +45,7 @@ struct InitialWeights {
 
 /// Returns the sums from which compute_weights() reproduces the weights of `start`, up to rounding
 /// of the sums. The update counter is 0. Returns nullopt if a weight is too large or not finite.
-[[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const UpdateRule& rule);
+[[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start,
+                                                            const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

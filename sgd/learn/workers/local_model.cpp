@@ -49,8 +49,8 @@ void LocalModel::initialize() {
 }
 
 std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
-                                       const ExchangeFactors& factors, ExchangeScope scope,
-                                       std::uint32_t first_stripe, WhenBusy when_busy) {
+                                   const ExchangeFactors& factors, ExchangeScope scope,
+                                   std::uint32_t first_stripe, WhenBusy when_busy) {
   if (tracker_.factors.rho.front() == 0.0F) initialize();
   tracker_.advance(factors);
   for (std::size_t i = 0; i < repeated_rho_.size(); ++i) {
@@ -60,11 +60,13 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
   const bool is_full = scope == ExchangeScope::kFull || !is_wide_ || tracker_.must_rebuild;
   has_unmerged_ = !is_full;
   std::uint32_t skipped = 0;
-  const std::uint32_t stripes = is_full ? pending.stripe_count() : kHotPositions / PendingDelta::kStripeSize;
+  const std::uint32_t stripes =
+      is_full ? pending.stripe_count() : kHotPositions / PendingDelta::kStripeSize;
   for (std::uint32_t i = 0; i < stripes; ++i) {
     const std::uint32_t stripe = (first_stripe + i) % stripes;
-    const PendingDelta::StripeLock lock =
-        when_busy == WhenBusy::kWait ? pending.lock_stripe(stripe) : pending.try_lock_stripe(stripe);
+    const PendingDelta::StripeLock lock = when_busy == WhenBusy::kWait
+                                              ? pending.lock_stripe(stripe)
+                                              : pending.try_lock_stripe(stripe);
     if (lock) {
       exchange_stripe(stripe, pending, shared);
     } else {
@@ -78,7 +80,8 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
 
 void LocalModel::FactorTracker::advance(const ExchangeFactors& next) {
   built_lookahead = factors.lookahead;
-  must_rebuild = next.lookahead != factors.lookahead || next.cluster_lookahead != factors.cluster_lookahead;
+  must_rebuild =
+      next.lookahead != factors.lookahead || next.cluster_lookahead != factors.cluster_lookahead;
   float step = 0.0F;
   max_rho = 0.0F;
   for (std::size_t c = 0; c < factors.rho.size(); ++c) {
@@ -97,7 +100,7 @@ bool LocalModel::FactorTracker::is_stale(const TileState& state) const {
 }
 
 void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
-                                     const SharedSums& shared) {
+                                 const SharedSums& shared) {
   const std::span<std::uint32_t> pending_versions = pending.versions(stripe);
   const std::uint32_t first = stripe * PendingDelta::kTilesPerStripe;
   const std::uint32_t end = std::min(first + PendingDelta::kTilesPerStripe, layout_.tile_count());
@@ -107,7 +110,8 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
     const std::uint32_t shared_version = shared.version(tile);
     const bool is_dirty = is_dirty_[tile] != 0;
     // Changes to the pending delta affect the model only if s_cluster is not 0.
-    const bool has_new_pending = tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != version;
+    const bool has_new_pending =
+        tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != version;
     if (!is_dirty && !has_new_pending && state.shared_version == shared_version &&
         !tracker_.is_stale(state)) {
       continue;
@@ -124,25 +128,25 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
 }
 
 TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                                     const SharedSums& shared) {
+                               const SharedSums& shared) {
   const std::uint32_t begin = tile * kTileSize;
   const std::uint32_t offset = begin - pending.stripe_begin(stripe);
-  return kernels_.exchange_tile(
-      {.u = u_.data() + begin,
-       .start = u_start_.data() + begin,
-       .inverse_scale = inverse_scale_.data() + begin,
-       .preconditioner = tile_preconditioner(begin),
-       .rho = repeated_rho_.data() + begin % layout_.outputs(),
-       .unsent = pending.unsent(stripe).data() + offset,
-       .shared = shared.raw_sums(begin),
-       .built_lookahead = tracker_.built_lookahead,
-       .lookahead = tracker_.factors.lookahead,
-       .cluster_lookahead = tracker_.factors.cluster_lookahead});
+  return kernels_.exchange_tile({.u = u_.data() + begin,
+                                 .start = u_start_.data() + begin,
+                                 .inverse_scale = inverse_scale_.data() + begin,
+                                 .preconditioner = tile_preconditioner(begin),
+                                 .rho = repeated_rho_.data() + begin % layout_.outputs(),
+                                 .unsent = pending.unsent(stripe).data() + offset,
+                                 .shared = shared.raw_sums(begin),
+                                 .built_lookahead = tracker_.built_lookahead,
+                                 .lookahead = tracker_.factors.lookahead,
+                                 .cluster_lookahead = tracker_.factors.cluster_lookahead});
 }
 
 const float* LocalModel::tile_preconditioner(std::uint32_t begin) {
   const std::uint32_t outputs = layout_.outputs();
-  if (outputs == 1 && begin + kTileSize <= layout_.sum_count()) return rule_.preconditioner.data() + begin;
+  if (outputs == 1 && begin + kTileSize <= layout_.sum_count())
+    return rule_.preconditioner.data() + begin;
   std::uint32_t i = 0;
   for (std::uint32_t feature = begin / outputs; i < kTileSize && feature < layout_.features();
        ++feature) {
@@ -163,7 +167,8 @@ void LocalModel::skip_stripe(std::uint32_t stripe, const PendingDelta& pending) 
   for (std::uint32_t i = begin; i < begin + size; ++i) {
     u_[i] = u_start_[i] + ratio * (u_[i] - u_start_[i]);
   }
-  std::fill_n(is_dirty_.begin() + begin / kTileSize, (size + kTileSize - 1) / kTileSize, std::uint8_t{1});
+  std::fill_n(is_dirty_.begin() + begin / kTileSize, (size + kTileSize - 1) / kTileSize,
+              std::uint8_t{1});
 }
 
 }  // namespace hogwild::sgd

@@ -6,9 +6,9 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
-#include "sgd/learn/workers/pending_delta.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
 
 namespace hogwild::sgd {
 
@@ -58,8 +58,8 @@ class LocalModel {
   /// Stripes are visited cyclically from `first_stripe`. `scope` is ignored if the model is not
   /// wide or a look-ahead has changed.
   std::uint32_t exchange(PendingDelta& pending, const SharedSums& shared,
-                         const ExchangeFactors& factors, ExchangeScope scope, std::uint32_t first_stripe,
-                         WhenBusy when_busy = WhenBusy::kSkip);
+                         const ExchangeFactors& factors, ExchangeScope scope,
+                         std::uint32_t first_stripe, WhenBusy when_busy = WhenBusy::kSkip);
 
   /// Returns true if the last exchange may have left gradients unmerged, because it covered only
   /// the hot features, skipped a stripe, or met a value that was too large to merge at once.
@@ -72,7 +72,7 @@ class LocalModel {
   struct TileState {
     std::uint32_t pending_version = 0;
     std::uint32_t shared_version = 0;
-    float drift = 0.0F;  ///< FactorTracker::drift at that time.
+    float drift = 0.0F;               ///< FactorTracker::drift at that time.
     float max_preconditioner = 0.0F;  ///< The maximum over the tile's features; constant.
   };
 
@@ -80,9 +80,9 @@ class LocalModel {
   struct FactorTracker {
     ExchangeFactors factors;
     float built_lookahead = 1.0F;  ///< The look-ahead of the previous window.
-    bool must_rebuild = true;  ///< True if the change of factors invalidates every tile.
-    float drift = 0.0F;  ///< The sum over all exchanges of max |ln(ρ / previous ρ)|.
-    float max_rho = 0.0F;  ///< The maximum of ρ over the outputs.
+    bool must_rebuild = true;      ///< True if the change of factors invalidates every tile.
+    float drift = 0.0F;            ///< The sum over all exchanges of max |ln(ρ / previous ρ)|.
+    float max_rho = 0.0F;          ///< The maximum of ρ over the outputs.
 
     void advance(const ExchangeFactors& next);
     [[nodiscard]] bool is_stale(const TileState& state) const;
@@ -92,7 +92,7 @@ class LocalModel {
   void initialize();
   void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const SharedSums& shared);
   [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                                     const SharedSums& shared);
+                                   const SharedSums& shared);
   /// Returns the preconditioner of the kTileSize positions from `begin`, valid until the next call.
   [[nodiscard]] const float* tile_preconditioner(std::uint32_t begin);
   void skip_stripe(std::uint32_t stripe, const PendingDelta& pending);
@@ -104,7 +104,7 @@ class LocalModel {
   bool is_wide_;
   // One entry per position.
   Array<float> u_;
-  Array<float> u_start_;  ///< u without the worker's unmerged gradients.
+  Array<float> u_start_;        ///< u without the worker's unmerged gradients.
   Array<float> inverse_scale_;  ///< im = 1/(1 + ρ·sv).
   // One entry per tile.
   std::vector<std::uint8_t> is_dirty_;

@@ -32,7 +32,9 @@ class PendingDelta {
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
   /// Returns the index of the first gradient sum in `stripe`.
-  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const { return stripe * kStripeSize; }
+  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
+    return stripe * kStripeSize;
+  }
   /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
@@ -45,7 +47,9 @@ class PendingDelta {
     return {mutexes_[stripe], std::try_to_lock};
   }
   /// Locks `stripe`, and blocks until that is possible. REQUIRES: the caller holds no stripe lock.
-  [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) { return StripeLock(mutexes_[stripe]); }
+  [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
+    return StripeLock(mutexes_[stripe]);
+  }
   /// Returns the unpublished gradient sums of `stripe`. REQUIRES: the caller holds its lock.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 

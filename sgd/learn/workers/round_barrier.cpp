@@ -22,7 +22,8 @@ void RoundBarrier::open(std::span<const RowRange> rows) {
     assignment.rows.clear();
     assignment.range_index = 0;
     assignment.done = 0;
-    std::uint64_t remaining = total * (i + 1) / assignments_.size() - total * i / assignments_.size();
+    std::uint64_t remaining =
+        total * (i + 1) / assignments_.size() - total * i / assignments_.size();
     while (remaining > 0) {
       const RowRange& range = rows[range_index];
       const auto count =
@@ -77,11 +78,13 @@ bool RoundBarrier::wait_for_round(std::uint32_t worker) {
 
 std::optional<RowRange> RoundBarrier::next(std::uint32_t worker) {
   Assignment& assignment = assignments_[worker];
-  if (assignment.range_index == assignment.rows.size() || is_closed_.load(std::memory_order_relaxed)) {
+  if (assignment.range_index == assignment.rows.size() ||
+      is_closed_.load(std::memory_order_relaxed)) {
     return std::nullopt;
   }
   const RowRange& range = assignment.rows[assignment.range_index];
-  const RowRange batch{range.first + assignment.done, std::min(kMaxBatchRows, range.count - assignment.done)};
+  const RowRange batch{range.first + assignment.done,
+                       std::min(kMaxBatchRows, range.count - assignment.done)};
   assignment.done += batch.count;
   if (assignment.done == range.count) {
     ++assignment.range_index;

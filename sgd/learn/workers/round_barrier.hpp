@@ -55,9 +55,9 @@ class RoundBarrier {
  private:
   /// One worker's share of the current round, and its progress.
   struct alignas(64) Assignment {
-    std::vector<RowRange> rows;  ///< Written by the network thread between rounds.
-    std::size_t range_index = 0;  ///< The first entry of `rows` that is not finished.
-    std::uint32_t done = 0;  ///< The number of rows already taken from that entry.
+    std::vector<RowRange> rows;    ///< Written by the network thread between rounds.
+    std::size_t range_index = 0;   ///< The first entry of `rows` that is not finished.
+    std::uint32_t done = 0;        ///< The number of rows already taken from that entry.
     std::uint64_t last_round = 0;  ///< The value of round_ that this worker last saw.
   };
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+
 #include "sgd/base/row_range.hpp"
 
 namespace hogwild::sgd {

@@ -31,14 +31,15 @@ double compute_design_effect(const RowLabels& labels) {
   double squares = 0.0;
   for (const double weight : labels.weights()) squares += weight * weight;
   const double mean = labels.mean_weight();
-  return std::min(kMaxDesignEffect, squares / static_cast<double>(labels.row_count()) / (mean * mean));
+  return std::min(kMaxDesignEffect,
+                  squares / static_cast<double>(labels.row_count()) / (mean * mean));
 }
 
 Worker::Worker(const WorkerContext& context, std::uint32_t index)
     : context_(context),
       index_(index),
-      first_stripe_(static_cast<std::uint32_t>(std::uint64_t{context.pending.stripe_count()} * index /
-                                               context.workers)),
+      first_stripe_(static_cast<std::uint32_t>(std::uint64_t{context.pending.stripe_count()} *
+                                               index / context.workers)),
       design_effect_(compute_design_effect(context.rows.labels())),
       model_(context.rule, context.pending.layout(), context.kernels),
       params_(context.pending.layout().outputs()),
@@ -74,7 +75,8 @@ void Worker::run() {
     if (stats_.updates > 0) {
       const bool is_out_of_rows = stats_.updates < size;  // the worker may block next
       rows_since_full_exchange_ += stats_.updates;
-      exchange(is_out_of_rows || is_full_exchange_due() ? ExchangeScope::kFull : ExchangeScope::kHot);
+      exchange(is_out_of_rows || is_full_exchange_due() ? ExchangeScope::kFull
+                                                        : ExchangeScope::kHot);
       if (is_out_of_rows) context_.control.request_rows();
     } else if (!context_.queue.wait()) {
       break;
@@ -110,20 +112,23 @@ void Worker::run_rounds() {
 std::uint64_t Worker::window_size() const {
   const std::uint64_t updates =
       context_.shared.updates() + static_cast<std::uint64_t>(std::max<std::int64_t>(
-                                     0, context_.pending.unsent_scalar(SumsLayout::kUpdatesCell)));
+                                      0, context_.pending.unsent_scalar(SumsLayout::kUpdatesCell)));
   // In regression every row changes the model, so many workers must exchange more often.
   const std::uint64_t windows = is_regression(context_.rule.loss) && context_.workers > 2 ? 16 : 4;
   return std::clamp(std::min(updates, context_.rows.row_count()) / (windows * context_.workers),
                     kMinWindowRows, kMaxWindowRows);
 }
 
-bool Worker::is_alone() const { return context_.control.lookahead.load(std::memory_order_relaxed) <= 1.0F; }
+bool Worker::is_alone() const {
+  return context_.control.lookahead.load(std::memory_order_relaxed) <= 1.0F;
+}
 
 // The rare features of a wide model touch nearly as many tiles in a short window as in a long one,
 // and seldom matter to other workers. So they are exchanged less often, unless the node has peers.
 bool Worker::is_full_exchange_due() const {
   return !is_alone() ||
-         rows_since_full_exchange_ >= std::min(kFullExchangeIntervalRows, context_.rows.row_count() / (4 * context_.workers));
+         rows_since_full_exchange_ >= std::min(kFullExchangeIntervalRows,
+                                               context_.rows.row_count() / (4 * context_.workers));
 }
 
 bool Worker::take_rows() {
@@ -144,7 +149,8 @@ void Worker::train(std::uint32_t count) {
     const auto segment_rows =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
     rows.verify(first, segment_rows);
-    context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_, model_.view(), stats_);
+    context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
+                                  model_.view(), stats_);
     rows_.first += segment_rows;
     rows_.count -= segment_rows;
     count -= segment_rows;
@@ -168,9 +174,10 @@ void Worker::exchange(ExchangeScope scope) {
   const bool may_skip = context_.barrier == nullptr && !has_skipped_stripe_ && has_more_rows;
   const std::uint32_t skipped =
       model_.exchange(context_.pending, context_.shared, factors_, scope, first_stripe_,
-                        may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
+                      may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
   has_skipped_stripe_ = skipped > 0;
-  if (model_.has_overflowed()) context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+  if (model_.has_overflowed())
+    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
 }
 
 void Worker::merge_scalars() {
@@ -183,7 +190,8 @@ void Worker::merge_scalars() {
     remainder.loss += row_weight * stats_.loss[c];
     remainder.errors += row_weight * static_cast<double>(stats_.errors[c]);
     context_.pending.add_scalar(SumsLayout::errors_cell(c), take_units(remainder.errors, 1.0));
-    context_.pending.add_scalar(SumsLayout::squared_gradient_cell(c), take_units(remainder.squared_gradients, kSquaredGradientUnit));
+    context_.pending.add_scalar(SumsLayout::squared_gradient_cell(c),
+                                take_units(remainder.squared_gradients, kSquaredGradientUnit));
     context_.pending.add_scalar(SumsLayout::loss_cell(c), take_units(remainder.loss, kLossUnit));
     if (context_.rule.has_bias) {
       // Uses the current, shorter step size, because a descheduled worker's gradient is stale.
@@ -210,13 +218,16 @@ void Worker::clear_stats() {
 // s_cluster, to stand in for the work of other nodes. In synchronous rounds s_cluster is 0.
 double Worker::estimate_scalar(std::uint32_t cell, float cluster_lookahead) const {
   return static_cast<double>(context_.shared.scalar(cell)) +
-         static_cast<double>(cluster_lookahead) * static_cast<double>(context_.pending.unsent_scalar(cell));
+         static_cast<double>(cluster_lookahead) *
+             static_cast<double>(context_.pending.unsent_scalar(cell));
 }
 
 /// Returns √(A + 1), where A is the estimated squared-gradient sum of `output`.
 double Worker::gradient_norm(std::uint32_t output) const {
-  return std::sqrt(
-      std::max(0.0, estimate_scalar(SumsLayout::squared_gradient_cell(output), factors_.cluster_lookahead)) * kSquaredGradientUnit + 1.0);
+  return std::sqrt(std::max(0.0, estimate_scalar(SumsLayout::squared_gradient_cell(output),
+                                                 factors_.cluster_lookahead)) *
+                       kSquaredGradientUnit +
+                   1.0);
 }
 
 float Worker::bias_step(std::uint32_t output) const {
@@ -235,10 +246,13 @@ void Worker::open_window() {
   const float cluster_lookahead = context_.barrier == nullptr ? lookahead : 0.0F;
   // The local model must weight a row at least as much as the published sums will.
   const float effective_lookahead = std::max(lookahead, row_weight);
-  factors_.cluster_lookahead = context_.barrier == nullptr ? effective_lookahead / row_weight : 0.0F;
+  factors_.cluster_lookahead =
+      context_.barrier == nullptr ? effective_lookahead / row_weight : 0.0F;
   factors_.lookahead = effective_lookahead * static_cast<float>(context_.workers) / row_weight;
-  params_.lookahead = static_cast<double>(effective_lookahead * static_cast<float>(context_.workers));
-  const double updates = std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
+  params_.lookahead =
+      static_cast<double>(effective_lookahead * static_cast<float>(context_.workers));
+  const double updates =
+      std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
   params_.threshold = context_.rule.threshold(updates);
   params_.denominator = context_.rule.denominator(updates);
   if (context_.rule.loss == Loss::kSquaredHinge || context_.rule.loss == Loss::kSquared) {
@@ -247,11 +261,13 @@ void Worker::open_window() {
   }
   if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
     params_.weight = (context_.rule.total_updates - updates) / decay;
-    params_.weight_decrement = static_cast<double>(lookahead * static_cast<float>(context_.workers)) / decay;
+    params_.weight_decrement =
+        static_cast<double>(lookahead * static_cast<float>(context_.workers)) / decay;
   }
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     factors_.rho[c] = static_cast<float>(gradient_norm(c) / params_.denominator);
-    params_.bias[c] = static_cast<float>(estimate_scalar(SumsLayout::bias_cell(c), factors_.cluster_lookahead) * kBiasUnit);
+    params_.bias[c] = static_cast<float>(
+        estimate_scalar(SumsLayout::bias_cell(c), factors_.cluster_lookahead) * kBiasUnit);
     params_.bias_step[c] = bias_step(c);
   }
 }
@@ -259,7 +275,8 @@ void Worker::open_window() {
 // Repeats the exchange until all gradients are merged. It gives up after an overflow, because a
 // huge value would need an unbounded number of exchanges.
 void Worker::merge_remaining() {
-  while (model_.has_unmerged() && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+  while (model_.has_unmerged() &&
+         !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
     exchange();
     std::this_thread::yield();
   }

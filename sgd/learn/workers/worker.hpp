@@ -26,13 +26,13 @@
 
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
-#include "sgd/learn/workers/pending_delta.hpp"
-#include "sgd/learn/workers/worker_control.hpp"
-#include "sgd/learn/workers/local_model.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/workers/local_model.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
 #include "sgd/learn/workers/round_barrier.hpp"
 #include "sgd/learn/workers/row_queue.hpp"
-#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/workers/worker_control.hpp"
 
 namespace hogwild::sgd {
 
@@ -130,7 +130,7 @@ class Worker {
   std::uint32_t first_stripe_;
   double design_effect_;  ///< See compute_design_effect(). It is 1 without sample weights.
   // The worker's thread only.
-  RowRange rows_;  ///< Rows that were taken but are not yet trained.
+  RowRange rows_;                    ///< Rows that were taken but are not yet trained.
   bool has_skipped_stripe_ = false;  ///< True if the last exchange skipped a locked stripe.
   std::uint64_t rows_since_full_exchange_ = 0;
   LocalModel model_;

@@ -14,8 +14,8 @@ namespace hogwild::sgd {
 struct BootstrapMessage {
   /// The run. Only its id, settings, initial members and test fingerprint are transmitted.
   RunSpec spec;
-  std::uint64_t constants_hash = 0;  ///< hash_constants() of the run, to verify the local data
-  double elapsed_s = 0.0;  ///< the age of the run when the message was sent
+  std::uint64_t constants_hash = 0;     ///< hash_constants() of the run, to verify the local data
+  double elapsed_s = 0.0;               ///< the age of the run when the message was sent
   std::optional<RoundCommit> commit{};  ///< the initial commit; present only in sync mode
 };
 

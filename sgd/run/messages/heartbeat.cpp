@@ -60,12 +60,13 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.check([&] { return (heartbeat.run == 0) == (heartbeat.phase == Phase::kNoRun); });
   codec.check([&] { return heartbeat.origin != 0 || heartbeat.phase < Phase::kTraining; });
-  codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.has_links, heartbeat.stop,
-              heartbeat.has_shard, heartbeat.is_barrier_complete, heartbeat.has_checkpoint);
+  codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.has_links,
+              heartbeat.stop, heartbeat.has_shard, heartbeat.is_barrier_complete,
+              heartbeat.has_checkpoint);
   codec.flags(heartbeat.has_leader_task);
   std::uint64_t best_row_code = heartbeat.best_row ? *heartbeat.best_row + 1 : 0;
-  codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch, best_row_code,
-                heartbeat.shard_rows, heartbeat.text_id);
+  codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
+                best_row_code, heartbeat.shard_rows, heartbeat.text_id);
   if (codec.is_reading() && best_row_code > 0) heartbeat.best_row = best_row_code - 1;
   codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
   codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
@@ -81,7 +82,8 @@ std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
   if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes) return {std::move(bytes)};
   Heartbeat heartbeat = complete;
   std::vector<VersionVectorEntry> version_vector = std::exchange(heartbeat.version_vector, {});
-  const std::size_t header_bytes = encode(heartbeat).size() + 1;  // the count may take a second byte
+  const std::size_t header_bytes =
+      encode(heartbeat).size() + 1;  // the count may take a second byte
   std::vector<Bytes> fragments;
   std::size_t size = header_bytes;
   for (VersionVectorEntry& entry : version_vector) {

@@ -23,23 +23,23 @@
 #include <string>
 #include <vector>
 
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/replica/replica.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/replica/replica.hpp"
 
 namespace hogwild::sgd {
 
 /// The stage that a member has reached in its run. The phase only advances, except that kConfirmed
 /// returns to kStopped if another final record supersedes the confirmed record.
 enum class Phase : std::uint8_t {
-  kNoRun = 0,  ///< Waits for members, for data, or for a member that has a run.
-  kJoining = 1,  ///< Waits for a snapshot. Other members keep the later deltas for it.
-  kTraining = 2,  ///< Holds the state. Trains, or only applies deltas if it has no data.
-  kStopped = 3,  ///< Has published its last delta.
+  kNoRun = 0,      ///< Waits for members, for data, or for a member that has a run.
+  kJoining = 1,    ///< Waits for a snapshot. Other members keep the later deltas for it.
+  kTraining = 2,   ///< Holds the state. Trains, or only applies deltas if it has no data.
+  kStopped = 3,    ///< Has published its last delta.
   kConfirmed = 4,  ///< Holds exactly the state that the final record names.
-  kDone = 5,  ///< Knows that all live members have confirmed, or has stopped waiting for them.
+  kDone = 5,       ///< Knows that all live members have confirmed, or has stopped waiting for them.
 };
 
 /// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. When two runs or states
@@ -52,8 +52,8 @@ enum class Phase : std::uint8_t {
 /// members issue an order, all members adopt the order with the smallest (updates, peer).
 struct StopOrder {
   std::uint64_t updates = 0;  ///< The run's update count when the order was issued.
-  PeerId peer = 0;  ///< The member that issued the order.
-  std::string reason;  ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
+  PeerId peer = 0;            ///< The member that issued the order.
+  std::string reason;         ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
 
   static constexpr std::size_t kMaxReasonBytes = 40;
   /// Returns true if this order takes precedence over `other`.
@@ -67,7 +67,7 @@ struct StopOrder {
 /// It carries state and no events, so the next heartbeat makes up for a lost heartbeat.
 /// Timeouts::heartbeat_interval() gives the period.
 struct Heartbeat {
-  RunId run = 0;  ///< The run that the sender is in or is joining; 0 if there is none.
+  RunId run = 0;        ///< The run that the sender is in or is joining; 0 if there is none.
   OriginId origin = 0;  ///< The id under which the sender publishes deltas; 0 before kTraining.
   /// Increases with each heartbeat. Fragments of one heartbeat share it.
   std::uint64_t number = 0;
@@ -78,7 +78,7 @@ struct Heartbeat {
   std::uint64_t echo_us = 0;
   Phase phase = Phase::kNoRun;
   bool has_train = false;  ///< True if the sender has training rows and is willing to train.
-  bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
+  bool has_test = false;   ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender has a private shard (--shard) that it can train on.
   bool has_shard = false;
   bool is_loaded = false;  ///< True if the sender has loaded its data, or has no data to load.
@@ -94,7 +94,7 @@ struct Heartbeat {
   /// (sgd/run/state/leader.hpp).
   bool has_leader_task = false;
   std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
-  std::uint64_t updates = 0;  ///< The updates of all members in the sender's replica.
+  std::uint64_t updates = 0;      ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;  ///< The sequence number of the last delta that the sender published.
   std::uint64_t rate = 0;  ///< The sender's updates per second over the last second; 0 if unknown.
   /// The first epoch in which the sender owns a partition of the rows.
@@ -115,7 +115,7 @@ struct Heartbeat {
   std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().
   /// FinalRecord::id() of the sender's final record; 0 if it has none.
   std::uint64_t final_record_id = 0;
-  std::uint64_t history_size = 0;  ///< The number of rows in the sender's evaluation history.
+  std::uint64_t history_size = 0;      ///< The number of rows in the sender's evaluation history.
   std::uint64_t first_recent_row = 0;  ///< The index in the history of recent_rows[0].
   std::vector<HistoryPoint> recent_rows;  ///< The last few rows of the evaluation history.
   /// The deltas that the sender has received, for a subset of the origins; see

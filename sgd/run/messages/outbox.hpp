@@ -5,14 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/dataset.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/replica/delta.hpp"
-#include "sgd/learn/metrics/history.hpp"
-#include "sgd/base/ids.hpp"
 #include "sgd/replica/wire.hpp"
-#include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
 
@@ -22,34 +22,34 @@ namespace hogwild::sgd {
 enum class RunEventType : std::uint8_t {
   kCreated,  ///< This member created the run. `detail` is the run id.
   kResumed,  ///< This member resumed the run from its checkpoint. `detail` is the run id.
-  kJoined,  ///< This member now holds the run's spec and state.
+  kJoined,   ///< This member now holds the run's spec and state.
   /// No live member has training rows. `detail` is the run id, or empty if there is no run.
   kDataMissing,
   kShardLost,  ///< `peer` is gone, and so is its private shard. `detail` is the number of rows.
   /// Command: compute the statistics of Run::assigned_share() of the text, then call
   /// Run::on_data_loaded().
   kComputeStatistics,
-  kStartTraining,  ///< Command: start the workers.
-  kStopTraining,  ///< Command: stop the workers, then call Run::on_workers_stopped().
-  kEvaluate,  ///< Command: carry out `evaluation`, then call Run::on_evaluated().
+  kStartTraining,   ///< Command: start the workers.
+  kStopTraining,    ///< Command: stop the workers, then call Run::on_workers_stopped().
+  kEvaluate,        ///< Command: carry out `evaluation`, then call Run::on_evaluated().
   kHistoryChanged,  ///< The evaluation history has a new row, or was replaced.
-  kStopping,  ///< `peer` has ordered the run to stop. `detail` is the reason.
-  kConfirmed,  ///< This member holds the final state. `peer` created the final record.
-  kDone,  ///< Command: export the model. The members have agreed on the final state.
-  kUpload,  ///< Command: upload the result files, then call Run::set_links().
-  kLinksKnown,  ///< The URLs of the uploaded files are known.
-  kRefused,  ///< This node's options or data conflict with the run. `detail` says how.
-  kSwitchedRun,  ///< This member abandoned its run for a competing run, whose id is `detail`.
-  kFellBehind,  ///< Retransmission failed, so this member fetches a snapshot.
+  kStopping,        ///< `peer` has ordered the run to stop. `detail` is the reason.
+  kConfirmed,       ///< This member holds the final state. `peer` created the final record.
+  kDone,            ///< Command: export the model. The members have agreed on the final state.
+  kUpload,          ///< Command: upload the result files, then call Run::set_links().
+  kLinksKnown,      ///< The URLs of the uploaded files are known.
+  kRefused,         ///< This node's options or data conflict with the run. `detail` says how.
+  kSwitchedRun,     ///< This member abandoned its run for a competing run, whose id is `detail`.
+  kFellBehind,      ///< Retransmission failed, so this member fetches a snapshot.
   kOriginLimitReached,  ///< The run has too many origins, so this member cannot train.
-  kLeaderBypassed,  ///< This member does a task that the leader, `peer`, left undone.
-  kWorkLost,  ///< Some of this member's deltas are lost for good. `detail` says how many.
+  kLeaderBypassed,      ///< This member does a task that the leader, `peer`, left undone.
+  kWorkLost,            ///< Some of this member's deltas are lost for good. `detail` says how many.
   /// `peer` has the same deltas but different sums, which means a bug or faulty hardware.
   kDigestMismatch,
-  kRoundCommitted,  ///< A synchronous round was committed; see RoundDriver::last_round().
+  kRoundCommitted,      ///< A synchronous round was committed; see RoundDriver::last_round().
   kCoordinatorChanged,  ///< `peer` now coordinates the rounds. `detail` is the reason.
-  kCoordinatorLost,  ///< The rounds have no coordinator. `detail` is the reason.
-  kOverflow,  ///< A gradient sum overflowed. `detail` names the feature.
+  kCoordinatorLost,     ///< The rounds have no coordinator. `detail` is the reason.
+  kOverflow,            ///< A gradient sum overflowed. `detail` names the feature.
 };
 
 /// A command or notification from Run to its caller. RunEventType describes the fields of each
@@ -57,7 +57,7 @@ enum class RunEventType : std::uint8_t {
 struct RunEvent {
   RunEventType type;
   PeerId peer = 0;
-  std::string detail{};  ///< Human-readable text.
+  std::string detail{};                           ///< Human-readable text.
   std::optional<EvaluationRequest> evaluation{};  ///< Set only for kEvaluate.
 };
 
@@ -76,12 +76,12 @@ struct PeerRequest {
 
 /// The kinds of objects that one member can fetch from another over TCP.
 enum class TransferKind : std::uint8_t {
-  kSnapshot,  ///< A Snapshot, for a member that joins or has fallen behind.
-  kReport,  ///< A RunReport, with the history, the final record and the upload links.
-  kBestModel,  ///< The BestModel, which has the lowest test loss so far.
+  kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
+  kReport,       ///< A RunReport, with the history, the final record and the upload links.
+  kBestModel,    ///< The BestModel, which has the lowest test loss so far.
   kDataSummary,  ///< The DataSummary of a member's rows, for the member that creates the run.
-  kTrain,  ///< The run's training rows, in the cache file format.
-  kTest,  ///< The run's test rows, in the cache file format.
+  kTrain,        ///< The run's training rows, in the cache file format.
+  kTest,         ///< The run's test rows, in the cache file format.
 };
 
 /// Returns true for the training and test rows, which are passed on chunk by chunk instead of being

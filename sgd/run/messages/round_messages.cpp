@@ -8,7 +8,8 @@ namespace {
 
 /// The number of roster entries that fit into one datagram, even with the longest varints.
 constexpr std::size_t kEntriesPerFragment = 44;
-constexpr std::size_t kMaxCommitFragments = (kMaxRosterSize + kEntriesPerFragment - 1) / kEntriesPerFragment;
+constexpr std::size_t kMaxCommitFragments =
+    (kMaxRosterSize + kEntriesPerFragment - 1) / kEntriesPerFragment;
 
 }  // namespace
 
@@ -49,11 +50,14 @@ void code(Codec& codec, RoundMessage& message) {
 }
 
 std::vector<Bytes> encode_commit(RunId run, const RoundCommit& commit) {
-  const std::size_t fragment_count = (commit.roster.size() + kEntriesPerFragment - 1) / kEntriesPerFragment;
-  RoundMessage message{.run = run, .fragment_count = static_cast<std::uint8_t>(fragment_count), .commit = commit};
+  const std::size_t fragment_count =
+      (commit.roster.size() + kEntriesPerFragment - 1) / kEntriesPerFragment;
+  RoundMessage message{
+      .run = run, .fragment_count = static_cast<std::uint8_t>(fragment_count), .commit = commit};
   std::vector<Bytes> datagrams;
   for (; message.fragment_index < fragment_count; ++message.fragment_index) {
-    const auto rest = std::span(commit.roster).subspan(message.fragment_index * kEntriesPerFragment);
+    const auto rest =
+        std::span(commit.roster).subspan(message.fragment_index * kEntriesPerFragment);
     const auto entries = rest.first(std::min(rest.size(), kEntriesPerFragment));
     message.commit.roster.assign(entries.begin(), entries.end());
     datagrams.push_back(encode(message));
@@ -74,7 +78,8 @@ std::optional<RoundCommit> CommitAssembler::add(PeerId from, const RoundMessage&
     fragments_.assign(message.fragment_count, std::nullopt);
   }
   fragments_[message.fragment_index] = message.commit;
-  if (!std::ranges::all_of(fragments_, [](const auto& fragment) { return fragment.has_value(); })) return {};
+  if (!std::ranges::all_of(fragments_, [](const auto& fragment) { return fragment.has_value(); }))
+    return {};
   RoundCommit complete = message.commit;
   complete.roster.clear();
   for (const auto& fragment : fragments_) {

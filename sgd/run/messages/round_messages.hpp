@@ -31,10 +31,10 @@ struct RosterEntry {
 struct RoundCommit {
   /// Increases with each broadcast, including the coordinator's keep-alives.
   std::uint64_t number = 0;
-  std::uint64_t term = 0;  ///< Increases when the coordinator changes.
-  std::uint64_t round = 0;  ///< The number of the round that this commit ends.
+  std::uint64_t term = 0;      ///< Increases when the coordinator changes.
+  std::uint64_t round = 0;     ///< The number of the round that this commit ends.
   std::uint64_t round_us = 0;  ///< The training time of the next round, in microseconds.
-  bool has_started = false;  ///< False while the first round still waits for the initial members.
+  bool has_started = false;    ///< False while the first round still waits for the initial members.
   /// The members of the rounds. The first entry is the coordinator.
   std::vector<RosterEntry> roster;
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/data/dataset/labels.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/data/dataset/labels.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::sgd {

@@ -7,14 +7,14 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/learn/metrics/metrics.hpp"
-#include "sgd/run/messages/outbox.hpp"
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/replica/replica.hpp"
-#include "sgd/run/messages/round_messages.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/metrics/metrics.hpp"
+#include "sgd/replica/replica.hpp"
 #include "sgd/run/messages/heartbeat.hpp"
+#include "sgd/run/messages/outbox.hpp"
+#include "sgd/run/messages/round_messages.hpp"
 
 namespace hogwild::sgd {
 
@@ -33,10 +33,10 @@ using RunResult = EvaluationReport;
 /// model. The leader creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
   RunId run = 0;
-  PeerId leader = 0;  ///< The member that created this record.
+  PeerId leader = 0;               ///< The member that created this record.
   std::uint64_t applied_hash = 0;  ///< Replica::applied_hash() of the final state.
-  std::uint64_t digest = 0;  ///< Replica::digest() of the final state.
-  std::uint64_t updates = 0;  ///< The number of updates in the final state.
+  std::uint64_t digest = 0;        ///< Replica::digest() of the final state.
+  std::uint64_t updates = 0;       ///< The number of updates in the final state.
   StopOrder stop;
   RunResult result;
   /// The whole evaluation history. Its last row is the final state.
@@ -67,7 +67,7 @@ using UploadLinks = std::vector<std::pair<std::string, std::string>>;
 /// A copy of everything that changes during a run. It is sent to members that join or have fallen
 /// behind, and is stored in checkpoints.
 struct StateSnapshot {
-  double elapsed_s = 0.0;  ///< The time since the start of the run.
+  double elapsed_s = 0.0;   ///< The time since the start of the run.
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   /// The model with the best test loss so far. Checkpoints include it. Other members receive it

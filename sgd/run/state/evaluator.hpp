@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/learn/rule/sums_layout.hpp"
-#include "sgd/learn/metrics/history.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/run/messages/outbox.hpp"
 #include "sgd/run/messages/snapshot.hpp"
 
@@ -16,8 +16,8 @@ namespace hogwild::sgd {
 
 /// The purpose of an evaluation, which also determines the state that is evaluated.
 enum class EvaluationKind : std::uint8_t {
-  kPeriodic,  ///< The current state during training, for a new history row.
-  kFinal,  ///< The final state, on the training set too.
+  kPeriodic,   ///< The current state during training, for a new history row.
+  kFinal,      ///< The final state, on the training set too.
   kBestModel,  ///< The best model, on the training set too, because it beat the final state.
 };
 
@@ -34,8 +34,8 @@ class Evaluator {
   Evaluator(const RunSpec& spec, Instant now);
 
   /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
-  /// after each --loss-interval and at the epochs of next_milestone_epoch(). Returns false while an evaluation
-  /// is in progress, or if the history has no capacity for the row.
+  /// after each --loss-interval and at the epochs of next_milestone_epoch(). Returns false while an
+  /// evaluation is in progress, or if the history has no capacity for the row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
   /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
   /// evaluations that were due earlier are skipped.
@@ -52,7 +52,7 @@ class Evaluator {
   struct Outcome {
     EvaluationKind kind;
     HistoryPoint point;  ///< The history row, which complete() has not appended.
-    SumsSnapshot sums;  ///< The state that was evaluated.
+    SumsSnapshot sums;   ///< The state that was evaluated.
     bool is_superseded;  ///< True if the history changed during the evaluation.
   };
   /// Completes the evaluation in progress, and combines `report` with the training loss since the
@@ -74,7 +74,8 @@ class Evaluator {
   /// Returns true if `best_model` has the update count of its row in the local history. They differ
   /// if another leader has written different rows, for example during a partition.
   [[nodiscard]] bool matches_history(const BestModel& best_model) const {
-    return best_model.row < history_.size() && history_[best_model.row].updates == best_model.sums.updates();
+    return best_model.row < history_.size() &&
+           history_[best_model.row].updates == best_model.sums.updates();
   }
   /// Adopts a best model from another member or a checkpoint, if it matches the local history and
   /// its test loss is no worse than that of the stored model.

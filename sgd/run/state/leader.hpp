@@ -30,7 +30,7 @@ struct LeaderRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
   /// True if the run has stopped and another member has clearly more updates.
   bool is_behind = false;
-  bool is_missing_test = false;  ///< True if the member has no test rows.
+  bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
   bool is_not_coordinator = false;
@@ -60,7 +60,8 @@ class LeaderRanking {
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
   /// Returns true if this member has test and training rows wherever the leader has them.
   [[nodiscard]] bool has_equal_data() const {
-    return local_.is_missing_test <= leader_.is_missing_test && local_.is_missing_train <= leader_.is_missing_train;
+    return local_.is_missing_test <= leader_.is_missing_test &&
+           local_.is_missing_train <= leader_.is_missing_train;
   }
   /// Returns the last time at which a member ahead of this member reported activity on a task.
   [[nodiscard]] Instant last_active_at() const { return last_active_at_; }
@@ -82,11 +83,12 @@ class TakeoverTimer {
   /// for `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead.
   /// If `is_capable` is false, this member would do the task worse, and always waits that maximum.
   [[nodiscard]] bool try_take_task(const LeaderRanking& ranking, bool is_capable,
-                               std::chrono::nanoseconds timeout, Instant now) {
+                                   std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
     if (now - std::exchange(polled_at_, now) > timeout / 3) due_at_ = now;
-    const Instant last_active_at = std::clamp<Instant>(is_capable ? ranking.last_active_at() : now, due_at_,
-                                                  due_at_ + ranking.members_ahead() * kTaskTimeout);
+    const Instant last_active_at =
+        std::clamp<Instant>(is_capable ? ranking.last_active_at() : now, due_at_,
+                            due_at_ + ranking.members_ahead() * kTaskTimeout);
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
   /// Restarts the wait, because the task is done and the next task begins.

@@ -39,8 +39,9 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
     auto known = change.departed.extract(member.id);
     if (member.is_lost) {
       // An initial member may have entered the run before any of its heartbeats said so.
-      const bool was_in_run = !known.empty() && (is_in_run(known.mapped()) ||
-                                                   is_missing_initial_member(member.id, known.mapped()));
+      const bool was_in_run =
+          !known.empty() &&
+          (is_in_run(known.mapped()) || is_missing_initial_member(member.id, known.mapped()));
       if (was_in_run) lost_.insert(member.id);
       is_lost_member_expected_ = is_lost_member_expected_ || lost_.contains(member.id);
       if (!known.empty()) change.departed.insert(std::move(known));
@@ -71,7 +72,8 @@ void Peers::enter_run(RunId run, std::vector<PeerId> initial_members) {
 bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now) {
   Peer& peer = live_.at(from);
   // Ignore reordered heartbeats, but not for long, because the higher number may have been forged.
-  if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now)) return false;
+  if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now))
+    return false;
   measure_round_trip(peer, heartbeat, now);
   if (peer.heartbeat.origin != heartbeat.origin) {
     const auto old = owners_.find(peer.heartbeat.origin);

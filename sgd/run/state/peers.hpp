@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
-#include "sgd/run/state/leader.hpp"
 #include "sgd/base/rates.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/run/messages/heartbeat.hpp"
-#include "sgd/run/state/timeouts.hpp"
 #include "sgd/replica/wire.hpp"
+#include "sgd/run/messages/heartbeat.hpp"
+#include "sgd/run/state/leader.hpp"
+#include "sgd/run/state/timeouts.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,8 +35,8 @@ struct MemberView {
 /// The protocol state that this member tracks for one other live member.
 struct Peer {
   std::uint64_t start_time = 0;  ///< See MemberView::start_time.
-  std::uint64_t name_key = 0;  ///< See MemberView::name_key.
-  Instant joined_at{};  ///< The time at which this member learned of the peer.
+  std::uint64_t name_key = 0;    ///< See MemberView::name_key.
+  Instant joined_at{};           ///< The time at which this member learned of the peer.
   bool has_heartbeat = false;
   /// The newest heartbeat, without its history rows, settings and version vector.
   Heartbeat heartbeat;
@@ -136,7 +136,8 @@ class Peers {
   }
   /// Returns up to `count` peers for which `predicate(peer_id, peer)` is true. The search starts
   /// after `id` and wraps around, treating the member ids as a ring.
-  [[nodiscard]] std::vector<PeerId> successors(PeerId id, std::size_t count, auto&& predicate) const {
+  [[nodiscard]] std::vector<PeerId> successors(PeerId id, std::size_t count,
+                                               auto&& predicate) const {
     std::vector<PeerId> found;
     auto next = live_.upper_bound(id);
     for (std::size_t seen = 0; seen < live_.size() && found.size() < count; ++seen, ++next) {

@@ -119,7 +119,8 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
   if (message->run != replica_.run()) return true;
   // After a forged, huge number, the following numbers would soon exceed the decoders' limit.
   if (message->commit.number > newest().number + kMaxMissedCommits ||
-      std::max(message->commit.round, message->report.contributed_round) > commit_.round + kMaxMissedCommits) {
+      std::max(message->commit.round, message->report.contributed_round) >
+          commit_.round + kMaxMissedCommits) {
     return false;
   }
   if (message->fragment_count == 0) {
@@ -182,7 +183,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
   commit_ = std::move(commit);
   // A contribution may consist of no deltas, so the round is compared too.
   const bool is_committed = commit_.round >= contribution_.round &&
-                           replica_.applied_through(replica_.self()) >= contribution_.last_seq;
+                            replica_.applied_through(replica_.self()) >= contribution_.last_seq;
   if (is_member() && is_committed) contribution_.committed_at = now;
   next_deadline_ = now;
   if (is_later) out.events.push_back({RunEventType::kRoundCommitted, coordinator_.id});
@@ -194,7 +195,8 @@ void Rounds::on_delta(OriginId origin, Instant now, RunOutbox& out) {
     if (has_contribution(origin)) advance(now, out);
   } else if (incoming_) {
     const RosterEntry* awaited = incoming_->find(origin);
-    if (awaited != nullptr && replica_.cumulative_ack(origin) >= awaited->last_seq) apply_incoming(now, out);
+    if (awaited != nullptr && replica_.cumulative_ack(origin) >= awaited->last_seq)
+      apply_incoming(now, out);
   }
 }
 
@@ -208,33 +210,37 @@ void Rounds::send_commit(std::span<const PeerId> to, RunOutbox& out) const {
 // ── Reports ──
 
 void Rounds::update_local_report(Instant now) {
-  members_[replica_.self()] = {.report = {.peer = self_,
-                                          .origin = replica_.self(),
-                                          .is_trainer = inputs_.is_trainer,
-                                          .is_leaving = inputs_.is_leaving,
-                                          .commit_number = newest().number,
-                                          .contributed_round = contribution_.round,
-                                          .last_seq = std::min(contribution_.last_seq, replica_.last_seq())},
-                               .reported_at = now,
-                               .direct_report_at = now};
+  members_[replica_.self()] = {
+      .report = {.peer = self_,
+                 .origin = replica_.self(),
+                 .is_trainer = inputs_.is_trainer,
+                 .is_leaving = inputs_.is_leaving,
+                 .commit_number = newest().number,
+                 .contributed_round = contribution_.round,
+                 .last_seq = std::min(contribution_.last_seq, replica_.last_seq())},
+      .reported_at = now,
+      .direct_report_at = now};
 }
 
 void Rounds::send_report(Instant now, RunOutbox& out) {
   update_local_report(now);
-  if (now - std::min(coordinator_.last_commit_at, contribution_.committed_at) > relay_timeout() && !live_.empty()) {
+  if (now - std::min(coordinator_.last_commit_at, contribution_.committed_at) > relay_timeout() &&
+      !live_.empty()) {
     // Each member starts with its successor in the ring, so that whichever member takes over has
     // already received a report.
     const auto next = live_.upper_bound(contribution_.relay == 0 ? self_ : contribution_.relay);
     contribution_.relay = next == live_.end() ? live_.begin()->first : next->first;
   }
   const Bytes report = encode_round_report(replica_.run(), members_[replica_.self()].report);
-  for (const PeerId peer : std::set<PeerId>{newest().coordinator(), coordinator_.source, contribution_.relay}) {
+  for (const PeerId peer :
+       std::set<PeerId>{newest().coordinator(), coordinator_.source, contribution_.relay}) {
     if (live_.contains(peer)) out.datagrams.push_back({peer, report});
   }
   const bool is_waiting_for_commit = contribution_.round > commit_.round || incoming_;
   // If the commit was lost, the response to a repeated report delivers it.
-  contribution_.next_report_at = now + (is_waiting_for_commit ? std::max(timeouts_.retry_interval(), round_time() / 4)
-                                          : timeouts_.heartbeat_interval());
+  contribution_.next_report_at =
+      now + (is_waiting_for_commit ? std::max(timeouts_.retry_interval(), round_time() / 4)
+                                   : timeouts_.heartbeat_interval());
 }
 
 void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out) {
@@ -243,7 +249,8 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
   MemberReport& member = members_[report.origin];
   if (from == report.peer) {
     member.direct_report_at = now;
-    const bool should_forward = coordinator_.id != 0 && coordinator_.id != from && !is_coordinator();
+    const bool should_forward =
+        coordinator_.id != 0 && coordinator_.id != from && !is_coordinator();
     if (should_forward)
       out.datagrams.push_back({coordinator_.id, encode_round_report(replica_.run(), report)});
   } else if (now - member.direct_report_at < relay_timeout()) {
@@ -254,7 +261,8 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
   member.reported_at = now;
   if (commit_.number > report.commit_number) send_commit(std::array{from}, out);
   // These numbers never decrease, so smaller values mean that the report was reordered.
-  if (report.contributed_round < member.report.contributed_round || report.last_seq < member.report.last_seq) {
+  if (report.contributed_round < member.report.contributed_round ||
+      report.last_seq < member.report.last_seq) {
     return;
   }
   member.report = report;
@@ -325,11 +333,13 @@ void Rounds::on_tick(Instant now, RunOutbox& out) {
   }
   if (coordinator_.id != 0 && !live_.contains(coordinator_.id)) {
     set_coordinator(0, "the coordinator is gone", now, out);
-  } else if (coordinator_.id != 0 && now - coordinator_.last_commit_at > timeouts_.leader_timeout()) {
+  } else if (coordinator_.id != 0 &&
+             now - coordinator_.last_commit_at > timeouts_.leader_timeout()) {
     set_coordinator(0, "the coordinator is silent", now, out);
   }
   const bool should_take_over =
-      coordinator_.id == 0 && now >= coordinator_.since + inputs_.members_ahead * timeouts_.leader_timeout();
+      coordinator_.id == 0 &&
+      now >= coordinator_.since + inputs_.members_ahead * timeouts_.leader_timeout();
   if (should_take_over && !inputs_.is_leaving && can_reach_others(now)) {
     take_over(now, out);
   } else if (now >= contribution_.next_report_at) {
@@ -366,18 +376,20 @@ bool Rounds::is_round_expired(Instant now) {
   if (!timing_.half_done_at) {
     int balance = 0;  // arrived contributions minus missing contributions
     for (const RosterEntry& entry : commit_.roster) {
-      if (entry.is_trainer && has_recent_report(entry.origin, now)) balance += has_contribution(entry.origin) ? 1 : -1;
+      if (entry.is_trainer && has_recent_report(entry.origin, now))
+        balance += has_contribution(entry.origin) ? 1 : -1;
     }
     if (balance < 0 && now - timing_.opened_at < timeouts_.leader_timeout()) return false;
     timing_.half_done_at = now;
   }
-  const Duration grace = std::max<Duration>(
-      {kMinStragglerGrace, 2 * timing_.message_delay, round_time() / 4, 2 * timeouts_.queueing_delay()});
+  const Duration grace = std::max<Duration>({kMinStragglerGrace, 2 * timing_.message_delay,
+                                             round_time() / 4, 2 * timeouts_.queueing_delay()});
   return now > std::max(timing_.opened_at + round_time(), *timing_.half_done_at) + grace;
 }
 
 bool Rounds::is_awaited(const RosterEntry& entry) const {
-  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin) || has_contribution(entry.origin)) return false;
+  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin) || has_contribution(entry.origin))
+    return false;
   const MemberReport* member = find(entry.origin);
   return member == nullptr ||
          (!member->report.is_leaving && (options_.waits_for_all || !member->is_late));
@@ -418,17 +430,22 @@ void Rounds::advance(Instant now, RunOutbox& out) {
   // This function runs for every arriving contribution, so check before the costly
   // build_next_commit().
   const auto is_missing = [this](const RosterEntry& entry) { return is_awaited(entry); };
-  if (is_training && !is_round_expired(now) && std::ranges::any_of(commit_.roster, is_missing)) return;
+  if (is_training && !is_round_expired(now) && std::ranges::any_of(commit_.roster, is_missing))
+    return;
 
   RoundCommit next = build_next_commit();
-  const auto identity = [](const RosterEntry& entry) { return std::pair(entry.origin, entry.is_trainer); };
+  const auto identity = [](const RosterEntry& entry) {
+    return std::pair(entry.origin, entry.is_trainer);
+  };
   const bool has_change = !std::ranges::equal(next.roster, commit_.roster, {}, identity, identity);
   const bool has_work = std::ranges::any_of(next.roster, [this](const RosterEntry& entry) {
-    return entry.last_seq > replica_.applied_through(entry.origin) || has_contribution(entry.origin);
+    return entry.last_seq > replica_.applied_through(entry.origin) ||
+           has_contribution(entry.origin);
   });
   const auto trainers = std::ranges::count(next.roster, true, &RosterEntry::is_trainer);
-  next.has_started = commit_.has_started || static_cast<std::size_t>(trainers) >= inputs_.initial_members ||
-                 now - timing_.opened_at > timeouts_.extended(kFirstRoundTimeout);
+  next.has_started = commit_.has_started ||
+                     static_cast<std::size_t>(trainers) >= inputs_.initial_members ||
+                     now - timing_.opened_at > timeouts_.extended(kFirstRoundTimeout);
   const bool is_starting = next.has_started && !commit_.has_started && !inputs_.is_stopping;
   if (has_change || has_work || is_starting) commit_round(std::move(next), now, out);
 }
@@ -440,8 +457,10 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
     if (!is_alive(entry.peer, entry.origin)) continue;
     const bool is_late = is_training && entry.is_trainer && !has_contribution(entry.origin);
     // A new coordinator may not have a report from this member yet.
-    const RoundReport placeholder{.peer = entry.peer, .origin = entry.origin, .is_trainer = entry.is_trainer};
-    members_.try_emplace(entry.origin, MemberReport{.report = placeholder}).first->second.is_late = is_late;
+    const RoundReport placeholder{
+        .peer = entry.peer, .origin = entry.origin, .is_trainer = entry.is_trainer};
+    members_.try_emplace(entry.origin, MemberReport{.report = placeholder}).first->second.is_late =
+        is_late;
     if (!is_late) continue;
     ++counters_.stragglers_total;
     has_stragglers = true;
@@ -453,9 +472,9 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
     const Duration delay =
         std::clamp<Duration>(done_at - timing_.opened_at - time, {}, max_round_time());
     timing_.message_delay += (delay - timing_.message_delay) / 8;
-    time =
-        std::min(std::max(4 * timing_.message_delay, timeouts_.broadcast_interval(options_.round_time)),
-                 max_round_time());
+    time = std::min(
+        std::max(4 * timing_.message_delay, timeouts_.broadcast_interval(options_.round_time)),
+        max_round_time());
   }
   next.round_us = to_microseconds(time);
   timing_.opened_at = now;

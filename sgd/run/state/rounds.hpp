@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/run/state/leader.hpp"
 #include "sgd/replica/replica.hpp"
-#include "sgd/run/messages/round_messages.hpp"
-#include "sgd/run/messages/outbox.hpp"
-#include "sgd/run/state/timeouts.hpp"
 #include "sgd/run/messages/bootstrap_message.hpp"
+#include "sgd/run/messages/outbox.hpp"
+#include "sgd/run/messages/round_messages.hpp"
+#include "sgd/run/state/leader.hpp"
+#include "sgd/run/state/timeouts.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,7 +34,7 @@ struct RoundInputs {
   bool is_leaving = false;
   /// True if the run is stopping, so rounds only commit outstanding deltas.
   bool is_stopping = false;
-  bool is_final = false;  ///< True if the state is final, so no further deltas may be committed.
+  bool is_final = false;   ///< True if the state is final, so no further deltas may be committed.
   bool is_paused = false;  ///< True if this member must not end a round while it coordinates.
   /// The number of trainers that the first round waits for; at least 1.
   std::size_t initial_members = 1;
@@ -136,15 +136,15 @@ class Rounds {
 
   /// This member's latest contribution, and the state of its reporting.
   struct Contribution {
-    std::uint64_t round = 0;  ///< The last round that this member contributed to.
+    std::uint64_t round = 0;     ///< The last round that this member contributed to.
     std::uint64_t last_seq = 0;  ///< The sequence number of the last delta of that round.
-    PeerId relay = 0;  ///< An additional recipient of the reports; 0 if there is none.
+    PeerId relay = 0;            ///< An additional recipient of the reports; 0 if there is none.
     Instant committed_at{};  ///< The last time that a commit included all of this member's work.
     Instant next_report_at{};
   };
   /// This member's view of the coordinator.
   struct CoordinatorState {
-    PeerId id = 0;  ///< 0 if there is no coordinator.
+    PeerId id = 0;    ///< 0 if there is no coordinator.
     Instant since{};  ///< The last change of `id`.
     std::string reason{};
     Instant last_commit_at{};

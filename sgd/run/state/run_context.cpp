@@ -35,22 +35,25 @@ RunContext::RunContext(LocalMember& local_member, RunSpec run, double elapsed_s,
 
 LeaderRanking RunContext::ranking(Instant heard_since) const {
   std::uint64_t max_seen = updates();
-  for (const auto& [id, peer] : local.peers.in_run()) max_seen = std::max(max_seen, peer.heartbeat.updates);
+  for (const auto& [id, peer] : local.peers.in_run())
+    max_seen = std::max(max_seen, peer.heartbeat.updates);
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
-                           bool has_test, bool has_train) {
+                                bool has_test, bool has_train) {
     return LeaderRank{.is_not_record_author = final_record && final_record->leader != id,
-                .is_behind = phase >= Phase::kStopped && is_clearly_ahead(max_seen, updates),
-                .is_missing_test = !has_test,
-                .is_missing_train = !has_train,
-                .is_not_coordinator = rounds && rounds->coordinator() != id,
-                .start_time = start_time,
-                .id = id};
+                      .is_behind = phase >= Phase::kStopped && is_clearly_ahead(max_seen, updates),
+                      .is_missing_test = !has_test,
+                      .is_missing_train = !has_train,
+                      .is_not_coordinator = rounds && rounds->coordinator() != id,
+                      .start_time = start_time,
+                      .id = id};
   };
-  LeaderRanking ranking(compute_rank(local.id, local.start_time, updates(), can_evaluate(), can_train()));
+  LeaderRanking ranking(
+      compute_rank(local.id, local.start_time, updates(), can_evaluate(), can_train()));
   for (const auto& [id, peer] : local.peers.in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (heartbeat.phase < Phase::kTraining || peer.last_heartbeat_at < heard_since) continue;
-    ranking.add(compute_rank(id, peer.start_time, heartbeat.updates, heartbeat.has_test, heartbeat.has_train),
+    ranking.add(compute_rank(id, peer.start_time, heartbeat.updates, heartbeat.has_test,
+                             heartbeat.has_train),
                 peer.last_active_at);
   }
   return ranking;
@@ -59,8 +62,10 @@ LeaderRanking RunContext::ranking(Instant heard_since) const {
 bool RunContext::try_take_task(Instant now, RunOutbox& out, bool is_capable) {
   const LeaderRanking current = ranking();
   const auto timeout = local.timeouts().leader_timeout();
-  if (!takeover_timer.try_take_task(current, is_capable && current.has_equal_data(), timeout, now)) return false;
-  if (current.members_ahead() > 0 && std::exchange(bypassed_leader, current.leader()) != current.leader()) {
+  if (!takeover_timer.try_take_task(current, is_capable && current.has_equal_data(), timeout, now))
+    return false;
+  if (current.members_ahead() > 0 &&
+      std::exchange(bypassed_leader, current.leader()) != current.leader()) {
     out.events.push_back({RunEventType::kLeaderBypassed, bypassed_leader});
   }
   return true;
@@ -109,7 +114,7 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
 }
 
 void RunContext::begin_evaluation(EvaluationKind kind, SumsSnapshot sums, Instant now,
-                                 RunOutbox& out) {
+                                  RunOutbox& out) {
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s;
   out.events.push_back(
       {RunEventType::kEvaluate, 0, {}, evaluator.begin(kind, std::move(sums), at_s)});
@@ -140,7 +145,8 @@ std::optional<std::uint64_t> RunContext::rows_missing() const {
 double RunContext::elapsed_s(Instant now) const { return seconds_between(start, now); }
 
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
-  return phase == Phase::kTraining && now - start < local.timeouts().extended(kInitialMemberTimeout);
+  return phase == Phase::kTraining &&
+         now - start < local.timeouts().extended(kInitialMemberTimeout);
 }
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
@@ -177,8 +183,11 @@ std::string_view RunContext::find_met_stop_rule(Instant now) const {
 std::uint64_t RunContext::divergence() const {
   std::uint64_t sum = 0;
   for (const Gap& gap : replica.gaps()) {
-    const auto has_some = [&](const Peer& peer) { return peer.has_any_delta(gap.origin, gap.missing); };
-    const bool is_recoverable = local.peers.find_owner(gap.origin) != 0 || local.peers.any_in_run(has_some);
+    const auto has_some = [&](const Peer& peer) {
+      return peer.has_any_delta(gap.origin, gap.missing);
+    };
+    const bool is_recoverable =
+        local.peers.find_owner(gap.origin) != 0 || local.peers.any_in_run(has_some);
     if (is_recoverable) sum += gap.count;
   }
   return sum;

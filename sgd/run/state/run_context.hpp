@@ -25,15 +25,15 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/learn/rule/weights.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/run/state/peers.hpp"
-#include "sgd/run/messages/snapshot.hpp"
-#include "sgd/replica/replica.hpp"
-#include "sgd/run/state/rounds.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/rule/weights.hpp"
+#include "sgd/replica/replica.hpp"
 #include "sgd/run/messages/bootstrap_message.hpp"
+#include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/state/evaluator.hpp"
+#include "sgd/run/state/peers.hpp"
+#include "sgd/run/state/rounds.hpp"
 
 namespace hogwild::sgd {
 
@@ -45,10 +45,10 @@ struct RunOptions {
   /// True if the node has seeds (--join), and so creates no run until it has met another member.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
-  double rate_limit = 0;  ///< The maximum number of updates per second; 0 means no limit.
+  double rate_limit = 0;   ///< The maximum number of updates per second; 0 means no limit.
   /// The capacity of the log of deltas that are kept for retransmission.
   std::size_t retained_bytes = std::size_t{64} << 20U;
-  bool can_upload = true;  ///< False if this node has no destination for the result files.
+  bool can_upload = true;      ///< False if this node has no destination for the result files.
   std::uint64_t name_key = 0;  ///< The hash of this member's name; see MemberView::name_key.
   /// The rate limit for all TCP transfers to other members; 0 means no limit.
   double donor_bytes_per_second = 0;
@@ -80,7 +80,7 @@ struct LocalData {
   std::string train_source{};
   std::string test_source{};
   std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
-  std::string names{};  ///< RunSpec::names for a run that this member creates.
+  std::string names{};   ///< RunSpec::names for a run that this member creates.
 
   /// Returns true if a BootstrapMessage is enough to start a run on this data. An initial model,
   /// merged statistics, a recipe and feature names are sent only in snapshots.
@@ -88,7 +88,9 @@ struct LocalData {
     return constants && !initial_model && !summary && recipe.empty() && names.empty();
   }
   /// Returns the share of the text that `summary` covers. Its count is 0 if there is none.
-  [[nodiscard]] StatsAssignment summarized_share() const { return summary ? summary->assignment : StatsAssignment{}; }
+  [[nodiscard]] StatsAssignment summarized_share() const {
+    return summary ? summary->assignment : StatsAssignment{};
+  }
 };
 
 /// The state of this member that outlives any one run, including its table of peers. Run and all of
@@ -108,7 +110,7 @@ struct LocalMember {
   /// A run that this member enters as soon as its workers have stopped.
   std::optional<Snapshot> next_run{};
   bool has_heartbeat_changes = false;  ///< True if the next heartbeat should be sent early.
-  Instant next_deadline{};  ///< The time at which Run::on_tick() must be called next.
+  Instant next_deadline{};             ///< The time at which Run::on_tick() must be called next.
 
   [[nodiscard]] const Timeouts& timeouts() const { return peers.timeouts(); }
   /// Makes sure that Run::on_tick() is called no later than `time`.
@@ -128,7 +130,7 @@ struct ResumeInfo {
   /// True if other members took part, whose checkpoints may be newer.
   bool has_other_origins = false;
   bool was_stopped = false;  ///< True if the run had already stopped, so no training follows.
-  Instant at{};  ///< The time at which the run was resumed.
+  Instant at{};              ///< The time at which the run was resumed.
 };
 
 /// The state of the run that this member is in. The steps of the protocol (sgd/run/steps/) share
@@ -155,7 +157,7 @@ struct RunContext {
   /// True if the run has no room for another origin, so this member cannot train.
   bool is_over_origin_limit = false;
   std::optional<ResumeInfo> resumed{};  ///< Set if this member resumed the run from its checkpoint.
-  std::optional<StopOrder> stop{};  ///< The earliest known stop order.
+  std::optional<StopOrder> stop{};      ///< The earliest known stop order.
   double stopped_at_s = 0;  ///< elapsed_s() at the time when this member learned of the stop.
   std::optional<FinalRecord> final_record{};
   std::optional<UploadLinks> links{};  ///< Set when the upload of the results has finished.
@@ -190,7 +192,8 @@ struct RunContext {
   /// Returns true if this member's rows use the run's feature order. With --shard, or --split on
   /// text, the order comes from merged statistics, so members convert their rows after they join.
   [[nodiscard]] bool has_indexed_rows() const {
-    return !spec.is_built_from_summaries() || (local.data && local.data->indexed_for_run == spec.id);
+    return !spec.is_built_from_summaries() ||
+           (local.data && local.data->indexed_for_run == spec.id);
   }
   /// Returns true if this member has the run's training rows and is allowed to train on them now.
   [[nodiscard]] bool can_train() const;

@@ -19,7 +19,7 @@ std::string abbreviate_setting(const std::string& text) {
 }
 
 std::string format_difference(const std::string& name, const std::string& local_value,
-                            const std::string& other_value) {
+                              const std::string& other_value) {
   // For these options, 0 means "not set" and is not a valid value on the command line.
   constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
   const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
@@ -39,18 +39,27 @@ SettingValues to_heartbeat_settings(const SettingValues& explicit_settings) {
   return result;
 }
 
-SettingsMerger::SettingsMerger(Seniority self, RunSettings local, const SettingValues& explicit_settings)
-    : self_(self), local_(std::move(local)), local_explicit_(explicit_settings), by_member_{{self, to_heartbeat_settings(explicit_settings)}} {}
+SettingsMerger::SettingsMerger(Seniority self, RunSettings local,
+                               const SettingValues& explicit_settings)
+    : self_(self),
+      local_(std::move(local)),
+      local_explicit_(explicit_settings),
+      by_member_{{self, to_heartbeat_settings(explicit_settings)}} {}
 
-std::expected<void, std::string> SettingsMerger::add_member_settings(Seniority member, SettingValues explicit_settings) {
+std::expected<void, std::string> SettingsMerger::add_member_settings(
+    Seniority member, SettingValues explicit_settings) {
   // Members of the same run send each other no settings.
-  if (explicit_settings.empty() || by_member_.contains(member) || by_member_.size() >= kMaxRememberedMembers) return {};
-  const SettingValues& texts = by_member_.emplace(member, std::move(explicit_settings)).first->second;
+  if (explicit_settings.empty() || by_member_.contains(member) ||
+      by_member_.size() >= kMaxRememberedMembers)
+    return {};
+  const SettingValues& texts =
+      by_member_.emplace(member, std::move(explicit_settings)).first->second;
   if (self_ < member) return {};
   for (const auto& [name, value] : by_member_.at(self_)) {
     const auto other = texts.find(name);
     if (other == texts.end() || other->second == value) continue;
-    return std::unexpected(format_difference(name, value, other->second) + " on a node that started earlier");
+    return std::unexpected(format_difference(name, value, other->second) +
+                           " on a node that started earlier");
   }
   return {};
 }
@@ -66,7 +75,8 @@ std::optional<SettingsMerger::Merged> SettingsMerger::merge(
       SettingValues all = merged.explicit_settings;
       for (const auto& [name, text] : texts) {
         const auto local = local_explicit_.find(name);
-        const bool is_local = local != local_explicit_.end() && abbreviate_setting(local->second) == text;
+        const bool is_local =
+            local != local_explicit_.end() && abbreviate_setting(local->second) == text;
         all.emplace(name, is_local ? local->second : text);
       }
       auto settings = local_.with_overrides(all);

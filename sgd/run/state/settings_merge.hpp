@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 /// Returns "--NAME is A here and B" for an error message, with the values formatted as on the
 /// command line. The caller appends where B comes from.
 [[nodiscard]] std::string format_difference(const std::string& name, const std::string& local_value,
-                                          const std::string& other_value);
+                                            const std::string& other_value);
 
 /// Merges the settings that users gave on different members before there is a run, so that they
 /// apply whichever member creates the run.
@@ -30,7 +30,7 @@ class SettingsMerger {
   /// The part that another member can play in creating the run.
   enum class MemberRole : std::uint8_t {
     kCanCreate,  ///< Alive, and has training data or is still loading.
-    kFollower,  ///< Alive, but has no training data.
+    kFollower,   ///< Alive, but has no training data.
     kDead,
   };
   /// The result of merge().
@@ -46,7 +46,8 @@ class SettingsMerger {
   /// Stores the explicit settings of another member. Returns an error message if that member
   /// started earlier and gave a different value than this member. Only the first non-empty settings
   /// of each member are stored and checked.
-  [[nodiscard]] std::expected<void, std::string> add_member_settings(Seniority member, SettingValues explicit_settings);
+  [[nodiscard]] std::expected<void, std::string> add_member_settings(
+      Seniority member, SettingValues explicit_settings);
   /// Returns the merged settings for a run that this member creates. `is_compatible` returns true
   /// if the local data, as it was loaded, can be used with the given settings. A member's settings
   /// are skipped if they are incompatible. Returns nothing if such a member is older and can create

@@ -60,14 +60,16 @@ Donor::Offer Donor::make_offer(RunId run, Bytes bytes, Instant now) {
           .is_new = true};
 }
 
-Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializer& serialize, Instant now) {
+Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializer& serialize,
+                        Instant now) {
   if (rate_limiter_ && rate_limiter_->available(now) < 0) return {std::byte{kBusy}};
   auto at = offers_.find(request.kind);
   if (at != offers_.end() && at->second.run != request.run) at = offers_.end();
   const bool is_continuation = at != offers_.end() && at->second.data.id == request.id;
   if (serialize && !is_continuation) {
     const bool has_readers = at != offers_.end() && at->second.has_readers(now);
-    if (has_readers && now - *at->second.created_at > kSnapshotSharingWindow && !at->second.readers.contains(from)) {
+    if (has_readers && now - *at->second.created_at > kSnapshotSharingWindow &&
+        !at->second.readers.contains(from)) {
       return {std::byte{kBusy}};
     }
     if (!has_readers) {
@@ -123,7 +125,7 @@ void Donor::drop_idle_snapshots(Instant now) {
 // ── Fetcher ──
 
 void Fetcher::request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
-                   RunOutbox& out) {
+                                 RunOutbox& out) {
   Transfer& transfer = transfers_.at(kind);
   if (transfer.token != 0 || now < transfer.next_request_at || transfer.is_complete()) return;
   if (std::ranges::find(donors, transfer.donor) == donors.end()) {
@@ -144,7 +146,7 @@ bool Fetcher::fetch(const std::optional<FetchTarget>& target, Instant now, RunOu
   std::erase_if(transfers_, [&](const auto& entry) {
     const auto& [kind, transfer] = entry;
     const bool is_target = target && !target->donors.empty() && target->kind == kind &&
-                         target->run == transfer.request.run;
+                           target->run == transfer.request.run;
     return !is_dataset(kind) && !is_target;
   });
   if (!target) return true;
@@ -161,14 +163,15 @@ bool Fetcher::fetch(const std::optional<FetchTarget>& target, Instant now, RunOu
 Instant Fetcher::next_deadline(Instant now) const {
   Instant next = next_start_at_ > now ? next_start_at_ : Instant::max();
   for (const auto& [kind, transfer] : transfers_) {
-    if (transfer.token == 0 && !transfer.is_complete()) next = std::min(next, transfer.next_request_at);
+    if (transfer.token == 0 && !transfer.is_complete())
+      next = std::min(next, transfer.next_request_at);
   }
   return next;
 }
 
 std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
-                                         std::optional<std::span<const std::byte>> response,
-                                         Instant now) {
+                                                std::optional<std::span<const std::byte>> response,
+                                                Instant now) {
   const auto at =
       std::ranges::find(transfers_, token, [](const auto& entry) { return entry.second.token; });
   if (token == 0 || at == transfers_.end()) return std::nullopt;
@@ -187,10 +190,11 @@ std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
   const std::uint64_t total = reader.u64();
   const std::uint64_t offset = reader.u64();
   const std::size_t size = reader.remaining();
-  const bool is_valid = status == kChunkFollows &&
-                        total <= (is_dataset(request.kind) ? kMaxDatasetBytes : kMaxInMemoryBytes) &&
-                        (offset == 0 || offset == request.offset) && size > 0 &&
-                        size <= kMaxChunkBytes && offset <= total && size <= total - offset;
+  const bool is_valid =
+      status == kChunkFollows &&
+      total <= (is_dataset(request.kind) ? kMaxDatasetBytes : kMaxInMemoryBytes) &&
+      (offset == 0 || offset == request.offset) && size > 0 && size <= kMaxChunkBytes &&
+      offset <= total && size <= total - offset;
   const bool has_started = transfer.total != 0;
   const bool is_mismatch =
       id != request.id || offset != request.offset || (has_started && total != transfer.total);
@@ -216,10 +220,11 @@ std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
       needed > transfer.bytes.capacity() && !is_dataset(request.kind)) {
     transfer.bytes.reserve(std::min<std::uint64_t>(total, 16 * needed));
   }
-  transfer.bytes.insert(transfer.bytes.end(), response->begin() + kResponseHeaderBytes, response->end());
+  transfer.bytes.insert(transfer.bytes.end(), response->begin() + kResponseHeaderBytes,
+                        response->end());
   if (!is_dataset(request.kind) && !transfer.is_complete()) return std::nullopt;
   FetchResult result{request.kind, transfer.donor, std::exchange(transfer.bytes, {}),
-                  offset,          is_mismatch,       transfer.is_complete()};
+                     offset,       is_mismatch,    transfer.is_complete()};
   if (!is_dataset(request.kind)) transfers_.erase(at);
   return result;
 }

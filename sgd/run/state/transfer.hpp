@@ -8,8 +8,8 @@
 #include <set>
 #include <span>
 
-#include "sgd/run/state/peers.hpp"
 #include "sgd/run/messages/outbox.hpp"
+#include "sgd/run/state/peers.hpp"
 
 namespace hogwild::sgd {
 
@@ -24,7 +24,7 @@ namespace hogwild::sgd {
 struct ChunkRequest {
   TransferKind kind = TransferKind::kSnapshot;
   RunId run = 0;
-  std::uint64_t id = 0;  ///< The id of the object from an earlier response; 0 at the start.
+  std::uint64_t id = 0;      ///< The id of the object from an earlier response; 0 at the start.
   std::uint64_t offset = 0;  ///< The position of the requested chunk, in bytes.
 };
 
@@ -63,8 +63,8 @@ class Donor {
   using Serializer = std::function<std::optional<Bytes>()>;
   /// Returns the response to `request`, which is never empty. `serialize` is called if a new copy
   /// of the object is needed. Pass a null `serialize` for data that was registered with offer().
-  [[nodiscard]] Bytes on_request(PeerId from, const ChunkRequest& request, const Serializer& serialize,
-                                 Instant now);
+  [[nodiscard]] Bytes on_request(PeerId from, const ChunkRequest& request,
+                                 const Serializer& serialize, Instant now);
   /// Returns true if a member is still downloading a serialized object. The caller must then keep
   /// the deltas that are newer than that object.
   [[nodiscard]] bool has_readers(Instant now) const;
@@ -121,7 +121,8 @@ class Fetcher {
   /// Adds a request for the next chunk to `out`, addressed to one of `donors`. Does nothing while a
   /// request is outstanding or a retry delay is running.
   /// REQUIRES: is_fetching(kind).
-  void request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now, RunOutbox& out);
+  void request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
+                          RunOutbox& out);
   /// Starts or continues the download of `target`, and cancels all other downloads except those of
   /// data sets. Returns false if the download should start now but `target` has no donors.
   [[nodiscard]] bool fetch(const std::optional<FetchTarget>& target, Instant now, RunOutbox& out);
@@ -133,9 +134,8 @@ class Fetcher {
   /// Handles the response to the request `token`; an absent `response` means that the request
   /// failed. Returns a chunk of a data set, a completed object, or a result without bytes if the
   /// download was abandoned. Returns nothing in all other cases.
-  [[nodiscard]] std::optional<FetchResult> on_response(std::uint64_t token,
-                                                std::optional<std::span<const std::byte>> response,
-                                                Instant now);
+  [[nodiscard]] std::optional<FetchResult> on_response(
+      std::uint64_t token, std::optional<std::span<const std::byte>> response, Instant now);
   /// Abandons the outstanding requests to members that have departed, so that they are retried.
   void on_members_changed(Instant now);
   /// Marks all donors of the current download of `kind` as failing, because the downloaded data was
@@ -144,19 +144,20 @@ class Fetcher {
 
  private:
   struct Transfer {
-    ChunkRequest request;  ///< The request for the next chunk.
-    std::uint64_t total = 0;  ///< The size of the object in bytes; 0 until it is known.
+    ChunkRequest request;          ///< The request for the next chunk.
+    std::uint64_t total = 0;       ///< The size of the object in bytes; 0 until it is known.
     std::uint32_t mismatches = 0;  ///< The number of consecutive responses with a different object.
-    Bytes bytes{};  ///< The received bytes of an object that is assembled in memory.
+    Bytes bytes{};                 ///< The received bytes of an object that is assembled in memory.
     PeerId donor = 0;
     std::set<PeerId> used_donors{};  ///< The members that have supplied chunks.
-    std::uint64_t token = 0;  ///< Identifies the outstanding request; 0 if there is none.
-    std::uint32_t failures = 0;  ///< The number of consecutive failures of the current donor.
+    std::uint64_t token = 0;         ///< Identifies the outstanding request; 0 if there is none.
+    std::uint32_t failures = 0;      ///< The number of consecutive failures of the current donor.
     Instant next_request_at{};
 
     [[nodiscard]] bool is_complete() const { return total > 0 && request.offset == total; }
   };
-  [[nodiscard]] std::optional<FetchResult> on_failure(Transfer& transfer, bool is_absent, Instant now);
+  [[nodiscard]] std::optional<FetchResult> on_failure(Transfer& transfer, bool is_absent,
+                                                      Instant now);
 
   Peers& peers_;
   std::mt19937_64& random_;

@@ -28,15 +28,17 @@ constexpr std::size_t kOriginsPerPass = 32;
 
 }  // namespace
 
-void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
+                               RunOutbox& out) {
   Replica& replica = run_.replica;
   for (const VersionVectorEntry& entry : heartbeat.version_vector) {
-    const std::uint64_t highest = entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
+    const std::uint64_t highest =
+        entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
     // Believe only the origin's own heartbeats while they arrive. After the stop, they may be too
     // infrequent to wait for.
     const bool is_secondhand = highest > replica.highest_known(entry.origin) &&
-                            run_.phase < Phase::kStopped &&
-                            run_.local.peers.has_fresh_owner(entry.origin, now);
+                               run_.phase < Phase::kStopped &&
+                               run_.local.peers.has_fresh_owner(entry.origin, now);
     if (!is_secondhand) replica.note_published(entry.origin, highest, now);
   }
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
@@ -75,7 +77,8 @@ void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& ou
   if (ack.origin != peer->heartbeat.origin) return;
   peer->requested_ack = ack.seq;
   replica.note_published(ack.origin, ack.seq, now);
-  if (replica.cumulative_ack(ack.origin) < ack.seq) run_.local.wake_at(replica.next_repair_deadline());
+  if (replica.cumulative_ack(ack.origin) < ack.seq)
+    run_.local.wake_at(replica.next_repair_deadline());
   send_requested_ack(ack.origin, out);
 }
 
@@ -115,9 +118,10 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
     if (request.retries >= kTriesBeforeSnapshot && !needs_snapshot_ && now >= next_snapshot_at_) {
       // by the previous snapshot
       const bool has_helped = run_.replica.cumulative_ack(stalled_origin_) > stalled_ack_;
-      snapshot_backoff_ = has_helped ? kMinSnapshotBackoff
-                          : std::clamp<std::chrono::nanoseconds>(2 * snapshot_backoff_, kMinSnapshotBackoff,
-                                                                 kMaxSnapshotBackoff);
+      snapshot_backoff_ =
+          has_helped ? kMinSnapshotBackoff
+                     : std::clamp<std::chrono::nanoseconds>(
+                           2 * snapshot_backoff_, kMinSnapshotBackoff, kMaxSnapshotBackoff);
       next_snapshot_at_ = now + snapshot_backoff_;
       stalled_origin_ = request.origin;
       stalled_ack_ = run_.replica.cumulative_ack(stalled_origin_);
@@ -131,7 +135,9 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
 void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
   if (!should_keep_deltas) trim_delta_log(now);
   run_.replica.drop_unconfirmed_origins([this](OriginId origin) {
-    const auto knows_origin = [&](const Peer& peer) { return peer.version_vector.contains(origin); };
+    const auto knows_origin = [&](const Peer& peer) {
+      return peer.version_vector.contains(origin);
+    };
     return run_.local.peers.find_owner(origin) != 0 || run_.local.peers.any_in_run(knows_origin);
   });
   if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
@@ -144,8 +150,8 @@ void AntiEntropy::trim_delta_log(Instant now) {
   if (run_.local.peers.is_lost_member_expected() || is_recently_resumed) return;
   const bool all_known = std::ranges::all_of(run_.local.peers, [&](const auto& entry) {
     const auto& [id, peer] = entry;
-    return peer.has_heartbeat &&
-           !(run_.is_waiting_for_initial_members(now) && run_.local.peers.is_missing_initial_member(id, peer));
+    return peer.has_heartbeat && !(run_.is_waiting_for_initial_members(now) &&
+                                   run_.local.peers.is_missing_initial_member(id, peer));
   });
   if (!all_known) return;
   const std::vector<VersionVectorEntry> version_vector = run_.replica.version_vector();
@@ -184,14 +190,16 @@ std::vector<PeerId> AntiEntropy::donors() const {
 
 // A member whose log still has all deltas that the snapshot is missing ends up with the union of
 // both states. If neither member can do that in time, the member with fewer updates yields.
-bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
+bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant now,
+                              RunOutbox& out) {
   Replica& replica = run_.replica;
   needs_snapshot_ = false;
   if (!run_.final_record && !state.final_record) {
     // the missing deltas have arrived in the meantime
     if (!replica.would_gain_deltas(state.replica)) return false;
     const bool should_yield =
-        behind_since_ && now - *behind_since_ > run_.local.timeouts().extended(kLosslessMergeTimeout) &&
+        behind_since_ &&
+        now - *behind_since_ > run_.local.timeouts().extended(kLosslessMergeTimeout) &&
         std::pair(run_.updates(), run_.local.id) < std::pair(state.replica.sums.updates(), donor);
     if (!should_yield && replica.would_lose_deltas(state.replica)) {
       snapshot_backoff_ = {};  // retry soon, because another donor may have more

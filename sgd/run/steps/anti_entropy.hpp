@@ -50,7 +50,8 @@ class AntiEntropy {
   /// missing. Returns false if the snapshot is invalid, has no new deltas, or would lose local
   /// deltas. After 4 seconds without a lossless snapshot, the member with fewer updates accepts the
   /// loss.
-  [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
+  [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
+                                 RunOutbox& out);
 
  private:
   [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);
@@ -63,7 +64,7 @@ class AntiEntropy {
   bool needs_snapshot_ = false;
   /// The time at which retransmission was given up. Absent once the replica has caught up.
   std::optional<Instant> behind_since_;
-  OriginId stalled_origin_ = 0;  ///< The origin whose deltas could not be retransmitted.
+  OriginId stalled_origin_ = 0;    ///< The origin whose deltas could not be retransmitted.
   std::uint64_t stalled_ack_ = 0;  ///< The cumulative ack of stalled_origin_ at that time.
   std::chrono::nanoseconds snapshot_backoff_{};
   Instant next_snapshot_at_{};

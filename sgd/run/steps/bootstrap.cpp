@@ -37,10 +37,13 @@ struct RunPriority {
 
 Bootstrap::Bootstrap(LocalMember& local)
     : local_(local),
-      settings_merger_({local.start_time, local.id}, local.options.settings, local.options.explicit_settings) {}
+      settings_merger_({local.start_time, local.id}, local.options.settings,
+                       local.options.explicit_settings) {}
 
-std::expected<void, std::string> Bootstrap::add_member_settings(PeerId from, const SettingValues& explicit_settings) {
-  return settings_merger_.add_member_settings({local_.peers.find(from)->start_time, from}, explicit_settings);
+std::expected<void, std::string> Bootstrap::add_member_settings(
+    PeerId from, const SettingValues& explicit_settings) {
+  return settings_merger_.add_member_settings({local_.peers.find(from)->start_time, from},
+                                              explicit_settings);
 }
 
 void Bootstrap::on_run_entered() {
@@ -56,14 +59,16 @@ bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instan
   const Heartbeat& heartbeat = peer.heartbeat;
   if (heartbeat.phase < Phase::kTraining || heartbeat.run == target_run_) return false;
   if (!local_.data || now < peer.retry_at || is_checkpoint_ahead_of(peer)) return false;
-  if (current != nullptr && RunPriority{current->spec.id, current->phase, current->updates()}.wins_over(heartbeat)) {
+  if (current != nullptr &&
+      RunPriority{current->spec.id, current->phase, current->updates()}.wins_over(heartbeat)) {
     return false;
   }
   // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
   // target, and no snapshot would ever be fetched.
   for (const auto& [id, other] : local_.peers) {
     const RunPriority priority{other.heartbeat.run, other.heartbeat.phase, other.heartbeat.updates};
-    if (priority.run == target_run_ && priority.phase >= Phase::kTraining && priority.wins_over(heartbeat)) {
+    if (priority.run == target_run_ && priority.phase >= Phase::kTraining &&
+        priority.wins_over(heartbeat)) {
       return false;
     }
   }
@@ -79,14 +84,15 @@ std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
   const auto find_role = [this](PeerId id) {
     const Peer* peer = local_.peers.find(id);
     if (peer == nullptr) return SettingsMerger::MemberRole::kDead;
-    return peer->heartbeat.has_train || !peer->heartbeat.is_loaded ? SettingsMerger::MemberRole::kCanCreate
-                                                             : SettingsMerger::MemberRole::kFollower;
+    return peer->heartbeat.has_train || !peer->heartbeat.is_loaded
+               ? SettingsMerger::MemberRole::kCanCreate
+               : SettingsMerger::MemberRole::kFollower;
   };
   return settings_merger_.merge(find_role, [this](const RunSettings& settings) {
     const RunSettings& local = local_.options.settings;
     const bool is_text = local_.data->text_id != 0;
-    const bool has_columns =
-        !(local_.data->standardized || is_text) || (settings.bias == local.bias && settings.l1 == local.l1);
+    const bool has_columns = !(local_.data->standardized || is_text) ||
+                             (settings.bias == local.bias && settings.l1 == local.l1);
     if (is_text && !settings.option_requiring_all_rows().empty()) return false;
     return has_columns && is_regression(settings.loss) == is_regression(local.loss) &&
            settings.shape == local.shape && settings.init == local.init &&
@@ -99,16 +105,17 @@ namespace {
 /// Returns a message on how the local text input differs from that of `other_name`.
 /// REQUIRES: the text ids `local` and `other` differ.
 std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
-                                const std::string& other_name) {
+                                 const std::string& other_name) {
   if (local != 0 && other != 0)
     return "the number or sizes of the --train files differ between this node and " + other_name;
   return (local == 0 ? other_name + " reads text with --split, and this node"
-                   : "this node reads text with --split, and " + other_name) +
+                     : "this node reads text with --split, and " + other_name) +
          " does not; expected the same --split, --train, --test, --init, --class-weight and "
          "--probabilities on all nodes";
 }
 
-std::expected<void, std::string> validate_training_data(const LocalMember& local, const RunSpec& spec) {
+std::expected<void, std::string> validate_training_data(const LocalMember& local,
+                                                        const RunSpec& spec) {
   const LocalData& data = *local.data;
   const RunConstants& constants = spec.constants;
   if (data.has_train && spec.settings.is_sharded) {
@@ -120,12 +127,13 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   if (!data.constants) return {};
   if (data.constants->labels.is_regression() != constants.labels.is_regression()) {
     return std::unexpected("the run has --loss " + std::string(to_string(spec.settings.loss)) +
-           "; expected the same --loss here");
+                           "; expected the same --loss here");
   }
   if (data.constants->train_fingerprint != constants.train_fingerprint) {
-    return std::unexpected("the training data has fingerprint " + hex(data.constants->train_fingerprint) +
-           " here and " + hex(constants.train_fingerprint) +
-           " in the run; expected the same rows, and the same share of them in --test N%");
+    return std::unexpected(
+        "the training data has fingerprint " + hex(data.constants->train_fingerprint) +
+        " here and " + hex(constants.train_fingerprint) +
+        " in the run; expected the same rows, and the same share of them in --test N%");
   }
   if (spec.settings.init != local.options.settings.init &&
       data.constants->preconditioner.size() != constants.preconditioner.size()) {
@@ -134,26 +142,31 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
       data.constants->labels != constants.labels) {
     const DeclaredSchema& shape = spec.settings.shape;
-    return std::unexpected("the run has " +
-           (shape.features == 0 ? "no --features"
-                                : "--features " + std::to_string(shape.features)) +
-           " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.format_labels()) +
-           "; expected the same here");
+    return std::unexpected(
+        "the run has " +
+        (shape.features == 0 ? "no --features" : "--features " + std::to_string(shape.features)) +
+        " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.format_labels()) +
+        "; expected the same here");
   }
   if (data.constants->rows != constants.rows ||
       data.constants->feature_ids != constants.feature_ids) {
-    return std::unexpected("the training data here has other rows or features than the run; expected the same --train here");
+    return std::unexpected(
+        "the training data here has other rows or features than the run; expected the same --train "
+        "here");
   }
-  const bool has_columns = data.standardized && data.standardized->feature_scale == constants.feature_scale &&
+  const bool has_columns = data.standardized &&
+                           data.standardized->feature_scale == constants.feature_scale &&
                            data.standardized->feature_mean == constants.feature_mean;
   if (!constants.is_standardized() || has_columns) return {};
   return std::unexpected("the run's columns are scaled for its --bias=" +
-         std::string(spec.settings.bias ? "true" : "false") + "; expected the same --bias here");
+                         std::string(spec.settings.bias ? "true" : "false") +
+                         "; expected the same --bias here");
 }
 
 }  // namespace
 
-std::expected<void, std::string> validate_compatibility(const LocalMember& local, const RunSpec& spec) {
+std::expected<void, std::string> validate_compatibility(const LocalMember& local,
+                                                        const RunSpec& spec) {
   for (const auto& [name, value] : spec.settings.items()) {
     const auto setting = local.options.explicit_settings.find(name);
     if (setting == local.options.explicit_settings.end() || setting->second == value) continue;
@@ -168,11 +181,12 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   return validate_test_data(local.data->has_test ? local.data->test_fingerprint : 0, spec);
 }
 
-std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint, const RunSpec& spec) {
+std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
+                                                    const RunSpec& spec) {
   const std::uint64_t run_fingerprint = spec.constants.test_fingerprint;
   if (fingerprint == 0 || run_fingerprint == 0 || fingerprint == run_fingerprint) return {};
-  return std::unexpected("the test data has fingerprint " + hex(fingerprint) + " here and " + hex(run_fingerprint) +
-         " in the run");
+  return std::unexpected("the test data has fingerprint " + hex(fingerprint) + " here and " +
+                         hex(run_fingerprint) + " in the run");
 }
 
 // ── Creating ──
@@ -188,7 +202,8 @@ bool Bootstrap::is_awaited(const Peer& peer, Instant now) const {
   // A --shard run waits for its members without a time limit; see missing_member_count().
   if (local_.options.settings.is_sharded && peer.heartbeat.has_checkpoint) return true;
   return (peer.heartbeat.run != 0 || peer.heartbeat.has_checkpoint) &&
-         now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) < kTaskTimeout;
+         now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) <
+             kTaskTimeout;
 }
 
 LeaderRank Bootstrap::compute_rank(PeerId id) const {
@@ -197,7 +212,8 @@ LeaderRank Bootstrap::compute_rank(PeerId id) const {
 }
 
 bool Bootstrap::has_different_text(const Peer& peer) const {
-  return peer.heartbeat.run == 0 && peer.heartbeat.has_train && peer.heartbeat.text_id != local_.data->text_id;
+  return peer.heartbeat.run == 0 && peer.heartbeat.has_train &&
+         peer.heartbeat.text_id != local_.data->text_id;
 }
 
 bool Bootstrap::can_be_initial_member(PeerId id, const Peer& peer, Instant now) const {
@@ -232,8 +248,8 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   if (!local_.data->has_train || !local_.options.is_trainer) return std::nullopt;
   for (const auto& [id, peer] : local_.peers) {
     if (!has_different_text(peer) || compute_rank(local_.id) < compute_rank(id)) continue;
-    return std::unexpected(
-        format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id, "a node that started earlier"));
+    return std::unexpected(format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id,
+                                                "a node that started earlier"));
   }
   auto merged = merge_settings();
   if (!merged) return std::nullopt;
@@ -249,7 +265,8 @@ std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now
   for (const PeerId id : initial_members) {
     if (id != local_.id) ranking.add(compute_rank(id), local_.peers.find(id)->last_active_at);
   }
-  if (!takeover_timer_.try_take_task(ranking, /*is_capable=*/true, local_.timeouts().leader_timeout(), now)) {
+  if (!takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
+                                     local_.timeouts().leader_timeout(), now)) {
     summary_source_ = 0;
     return std::nullopt;
   }
@@ -273,8 +290,8 @@ bool Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
     const StatsAssignment share{index, count};
     if (id == local_.id) assigned_share_ = share;
     if (summaries_.contains(id) && summaries_.at(id).assignment != share) summaries_.erase(id);
-    is_complete &=
-        share == (id == local_.id ? local_.data->summarized_share() : local_.peers.find(id)->heartbeat.summarized_share);
+    is_complete &= share == (id == local_.id ? local_.data->summarized_share()
+                                             : local_.peers.find(id)->heartbeat.summarized_share);
   }
   if (!is_complete) summary_source_ = 0;
   return is_complete && assigned_share_.count > 0;
@@ -336,7 +353,8 @@ bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
     summaries_.insert_or_assign(member, std::move(summary));
     return true;
   }
-  const auto both = merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.shape);
+  const auto both =
+      merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.shape);
   if (!both || summary.assignment.count != 0) {
     incompatible_.insert(member);  // the member learns the reason when it tries to join
     return false;
@@ -350,16 +368,18 @@ bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
 // --expect is the only setting of a resumed run that may change, because a host may be gone.
 std::uint32_t Bootstrap::expected_members() const {
   const auto merged = local_.data ? merge_settings() : std::nullopt;
-  const SettingValues& explicit_settings = merged ? merged->explicit_settings : local_.options.explicit_settings;
+  const SettingValues& explicit_settings =
+      merged ? merged->explicit_settings : local_.options.explicit_settings;
   if (!explicit_settings.contains("expect")) return checkpoint_->spec.settings.expect;
   return (merged ? merged->settings : local_.options.settings).expect;
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
-  return std::ranges::any_of(checkpoint_->state.replica.version_vector, [&](const VersionVectorEntry& entry) {
-    return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
-  });
+  return std::ranges::any_of(checkpoint_->state.replica.version_vector,
+                             [&](const VersionVectorEntry& entry) {
+                               return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
+                             });
 }
 
 std::uint32_t Bootstrap::missing_member_count() const {
@@ -379,7 +399,8 @@ bool Bootstrap::can_resume(Instant now) const {
            const Peer& peer = entry.second;
            if (!peer.has_heartbeat) return !is_awaited(peer, now);
            if (peer.heartbeat.phase < Phase::kTraining) return true;
-           return is_checkpoint_ahead_of(peer) && now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
+           return is_checkpoint_ahead_of(peer) &&
+                  now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
          });
 }
 

@@ -44,7 +44,8 @@ class Bootstrap {
 
   /// Stores the explicit settings from a heartbeat of the live member `from`. Returns an error
   /// message if that member started earlier and its settings conflict with the local settings.
-  [[nodiscard]] std::expected<void, std::string> add_member_settings(PeerId from, const SettingValues& explicit_settings);
+  [[nodiscard]] std::expected<void, std::string> add_member_settings(
+      PeerId from, const SettingValues& explicit_settings);
   /// Records the time at which loading finished. The waits for other members count from it.
   void on_data_loaded(Instant now) { loaded_at_ = now; }
 
@@ -150,9 +151,11 @@ class Bootstrap {
 
 /// Checks that this member's explicit settings and loaded data match the run `spec`. Returns a
 /// message for the user that describes the first difference.
-[[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local, const RunSpec& spec);
+[[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local,
+                                                                      const RunSpec& spec);
 /// Checks that the local test data with `fingerprint` is the test data of the run `spec`. Succeeds
 /// if either side has no test data (fingerprint 0). Otherwise returns a message for the user.
-[[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint, const RunSpec& spec);
+[[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
+                                                                  const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -21,8 +21,9 @@ RoundDriver::BatchLimit RoundDriver::compute_batch_limit(Instant now) const {
   const auto nodes = static_cast<double>(trainers);
   const auto rows = static_cast<double>(run_.spec.trained_rows());
   const auto updates = static_cast<double>(run_.updates());
-  const double max_uncommitted = is_regression(run_.spec.settings.loss) ? max_regression_staleness(updates)
-                                                             : std::max(2000.0, updates / 2);
+  const double max_uncommitted = is_regression(run_.spec.settings.loss)
+                                     ? max_regression_staleness(updates)
+                                     : std::max(2000.0, updates / 2);
   const double stability_limit = std::min(rows / 2, max_uncommitted) / nodes;
   const double left = std::ceil(std::max(0.0, run_.max_updates() - updates) / nodes);
   double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), left);
@@ -33,15 +34,17 @@ RoundDriver::BatchLimit RoundDriver::compute_batch_limit(Instant now) const {
   }
   if (trainers > 1) max_rows = std::min(max_rows, 2 * feeder_.max_overshoot(trainers));
   const double seconds = std::chrono::duration<double>(run_.rounds->round_time()).count();
-  const double time_limit = 2 * (rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond) * seconds + 256;
+  const double time_limit =
+      2 * (rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond) * seconds + 256;
   return {static_cast<std::uint64_t>(std::min(max_rows, time_limit)), max_rows <= time_limit};
 }
 
 // Further work on the same stale state would be added all at once when it is finally committed.
 bool RoundDriver::can_start() const {
   const Rounds& rounds = *run_.rounds;
-  return rounds.last_commit().has_started && rounds.contributed_round() <= rounds.last_commit().round &&
-         !run_.has_uncommitted_work() && rounds.is_member();
+  return rounds.last_commit().has_started &&
+         rounds.contributed_round() <= rounds.last_commit().round && !run_.has_uncommitted_work() &&
+         rounds.is_member();
 }
 
 void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
@@ -57,9 +60,9 @@ void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
   }
   const std::vector<RowRange> rows = feeder_.take(batch.rows, now);
   active_ = {.round = next,
-            .is_capped = batch.is_capped,
-            .started_at = now,
-            .deadline = run_.is_reproducible() ? Instant::max() : now + rounds.round_time()};
+             .is_capped = batch.is_capped,
+             .started_at = now,
+             .deadline = run_.is_reproducible() ? Instant::max() : now + rounds.round_time()};
   for (const RowRange& range : rows) active_->rows += range.count;
   run_.local.wake_at(active_->deadline);
   barrier.open(rows);
@@ -77,7 +80,8 @@ void RoundDriver::collect(RoundBarrier& barrier, Instant now) {
   }
 }
 
-void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now, RunOutbox& out) {
+void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
+                        RunOutbox& out) {
   const bool must_end =
       run_.local.leaving_since || run_.local.next_run || (run_.stop && !run_.is_reproducible());
   const bool is_over = now >= deadline() || must_end;
@@ -96,11 +100,13 @@ void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_s
   if (!must_end && !run_.stop) start_round(barrier, now);
 }
 
-void RoundDriver::contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out) {
+void RoundDriver::contribute(PendingDelta& pending, std::uint64_t round, Instant now,
+                             RunOutbox& out) {
   active_.reset();
   feeder_.publish(pending, now, out);
-  with_rounds(now, out,
-              [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.on_contributed(round, now, round_outbox); });
+  with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+    rounds.on_contributed(round, now, round_outbox);
+  });
 }
 
 void RoundDriver::on_members_changed(Instant now) {
@@ -124,13 +130,15 @@ void RoundDriver::update_inputs(Instant now) {
        .is_final = run_.is_at_reproducible_end(),
        .is_paused = run_.is_reproducible() && run_.evaluator.is_busy(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
-       .members_ahead = run_.ranking(/*heard_since=*/now - run_.local.timeouts().leader_timeout()).members_ahead()});
+       .members_ahead = run_.ranking(/*heard_since=*/now - run_.local.timeouts().leader_timeout())
+                            .members_ahead()});
 }
 
 void RoundDriver::on_tick(Instant now, RunOutbox& out) {
   update_inputs(now);
   if (now < run_.rounds->next_deadline()) return;
-  with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.on_tick(now, round_outbox); });
+  with_rounds(now, out,
+              [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.on_tick(now, round_outbox); });
 }
 
 void RoundDriver::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
@@ -158,7 +166,8 @@ void RoundDriver::on_round_committed(Instant now, RunOutbox& out) {
   RoundSummary summary{.round = run_.rounds->last_commit().round};
   for (const RosterEntry& entry : run_.rounds->last_commit().roster) {
     const std::uint64_t last_seq = run_.replica.applied_through(entry.origin);
-    summary.contributors += std::exchange(committed_seqs_[entry.origin], last_seq) < last_seq ? 1 : 0;
+    summary.contributors +=
+        std::exchange(committed_seqs_[entry.origin], last_seq) < last_seq ? 1 : 0;
   }
   summary.updates = run_.updates() - std::min(run_.updates(), updates_);
   updates_ = run_.updates();

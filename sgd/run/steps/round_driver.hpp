@@ -5,9 +5,9 @@
 #include <optional>
 
 #include "sgd/learn/workers/round_barrier.hpp"
-#include "sgd/run/steps/stop_rules.hpp"
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
+#include "sgd/run/steps/stop_rules.hpp"
 
 namespace hogwild::sgd {
 
@@ -15,8 +15,8 @@ namespace hogwild::sgd {
 struct RoundSummary {
   std::uint64_t round = 0;
   std::uint64_t contributors = 0;  ///< The number of members whose deltas the round committed.
-  std::uint64_t updates = 0;  ///< The number of updates that the round committed.
-  double seconds = 0;  ///< The time since the previous commit.
+  std::uint64_t updates = 0;       ///< The number of updates that the round committed.
+  double seconds = 0;              ///< The time since the previous commit.
 };
 
 /// Drives this member's workers in a synchronous run. It gives them a batch of rows for each round,
@@ -44,7 +44,8 @@ class RoundDriver {
   void on_tick(Instant now, RunOutbox& out);
   /// Advances the workers through the current round. It starts a batch on `barrier`, ends the batch
   /// at the deadline, and publishes `pending` as the contribution if `can_send` is true.
-  void drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now, RunOutbox& out);
+  void drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
+             RunOutbox& out);
   /// Publishes `pending` as this member's contribution to `round`, and reports it to the
   /// coordinator.
   void contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out);

@@ -34,13 +34,15 @@ constexpr std::uint64_t kRequestsPerWindow = 4;
 /// size, because a shard that joins late may be larger than the run's whole data set.
 std::uint32_t local_block_rows(const RunContext& run) {
   const bool has_shard = run.is_sharded() && run.local.data && run.local.data->summary;
-  return BlockSampler::rows_per_block(has_shard ? run.local.data->summary->rows : run.spec.trained_rows());
+  return BlockSampler::rows_per_block(has_shard ? run.local.data->summary->rows
+                                                : run.spec.trained_rows());
 }
 
 }  // namespace
 
 RowFeeder::RowFeeder(RunContext& run)
-    : run_(run), block_sampler_(run.spec.trained_rows(), run.spec.settings.seed, sampling_key(run.local.id)) {}
+    : run_(run),
+      block_sampler_(run.spec.trained_rows(), run.spec.settings.seed, sampling_key(run.local.id)) {}
 
 void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
@@ -50,12 +52,13 @@ void RowFeeder::start(Instant now) {
   fed_rows_ = published_rows_ = 0;
   updates_before_ = run_.updates();
   if (run_.spec.settings.is_split) {
-    segment_sampler_.emplace(run_.spec.segment_rows(), !run_.spec.is_built_from_summaries(), run_.spec.settings.seed,
-                   run_.local.options.name_key);
+    segment_sampler_.emplace(run_.spec.segment_rows(), !run_.spec.is_built_from_summaries(),
+                             run_.spec.settings.seed, run_.local.options.name_key);
   }
   if (!run_.is_sharded()) return;
   // No other member has these rows, so this member's partition is the whole shard.
-  block_sampler_ = BlockSampler(run_.local.data->summary->rows, run_.spec.settings.seed, sampling_key(run_.local.id));
+  block_sampler_ = BlockSampler(run_.local.data->summary->rows, run_.spec.settings.seed,
+                                sampling_key(run_.local.id));
   block_sampler_.start(updates_before_ / run_.spec.constants.rows, {});
 }
 
@@ -98,7 +101,8 @@ bool RowFeeder::update_sampler(Instant now) {
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
-  return segment_sampler_ ? segment_sampler_->next(run_.replica.block_counts()) : block_sampler_.next(run_.replica.block_counts());
+  return segment_sampler_ ? segment_sampler_->next(run_.replica.block_counts())
+                          : block_sampler_.next(run_.replica.block_counts());
 }
 
 // Returns the keys of the other members that own segments with --split. The keys come from names,
@@ -107,9 +111,9 @@ std::optional<RowRange> RowFeeder::next_block() {
 std::set<std::uint64_t> RowFeeder::segment_owners(Instant now) const {
   std::set<std::uint64_t> keys;
   for (const auto& [id, peer] : run_.local.peers) {
-    const bool has_text =
-        run_.local.peers.is_in_run(peer) && peer.heartbeat.text_id != 0 &&
-        (peer.heartbeat.phase == Phase::kTraining || run_.local.peers.is_missing_initial_member(id, peer));
+    const bool has_text = run_.local.peers.is_in_run(peer) && peer.heartbeat.text_id != 0 &&
+                          (peer.heartbeat.phase == Phase::kTraining ||
+                           run_.local.peers.is_missing_initial_member(id, peer));
     if (has_text || run_.is_trainer(id, peer, now)) keys.insert(peer.name_key);
   }
   return keys;
@@ -151,7 +155,8 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
     BlockSampler::Participant participant;
     if (const Heartbeat* heartbeat = run_.local.peers.find_heartbeat(id)) {
       participant.first_epoch = heartbeat->first_epoch;
-      participant.epoch = std::max(heartbeat->first_epoch, run_.replica.origin_epoch(heartbeat->origin));
+      participant.epoch =
+          std::max(heartbeat->first_epoch, run_.replica.origin_epoch(heartbeat->origin));
     }
     participants.emplace(sampling_key(id), participant);
   }
@@ -161,7 +166,8 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
 // Returns this member's share of the untrained blocks of `epoch`, which is proportional to the
 // number of blocks that it trained in that epoch.
 BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
-  BlockSampler::WorkShare share{.count = run_.replica.assigned_blocks_trained(run_.replica.self(), epoch)};
+  BlockSampler::WorkShare share{
+      .count = run_.replica.assigned_blocks_trained(run_.replica.self(), epoch)};
   share.total = share.count;
   for (const auto& [id, peer] : run_.local.peers.in_run()) {
     const std::uint64_t blocks = run_.replica.assigned_blocks_trained(peer.heartbeat.origin, epoch);
@@ -198,7 +204,8 @@ void RowFeeder::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   const std::uint64_t rows = count_updates(entries);
   published_rows_ += rows;
   const std::uint32_t cells = run_.replica.sums().layout().cell_count();
-  const auto finished = segment_sampler_ ? segment_sampler_->take_finished(rows) : block_sampler_.take_finished(waiting_blocks_);
+  const auto finished = segment_sampler_ ? segment_sampler_->take_finished(rows)
+                                         : block_sampler_.take_finished(waiting_blocks_);
   for (const BlockSampler::FinishedBlock& block : finished) {
     if (run_.is_sharded()) continue;
     entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
@@ -240,10 +247,11 @@ double RowFeeder::max_overshoot(std::size_t trainers) const {
 std::uint64_t RowFeeder::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
   const auto known = static_cast<double>(run_.updates());
-  const double cluster_limit = std::min(2 * static_cast<double>(run_.spec.trained_rows()),
-                                 is_regression(run_.spec.settings.loss)
-                                     ? max_regression_staleness(known)
-                                     : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * known));
+  const double cluster_limit =
+      std::min(2 * static_cast<double>(run_.spec.trained_rows()),
+               is_regression(run_.spec.settings.loss)
+                   ? max_regression_staleness(known)
+                   : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * known));
   const double share =
       std::min(cluster_limit / static_cast<double>(trainer_count_), max_overshoot(trainer_count_));
   return std::max<std::uint64_t>(local_block_rows(run_), static_cast<std::uint64_t>(share));
@@ -253,7 +261,8 @@ std::uint64_t RowFeeder::max_rows_in_flight() const {
 // finish without them.
 std::uint64_t RowFeeder::count_rows_in_flight(Instant now) {
   const std::uint64_t unacknowledged = window_.update(now);
-  return is_waiting_for_initial_members(now) ? fed_rows_ : fed_rows_ - published_rows_ + unacknowledged;
+  return is_waiting_for_initial_members(now) ? fed_rows_
+                                             : fed_rows_ - published_rows_ + unacknowledged;
 }
 
 void RowFeeder::request_acks(Instant now, RunOutbox& out) {
@@ -274,7 +283,8 @@ FeedResult RowFeeder::feed(RowQueue& queue, Instant now) {
   is_blocked_ = false;
   const std::vector<PeerId> ids = trainers(now);
   trainer_count_ = ids.size();
-  if (std::ranges::count(ids, run_.local.id) == 0 || is_waiting_for_shards(now)) return FeedResult::kPartial;
+  if (std::ranges::count(ids, run_.local.id) == 0 || is_waiting_for_shards(now))
+    return FeedResult::kPartial;
   const bool is_limited = std::isfinite(refill_tokens(block_rows, now));
   if (update_sampler(now)) drain_queue(queue);
   const std::uint64_t max_ranges =
@@ -378,7 +388,7 @@ bool RowFeeder::is_waiting_for_initial_members(Instant now) {
     return peers.is_missing_initial_member(entry.first, entry.second);
   };
   has_all_initial_members_ = now - started_at_ > peers.timeouts().leader_timeout() ||
-                      std::ranges::none_of(peers, is_missing);
+                             std::ranges::none_of(peers, is_missing);
   return !has_all_initial_members_;
 }
 
@@ -395,7 +405,7 @@ bool RowFeeder::is_waiting_for_shards(Instant now) {
            (heartbeat.shard_rows == 0 || !std::ranges::binary_search(ids, entry.first));
   };
   have_shards_started_ = now - started_at_ >= kShardStartTimeout ||
-               std::ranges::none_of(run_.local.peers, is_preparing);
+                         std::ranges::none_of(run_.local.peers, is_preparing);
   return !have_shards_started_;
 }
 
@@ -407,7 +417,8 @@ double RowFeeder::lookahead(Instant now) const {
   for (const PeerId id : other_trainers(now)) {
     ++trainers;
     const Heartbeat* heartbeat = run_.local.peers.find_heartbeat(id);
-    if (heartbeat != nullptr && heartbeat->rate > 0) known.push_back(static_cast<double>(heartbeat->rate));
+    if (heartbeat != nullptr && heartbeat->rate > 0)
+      known.push_back(static_cast<double>(heartbeat->rate));
   }
   const double local_rate = rate();
   if (local_rate <= 0 || known.empty() || run_.is_reproducible()) return trainers;

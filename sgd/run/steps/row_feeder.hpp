@@ -6,13 +6,13 @@
 #include <set>
 #include <vector>
 
-#include "sgd/learn/workers/pending_delta.hpp"
-#include "sgd/sampling/block_sampler.hpp"
-#include "sgd/run/state/run_context.hpp"
 #include "sgd/base/rates.hpp"
-#include "sgd/run/steps/send_window.hpp"
-#include "sgd/sampling/segment_sampler.hpp"
+#include "sgd/learn/workers/pending_delta.hpp"
 #include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/run/state/run_context.hpp"
+#include "sgd/run/steps/send_window.hpp"
+#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/sampling/segment_sampler.hpp"
 
 namespace hogwild::sgd {
 
@@ -121,12 +121,12 @@ class RowFeeder {
   std::deque<RowRange> requeued_;
   /// The number of sampled blocks that wait in the workers' queue or in requeued_.
   std::uint64_t waiting_blocks_ = 0;
-  std::uint64_t fed_rows_ = 0;  ///< The number of rows given to the workers since start().
+  std::uint64_t fed_rows_ = 0;        ///< The number of rows given to the workers since start().
   std::uint64_t published_rows_ = 0;  ///< The number of fed rows whose updates are published.
   std::uint64_t updates_before_ = 0;  ///< The cluster's update count at start().
   SendWindow window_{run_};
-  std::size_t trainer_count_ = 1;  ///< The number of trainers at the last unblocked feed().
-  bool is_blocked_ = false;  ///< True if the last feed() returned kBlocked.
+  std::size_t trainer_count_ = 1;         ///< The number of trainers at the last unblocked feed().
+  bool is_blocked_ = false;               ///< True if the last feed() returned kBlocked.
   bool has_all_initial_members_ = false;  ///< See is_waiting_for_initial_members().
 };
 

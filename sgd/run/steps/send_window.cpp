@@ -16,11 +16,12 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 std::vector<PeerId> SendWindow::witnesses(Instant now) const {
   const auto timeout = run_.local.timeouts().leader_timeout();
-  return run_.local.peers.successors(run_.local.id, kMaxWitnesses, [&](PeerId id, const Peer& peer) {
-    const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
-                           now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
-    return !is_silent && run_.is_trainer(id, peer, now);
-  });
+  return run_.local.peers.successors(
+      run_.local.id, kMaxWitnesses, [&](PeerId id, const Peer& peer) {
+        const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
+                               now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
+        return !is_silent && run_.is_trainer(id, peer, now);
+      });
 }
 
 void SendWindow::add_published(std::uint64_t rows) {

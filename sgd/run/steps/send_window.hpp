@@ -44,9 +44,9 @@ class SendWindow {
   [[nodiscard]] std::vector<PeerId> witnesses(Instant now) const;
 
   RunContext& run_;
-  OriginId origin_ = 0;  ///< The origin of the deltas in unacknowledged_.
-  std::deque<Batch> unacknowledged_;  ///< Oldest first.
-  std::uint64_t rows_ = 0;  ///< The total of the rows in unacknowledged_.
+  OriginId origin_ = 0;                 ///< The origin of the deltas in unacknowledged_.
+  std::deque<Batch> unacknowledged_;    ///< Oldest first.
+  std::uint64_t rows_ = 0;              ///< The total of the rows in unacknowledged_.
   std::uint64_t unrequested_rows_ = 0;  ///< The rows published since the last ack request.
   Instant requested_at_{};
 };

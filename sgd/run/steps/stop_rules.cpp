@@ -32,14 +32,17 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
   const std::vector<HistoryPoint>& history = run_.evaluator.history();
   const bool is_new_row = run_.evaluator.append(outcome.point, outcome.sums.scalars, out);
   run_.local.has_heartbeat_changes = true;
-  const EarlyStoppingState improvement = compute_early_stopping_state(history, run_.spec.trained_rows());
+  const EarlyStoppingState improvement =
+      compute_early_stopping_state(history, run_.spec.trained_rows());
   if (is_new_row && improvement.best_row == history.size() - 1) {
     run_.evaluator.set_best_model({history.size() - 1, std::move(outcome.sums)});
   }
-  const double loss = is_regression(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
+  const double loss =
+      is_regression(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
   if (settings.min_loss > 0 && loss <= settings.min_loss) {
     run_.request_stop("min_loss", now, out);
-  } else if (settings.early_stopping > 0 && improvement.epochs_since_best >= settings.early_stopping) {
+  } else if (settings.early_stopping > 0 &&
+             improvement.epochs_since_best >= settings.early_stopping) {
     run_.request_stop("early_stopping", now, out);
   }
 }
@@ -57,7 +60,7 @@ bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
 }
 
 void StopRules::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
-                        RunOutbox& out) {
+                          RunOutbox& out) {
   Evaluator& evaluator = run_.evaluator;
   for (std::size_t i = evaluator.history().size() - first; i < rows.size(); ++i) {
     if (!evaluator.append(rows[i], run_.replica.sums().copy_scalars(), out)) return;

@@ -29,7 +29,8 @@ class StopRules {
   /// Copies new history rows from a heartbeat. Returns false if earlier rows are missing, in which
   /// case the caller must fetch a RunReport.
   /// REQUIRES: `from` is a live member.
-  [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
+                                  RunOutbox& out);
   /// Appends the entries of another member's `rows` that the local history does not have yet.
   /// `first` is the index of rows[0] in the history.
   /// REQUIRES: the local history has at least `first` rows.

@@ -27,7 +27,8 @@ void Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
   if (run_.phase == Phase::kStopped && run_.final_record) {
     confirm_if_equal(now, out);
     abandon_orphaned_record(is_fetching, now);
-  } else if (run_.phase == Phase::kStopped && is_ready_to_evaluate(now) && run_.try_take_task(now, out)) {
+  } else if (run_.phase == Phase::kStopped && is_ready_to_evaluate(now) &&
+             run_.try_take_task(now, out)) {
     run_.replica.freeze();
     run_.begin_evaluation(EvaluationKind::kFinal, run_.replica.sums().snapshot(), now, out);
   }
@@ -55,7 +56,8 @@ bool Termination::have_all_stopped() const {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!peer.has_heartbeat) return false;  // the member may be in the run
     if (!run_.local.peers.is_in_run(peer) || heartbeat.phase < Phase::kTraining) return true;
-    const bool has_record = heartbeat.final_record_id != 0 && heartbeat.final_record_id != abandoned_record_id_;
+    const bool has_record =
+        heartbeat.final_record_id != 0 && heartbeat.final_record_id != abandoned_record_id_;
     return heartbeat.phase >= Phase::kStopped && !has_record &&
            has_deltas(heartbeat.origin, heartbeat.last_seq) &&
            heartbeat.applied_hash == replica.applied_hash();
@@ -65,7 +67,8 @@ bool Termination::have_all_stopped() const {
 // The final state is evaluated when all members have stopped, or when that wait times out.
 bool Termination::is_ready_to_evaluate(Instant now) const {
   if (run_.evaluator.is_busy()) return false;
-  if (run_.resumed && run_.resumed->has_other_origins && now < run_.resumed->at + kMinTimeAfterResume) {
+  if (run_.resumed && run_.resumed->has_other_origins &&
+      now < run_.resumed->at + kMinTimeAfterResume) {
     return false;
   }
   if (now - run_.phase_since > run_.local.timeouts().extended(kMaxBarrierWait)) return true;
@@ -80,7 +83,7 @@ bool Termination::is_ready_to_evaluate(Instant now) const {
 }
 
 void Termination::on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome,
-                      Instant now, RunOutbox& out) {
+                               Instant now, RunOutbox& out) {
   if (run_.final_record) return;  // another member's record arrived in the meantime
   Evaluator& evaluator = run_.evaluator;
   const std::optional<BestModel>& best_model = evaluator.best_model();
@@ -118,15 +121,17 @@ void Termination::on_evaluated(const EvaluationReport& report, const Evaluator::
 }
 
 void Termination::adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
-                   RunOutbox& out) {
+                        RunOutbox& out) {
   if (run_.phase == Phase::kDone || record.id() == abandoned_record_id_) return;
-  if (run_.final_record && !run_.final_record->is_superseded_by(record.updates, record.id())) return;
+  if (run_.final_record && !run_.final_record->is_superseded_by(record.updates, record.id()))
+    return;
   if (is_clearly_ahead(run_.updates(), record.updates)) {
     abandoned_record_id_ = record.id();
     return;
   }
   if (record.best_row) {
-    if (!best_model || best_model->row != *record.best_row || compute_digest(best_model->sums) != record.best_digest) {
+    if (!best_model || best_model->row != *record.best_row ||
+        compute_digest(best_model->sums) != record.best_digest) {
       return run_.local.peers.record_rejection(0, Rejection::kBadSnapshot);
     }
     run_.evaluator.set_best_model(std::move(*best_model));
@@ -156,10 +161,12 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
   if (run_.phase == Phase::kDone) return heartbeat.has_links && !run_.links;
-  if (heartbeat.final_record_id == 0 || heartbeat.final_record_id == abandoned_record_id_) return false;
+  if (heartbeat.final_record_id == 0 || heartbeat.final_record_id == abandoned_record_id_)
+    return false;
   // A member that has confirmed a record has as many updates as the record.
-  return !run_.final_record || (heartbeat.phase >= Phase::kConfirmed &&
-                                run_.final_record->is_superseded_by(heartbeat.updates, heartbeat.final_record_id));
+  return !run_.final_record ||
+         (heartbeat.phase >= Phase::kConfirmed &&
+          run_.final_record->is_superseded_by(heartbeat.updates, heartbeat.final_record_id));
 }
 
 // Drops the final record if no live member has held its state for some time. That happens if the

@@ -4,9 +4,9 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/run/steps/stop_rules.hpp"
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
+#include "sgd/run/steps/stop_rules.hpp"
 
 namespace hogwild::sgd {
 
@@ -20,7 +20,8 @@ namespace hogwild::sgd {
 class Termination {
  public:
   /// All arguments must outlive this object.
-  Termination(RunContext& run, const StopRules& stop_rules, AntiEntropy& anti_entropy, RowFeeder& feeder)
+  Termination(RunContext& run, const StopRules& stop_rules, AntiEntropy& anti_entropy,
+              RowFeeder& feeder)
       : run_(run), stop_rules_(stop_rules), anti_entropy_(anti_entropy), feeder_(feeder) {}
 
   /// Advances a stopped member through the final evaluation, the confirmation and the upload.
@@ -29,11 +30,12 @@ class Termination {
   /// Handles the result of the final evaluation. If an earlier model had a lower test loss,
   /// evaluates that model next. Otherwise creates the final record and adopts it.
   void on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
-                RunOutbox& out);
+                    RunOutbox& out);
   /// Adopts `record` as the run's final record, unless the current record wins over it or the local
   /// state is clearly ahead of it. A partition can produce two records, of which the record with
   /// more updates wins. If `record` has a best_row, `best_model` must be the model of that row.
-  void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now, RunOutbox& out);
+  void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
+             RunOutbox& out);
   /// Enters kConfirmed if the local state equals the state in the final record, and otherwise
   /// requests a snapshot. Does nothing unless this member has stopped and has a final record.
   void confirm_if_equal(Instant now, RunOutbox& out);

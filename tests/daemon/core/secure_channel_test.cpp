@@ -42,18 +42,22 @@ Bytes datagram(SecureChannel& channel, std::string_view text, Channel to = Chann
 
 Bytes request(SecureChannel& channel, std::string_view text, std::uint64_t recipient = 0) {
   Bytes message;
-  BOOST_TEST_REQUIRE(channel.encrypt_request(Channel::kReplication, recipient, bytes(text), message));
+  BOOST_TEST_REQUIRE(
+      channel.encrypt_request(Channel::kReplication, recipient, bytes(text), message));
   return message;
 }
 
 /// Returns the payload of a message as a string, or "refused: " and the reason.
 std::string outcome(const std::expected<DecryptedMessage, RefusalReason>& decrypted) {
-  return decrypted ? as_string(decrypted->payload) : "refused: " + std::string(to_string(decrypted.error()));
+  return decrypted ? as_string(decrypted->payload)
+                   : "refused: " + std::string(to_string(decrypted.error()));
 }
 std::string receive(SecureChannel& channel, const Bytes& message) {
   return outcome(channel.decrypt_datagram(message));
 }
-std::string receive(SecureChannel&& channel, const Bytes& message) { return receive(channel, message); }
+std::string receive(SecureChannel&& channel, const Bytes& message) {
+  return receive(channel, message);
+}
 
 struct TwoMembers {
   SecureChannel a{"c", kA, {kOld}};
@@ -103,7 +107,8 @@ BOOST_AUTO_TEST_CASE(modified_or_truncated_message_is_refused_and_the_original_i
   check(sent_request, [&](auto message) { return b.decrypt_request(message); });
   const auto header = SecureChannel::request_header(sent_request);
   Bytes response;
-  BOOST_TEST_REQUIRE(b.encrypt_response(header, Channel::kMembership, kA, bytes("payload"), response));
+  BOOST_TEST_REQUIRE(
+      b.encrypt_response(header, Channel::kMembership, kA, bytes("payload"), response));
   check(response, [&](auto message) { return a.decrypt_response(header, message); });
   // A response is valid only for its own request, and a request is accepted only once.
   const auto other = SecureChannel::request_header(request(a, "payload"));
@@ -129,7 +134,7 @@ BOOST_AUTO_TEST_CASE(message_for_one_process_is_refused_by_other_processes) {
 // Both fields are plaintext, and the 32-bit hash of the cluster name alone is no protection.
 BOOST_AUTO_TEST_CASE(recipient_and_cluster_of_a_message_are_authenticated) {
   const auto receive_as = [&](const std::string& cluster, std::uint64_t self,
-                            std::uint64_t recipient) {
+                              std::uint64_t recipient) {
     Bytes message = datagram(a, "for b", Channel::kMembership, kB);
     const Envelope envelope{Channel::kMembership, /*is_encrypted=*/true, kA, recipient};
     std::ranges::copy(encode(envelope, hash_cluster_name(cluster)), message.begin());
@@ -180,7 +185,8 @@ BOOST_AUTO_TEST_CASE(key_rotation_loses_no_message) {
 BOOST_AUTO_TEST_CASE(reordered_messages_are_accepted_across_a_change_of_the_derived_key) {
   a = SecureChannel("c", kA, {kOld}, SecureChannel::kMessagesPerKey - 2);
   const std::array messages{datagram(a, "0"), datagram(a, "1"), datagram(a, "2"), datagram(a, "3")};
-  for (const unsigned i : {2U, 0U, 3U, 1U}) BOOST_TEST(receive(b, messages[i]) == std::to_string(i));
+  for (const unsigned i : {2U, 0U, 3U, 1U})
+    BOOST_TEST(receive(b, messages[i]) == std::to_string(i));
 }
 
 // Equal message numbers of different senders or sockets must not give the same keystream.
@@ -234,7 +240,8 @@ BOOST_AUTO_TEST_CASE(hint_carries_the_reason_and_the_requester_in_a_version_inde
   const HintBytes wire = encode(make_hint(request(a, ""), RefusalReason::kUnknownKey).value());
   Bytes future = bytes({"hw\x63\3\7\0\0\0\xaa\xaa\0\0\0\0\0\0", 16});
   const RefusalHint read = decode_hint(future).value();
-  BOOST_TEST((read.version == 0x63 && read.reason == RefusalReason::kUnknownKey && read.requester == kA));
+  BOOST_TEST(
+      (read.version == 0x63 && read.reason == RefusalReason::kUnknownKey && read.requester == kA));
   future[2] = std::byte{protocol_version()};
   BOOST_TEST(std::ranges::equal(wire, future));
   BOOST_TEST((!decode_hint(std::span(wire).first(15)) && !decode_hint(datagram(a, ""))));
@@ -258,7 +265,8 @@ BOOST_AUTO_TEST_CASE(mutated_envelopes_and_metas_are_decoded_or_refused) {
   const MemberMeta meta{0x0102, "h:1", "0.1", {3, 4}};
   const std::string meta_text("\2\1\3h:1\0030.1\3\0\4\0", 14);
   BOOST_TEST(as_string(encode_meta(meta)) == meta_text);
-  BOOST_TEST((decode_meta(bytes(meta_text)) == meta && decode_data_port(bytes(meta_text)) == 0x0102));
+  BOOST_TEST(
+      (decode_meta(bytes(meta_text)) == meta && decode_data_port(bytes(meta_text)) == 0x0102));
   fuzz(20'000, [&](FuzzRandom& random) -> std::string {
     std::string text = random.one_in(2) ? meta_text : as_string(datagram(a, meta_text));
     mutate(random, {"hw", "\x01", "\x02", "\x81", "\x82", "\xff"}, text);

@@ -25,7 +25,8 @@ std::string as_text(LogValue value) {
   return line.substr(line.find("k=") + 2);
 }
 boost::json::value as_json(LogValue value) {
-  return boost::json::parse(format_json_line({kTime, {}, "e", std::array{LogField{"k", value}}})).at("k");
+  return boost::json::parse(format_json_line({kTime, {}, "e", std::array{LogField{"k", value}}}))
+      .at("k");
 }
 
 BOOST_AUTO_TEST_CASE(floats_have_six_significant_digits_and_integers_are_exact) {
@@ -101,7 +102,8 @@ BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
   BOOST_TEST(format_load_progress({50'000'000, 0, 200'000}, 1) ==
              "loading: 0.05 GB, 0.2 million rows, 0.05 GB/s");
   BOOST_TEST(format_load_progress({}, 12.4) == "loading: 12 s");
-  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) == "shuffling: 3.0 of 11.7 million rows");
+  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) ==
+             "shuffling: 3.0 of 11.7 million rows");
   BOOST_TEST(format_percent_loaded({999, 1000}) == "99");
   BOOST_TEST(format_percent_loaded({2000, 1000}) == "100");
   BOOST_TEST(format_percent_loaded({2000, 0}) == "");

@@ -39,21 +39,21 @@ struct RpcResult {
 
 /// Sends "aaaa" to a local port, and waits for the result.
 RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout,
-          std::uint32_t max_response_bytes = 1U << 20U) {
+                       std::uint32_t max_response_bytes = 1U << 20U) {
   boost::asio::io_context context;
   TcpRpc rpc(context, kAnyPort);
   RpcResult result;
   const auto begin = std::chrono::steady_clock::now();
   const TcpRpc::Bytes message(4, std::byte{'a'});
   rpc.request(membership::Endpoint::v4({127, 0, 0, 1}, port), message, timeout, max_response_bytes,
-                  [&](const auto& response) {
-                    result.took = std::chrono::steady_clock::now() - begin;
-                    if (response) {
-                      for (const std::byte byte : *response) result.response += static_cast<char>(byte);
-                    } else {
-                      result.failure = response.error();
-                    }
-                  });
+              [&](const auto& response) {
+                result.took = std::chrono::steady_clock::now() - begin;
+                if (response) {
+                  for (const std::byte byte : *response) result.response += static_cast<char>(byte);
+                } else {
+                  result.failure = response.error();
+                }
+              });
   context.run();
   return result;
 }

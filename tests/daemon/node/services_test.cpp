@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "daemon/node/services/checkpoints.hpp"
-#include "daemon/node/services/trainer.hpp"
 #include "daemon/node/context/run_options.hpp"
-#include "daemon/node/services/results.hpp"
-#include "daemon/node/services/wait_monitor.hpp"
 #include "daemon/node/services/checkpoint_file.hpp"
+#include "daemon/node/services/checkpoints.hpp"
+#include "daemon/node/services/results.hpp"
+#include "daemon/node/services/trainer.hpp"
+#include "daemon/node/services/wait_monitor.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
@@ -26,7 +26,7 @@ using namespace std::chrono_literals;
 struct SingleNodeFixture : TemporaryDirectory {
   SingleNodeFixture() {
     const std::vector<std::string> arguments = {"node", "--gossip=127.0.0.1:0", "--train",
-                                           write("rows.svm", "+1 1:1\n-1 2:1\n")};
+                                                write("rows.svm", "+1 1:1\n-1 2:1\n")};
     context.options = parse_options(arguments, {}, /*cpus=*/1).value();
     context.options.state = context.options.out = path();
   }
@@ -77,7 +77,8 @@ BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, SingleNo
   BOOST_TEST(wait_monitor.status().value().text == "2 more nodes (1 of 3, see --expect)");
 }
 
-BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_cause, SingleNodeFixture) {
+BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_cause,
+                        SingleNodeFixture) {
   context.options.join = {{"127.0.0.1", 1}};
   start();
   const WaitStatus wait = WaitMonitor(context, seeds, loader).status().value();
@@ -85,7 +86,8 @@ BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_caus
   BOOST_TEST(wait.join_error.value().starts_with("127.0.0.1:1: "));
 }
 
-BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_published, SingleNodeFixture) {
+BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_published,
+                        SingleNodeFixture) {
   context.options.stop.updates = 1'000;
   create_run();
   Trainer trainer(context, transport);
@@ -99,7 +101,8 @@ BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_publis
   BOOST_TEST(context.run().replica()->sums().updates() == 1'000U);
 }
 
-BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_checkpoint, SingleNodeFixture) {
+BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_checkpoint,
+                        SingleNodeFixture) {
   context.options.checkpoint_interval = 1h;
   create_run();
   Checkpointer checkpointer(context);
@@ -124,7 +127,8 @@ BOOST_FIXTURE_TEST_CASE(an_invalid_key_file_leaves_the_keys_unchanged, SingleNod
   BOOST_TEST(context.core->channel().keys().size() == 1U);
 }
 
-BOOST_FIXTURE_TEST_CASE(saved_members_become_seeds_and_an_invalid_line_is_reported, SingleNodeFixture) {
+BOOST_FIXTURE_TEST_CASE(saved_members_become_seeds_and_an_invalid_line_is_reported,
+                        SingleNodeFixture) {
   start();
   const auto log_after = [&](const std::string& saved) {
     write("peers", saved);

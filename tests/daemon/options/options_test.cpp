@@ -122,7 +122,8 @@ BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
   const Options options = parse_or_fail("node");
   const http::Config config = make_config_response(options, {}, /*has_run=*/false);
   for (const auto& [name, value] : defaults.as_object()) {
-    BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value), name);
+    BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value),
+               name);
   }
   BOOST_TEST((options.upload.empty() && !options.fault.is_enabled() && options.given.empty()));
 }
@@ -157,8 +158,8 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
   for (const std::string command : {"node --train", "train"}) {
     const LearnOptions learn =
         parse_or_fail(command +
-               " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
-               "--class-weight 1=0.5 --features 70 --labels 2,-1,1 --pin on --test 0.5%")
+                      " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
+                      "--class-weight 1=0.5 --features 70 --labels 2,-1,1 --pin on --test 0.5%")
             .learn;
     BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.l1 == 1e-5));
     BOOST_TEST((learn.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
@@ -166,7 +167,8 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
     BOOST_TEST((learn.shape.features == 70 && learn.shape.labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.holdout_fraction().value() == 0.005);
   }
-  BOOST_TEST((parse_or_fail("train x --test y --lambda 1e-4,1").learn.lambda == std::vector{1e-4, 1.0}));
+  BOOST_TEST(
+      (parse_or_fail("train x --test y --lambda 1e-4,1").learn.lambda == std::vector{1e-4, 1.0}));
   for (const std::string test : {"./10", "sales%"}) {
     BOOST_TEST(!parse_or_fail("train x --test " + test).learn.holdout_fraction().has_value());
   }
@@ -282,8 +284,9 @@ BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
     BOOST_TEST(text.contains(fragment), fragment);
   }
   BOOST_TEST(!text.contains("secret"));
-  BOOST_TEST(make_config_response(options, {{"seed", "7"}}, /*has_run=*/false).sources.back().second ==
-             "flag");
+  BOOST_TEST(
+      make_config_response(options, {{"seed", "7"}}, /*has_run=*/false).sources.back().second ==
+      "flag");
 }
 
 BOOST_AUTO_TEST_CASE(variables_of_other_commands_and_of_kubernetes_are_ignored) {
@@ -310,9 +313,10 @@ BOOST_AUTO_TEST_CASE(usage_errors_say_what_was_expected) {
   }
   check_rejected("node --mode \x1b[2J", "--mode '?[2J': expected");
   check_rejected("data convert --from csv --delimiter \xE9 in out.svm",
-         "--delimiter '\uFFFD': expected one character");
+                 "--delimiter '\uFFFD': expected one character");
   for (const std::string& reason : Strings{"f\xfcr", "a\nb", "cut \xc3", std::string(201, 'x')}) {
-    BOOST_TEST(usage_errors("stop --reason '" + reason + "'").at(0).ends_with("200 bytes in UTF-8"));
+    BOOST_TEST(
+        usage_errors("stop --reason '" + reason + "'").at(0).ends_with("200 bytes in UTF-8"));
   }
   for (const std::string line :
        {"train a --test a --model new", "train - --model -",
@@ -361,7 +365,7 @@ BOOST_AUTO_TEST_CASE(config_file_errors_include_the_line_number) {
 BOOST_AUTO_TEST_CASE(all_usage_errors_are_reported_at_once) {
   write("c.toml", "lamda = 1\nexpect = 0\n");
   BOOST_TEST(usage_errors("HOGWILD_RATE=fast HOGWILD_LAMDA=1 PATH=/bin node --epoch 3 --threads 0 "
-                        "--pin x --config c.toml")
+                          "--pin x --config c.toml")
                  .size() == 7U);
   BOOST_TEST(usage_errors("data convert").size() == 2U);
   BOOST_TEST(usage_errors("predict").size() == 2U);

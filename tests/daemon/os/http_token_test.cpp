@@ -12,7 +12,8 @@ namespace {
 
 BOOST_FIXTURE_TEST_SUITE(http_token, InTemporaryDirectory)
 
-BOOST_AUTO_TEST_CASE(token_in_state_directory_is_fresh_private_and_never_written_through_a_symlink) {
+BOOST_AUTO_TEST_CASE(
+    token_in_state_directory_is_fresh_private_and_never_written_through_a_symlink) {
   std::filesystem::create_symlink(write("precious", "mine"), "http-token");
   const auto file = create_token_file(path(), 7421).value();
   BOOST_TEST((file == path() / "http-token" && permission_bits(file) == 0600));
@@ -22,7 +23,8 @@ BOOST_AUTO_TEST_CASE(token_in_state_directory_is_fresh_private_and_never_written
   BOOST_TEST((read_file_to_string("precious") == "mine" && count_directory_entries(".") == 2));
 }
 
-BOOST_AUTO_TEST_CASE(without_state_directory_token_is_in_a_private_directory_and_stale_tokens_are_removed) {
+BOOST_AUTO_TEST_CASE(
+    without_state_directory_token_is_in_a_private_directory_and_stale_tokens_are_removed) {
   const std::string temporary = std::filesystem::temp_directory_path();
   ::setenv("XDG_RUNTIME_DIR", path().c_str(), 1);
   ::setenv("TMPDIR", path().c_str(), 1);
@@ -47,7 +49,8 @@ BOOST_AUTO_TEST_CASE(client_reads_only_the_token_for_the_given_port) {
   BOOST_TEST((!read_node_token(file, 7422) && !read_node_token(file, 742)));
   write("password", "s3cret\n");
   BOOST_TEST_REQUIRE(::mkfifo("pipe", 0600) == 0);
-  for (const char* other : {"password", "none", ".", "pipe"}) BOOST_TEST(!read_node_token(other, 7421));
+  for (const char* other : {"password", "none", ".", "pipe"})
+    BOOST_TEST(!read_node_token(other, 7421));
 }
 
 BOOST_AUTO_TEST_CASE(token_is_the_trimmed_first_line) {

@@ -60,9 +60,11 @@ BOOST_AUTO_TEST_CASE(file_changes_only_on_commit_and_no_temporary_file_remains) 
   for (const char* name : {"f", "g"}) BOOST_CHECK(OutputFile::open(name).value()->write("half"));
   const auto file = OutputFile::open("f").value();
   BOOST_CHECK(file->write(std::string("a\0b", 3)));
-  BOOST_TEST((read_file_to_string("f") == "a longer old content" && count_directory_entries(".") == 1));
+  BOOST_TEST(
+      (read_file_to_string("f") == "a longer old content" && count_directory_entries(".") == 1));
   BOOST_CHECK(file->commit("\n"));
-  BOOST_TEST((read_file_to_string("f") == std::string("a\0b\n", 4) && count_directory_entries(".") == 1));
+  BOOST_TEST(
+      (read_file_to_string("f") == std::string("a\0b\n", 4) && count_directory_entries(".") == 1));
 }
 
 BOOST_AUTO_TEST_CASE(devices_pipes_and_open_files_are_written_to_and_never_replaced) {
@@ -95,7 +97,8 @@ BOOST_AUTO_TEST_CASE(new_file_respects_the_umask_and_replaced_file_keeps_its_mod
   BOOST_TEST((write_error("f") == "" && permission_bits("f") == 0640));
   umask(old_mask);
   for (const mode_t mode : {0600U, 0644U, 0666U, 0444U}) {
-    BOOST_TEST((chmod("f", mode) == 0 && write_error("f") == "" && permission_bits("f") == mode), mode);
+    BOOST_TEST((chmod("f", mode) == 0 && write_error("f") == "" && permission_bits("f") == mode),
+               mode);
   }
 }
 
@@ -140,7 +143,8 @@ BOOST_AUTO_TEST_CASE(anonymous_file_that_cannot_be_linked_is_copied, *needs_moun
   BOOST_TEST_REQUIRE(chmod(write("f", "a longer old content").c_str(), 0640) == 0);
   BOOST_TEST(run_in_mount_namespace(
       [] { return mount("none", "/proc", "tmpfs", 0, nullptr) == 0 && write_error("f") == ""; }));
-  BOOST_TEST((read_file_to_string("f") == "new" && permission_bits("f") == 0640 && count_directory_entries(".") == 1));
+  BOOST_TEST((read_file_to_string("f") == "new" && permission_bits("f") == 0640 &&
+              count_directory_entries(".") == 1));
 }
 
 BOOST_AUTO_TEST_CASE(open_fails_on_read_only_mounts, *needs_mounts()) {
@@ -158,7 +162,8 @@ BOOST_AUTO_TEST_CASE(a_full_disk_leaves_the_old_file_and_no_other) {
   write("f", "old");
   std::string error;
   on_full_disk([&] { error = write_error("f", std::string(100'000, 'x')); });
-  BOOST_TEST((error.starts_with("f: ") && read_file_to_string("f") == "old" && count_directory_entries(".") == 1));
+  BOOST_TEST((error.starts_with("f: ") && read_file_to_string("f") == "old" &&
+              count_directory_entries(".") == 1));
 }
 
 BOOST_AUTO_TEST_CASE(moved_or_removed_directory_is_recreated) {
@@ -172,7 +177,9 @@ BOOST_AUTO_TEST_CASE(moved_or_removed_directory_is_recreated) {
 }
 
 BOOST_AUTO_TEST_CASE(gz_file_is_compressed_only_on_request) {
-  BOOST_CHECK(OutputFile::open("f.gz", OutputFile::CompressionMode::kByExtension).value()->commit("content"));
+  BOOST_CHECK(OutputFile::open("f.gz", OutputFile::CompressionMode::kByExtension)
+                  .value()
+                  ->commit("content"));
   BOOST_TEST(read_file_to_string("f.gz").starts_with("\x1f\x8b"));
   BOOST_TEST(write_and_read_back("f.gz", "f.gz") == "new");
 }

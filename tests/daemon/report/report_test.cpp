@@ -27,10 +27,10 @@ const std::string kVal =
 const std::string kTrain =
     "t_seconds,updates,loss,accuracy,batch\n0.1,500,0.9,,500\n0.2,1000,,,500\n0.5,2500,0.2,,1500\n";
 const sgd::Metrics kMetrics{.rows = 100,
-                              .is_multilabel = false,
-                              .labels = {{97, 98, 96}, {3, 2, 1}},
-                              .confusion = {96, 1, 2, 1},
-                              .roc_auc = 0.875};
+                            .is_multilabel = false,
+                            .labels = {{97, 98, 96}, {3, 2, 1}},
+                            .confusion = {96, 1, 2, 1},
+                            .roc_auc = 0.875};
 const std::vector<http::ReportFile> kFiles = {{"weights.csv"}, {"val_stats.csv"}};
 
 /// Checks that the page of `report` contains every string in `present`, and none in `absent`.
@@ -125,7 +125,8 @@ void check_settings(const sgd::RunSettings& settings, std::string_view expected)
 }
 
 BOOST_AUTO_TEST_CASE(a_setting_that_is_not_set_is_null_and_not_0) {
-  check_settings({}, R"({"epochs":null,"max-time":null,"updates":null,"min-loss":null,"class-weight":null,
+  check_settings(
+      {}, R"({"epochs":null,"max-time":null,"updates":null,"min-loss":null,"class-weight":null,
                 "init":null,"recipe":null,"train":null,"test":null,"early-stopping":0,"l1":0})");
 }
 
@@ -140,7 +141,8 @@ BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {
   run.init = "1234567890123456";
   run.seed = ~std::uint64_t{0};
   run.recipe = "0000000000000012";
-  check_settings(run, R"({"bias":true,"shard":false,"lambda":0.25,"epochs":2.5,"updates":1000,"loss":"hinge",
+  check_settings(
+      run, R"({"bias":true,"shard":false,"lambda":0.25,"epochs":2.5,"updates":1000,"loss":"hinge",
                  "max-time":"12s","loss-interval":"1s","broadcast-interval":"200i",
                  "seed":"18446744073709551615","init":"1234567890123456","recipe":"0000000000000012"})");
 }

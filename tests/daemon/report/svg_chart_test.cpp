@@ -67,7 +67,8 @@ BOOST_AUTO_TEST_CASE(long_curves_are_downsampled_and_keep_their_endpoints) {
 BOOST_AUTO_TEST_CASE(extreme_values_give_a_chart_of_bounded_size) {
   for (const auto& [low, high] : std::vector<std::pair<double, double>>{
            {0.5, 1.79e308}, {1e-308, 1e29}, {1e25, std::nextafter(1e25, 1e26)}, {-1e308, 1e308}}) {
-    const auto svg = render_svg_chart({"L", "x", "y", {{"test", {{0, low}, {1, high}, {2, 0.7}}}}, true});
+    const auto svg =
+        render_svg_chart({"L", "x", "y", {{"test", {{0, low}, {1, high}, {2, 0.7}}}}, true});
     BOOST_TEST(svg.size() < 200'000U);
     const auto x_svg = render_svg_chart({"L", "x", "y", {{"test", {{low, 1}, {high, 2}}}}, true});
     BOOST_TEST(x_svg.size() < 200'000U);

@@ -17,7 +17,7 @@ struct HingeRun {
 
   HingeRun() {
     data.train = sgd::make_training_set(std::vector<sgd::Entries>(kRows, {{0, 1.0F}}),
-                             std::vector<float>(kRows, 1.0F), 1);
+                                        std::vector<float>(kRows, 1.0F), 1);
     spec.constants.rows = kRows;
   }
 

@@ -120,7 +120,9 @@ class Https(SwarmTest):
     def test_a_key_of_another_type_than_the_certificate_is_refused(self):
         certificate, key = self.certificate()
         shell(f"openssl genpkey -quiet -algorithm ed25519 -out {key}")
-        self.launch("node-1", *IDLE, "--http-cert", certificate, "--http-key", key).assert_ends(2, "does not match the certificate")
+        self.launch("node-1", *IDLE, "--http-cert", certificate, "--http-key", key).assert_ends(
+            2, "does not match the certificate"
+        )
 
     def test_the_name_is_checked_only_of_nodes_that_the_user_names(self):
         authority, signing = self.certificate()

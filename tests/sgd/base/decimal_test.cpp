@@ -117,9 +117,9 @@ BOOST_AUTO_TEST_CASE(random_digits_parse_as_with_from_chars) {
 
 BOOST_AUTO_TEST_CASE(number_ends_where_its_longest_prefix_ends) {
   // The '|' marks where the number should end.
-  for (std::string text :
-       split_words("1| 2;1.5|:2;1.5|.2;1|e;1|e+;0.5|e;0.5|ex;1|,2;0.1234567|x;12345678901|x;1.|e;0|x",
-                ';')) {
+  for (std::string text : split_words(
+           "1| 2;1.5|:2;1.5|.2;1|e;1|e+;0.5|e;0.5|ex;1|,2;0.1234567|x;12345678901|x;1.|e;0|x",
+           ';')) {
     const std::size_t length = text.find('|');
     const ParsedNumber read = parse_prefix(text.erase(length, 1));
     BOOST_TEST((read.state == DecimalState::kOk && read.length == length), text);

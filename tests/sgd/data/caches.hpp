@@ -71,9 +71,9 @@ inline std::string with_valid_hashes(std::string cache) {
 inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
   return equal_rows(a.rows.sparse(), b.rows.sparse()) && a.rows.labels() == b.rows.labels() &&
          a.rows.feature_count() == b.rows.feature_count() &&
-         equal_bits(a.feature_index.features(), b.feature_index.features()) && a.labels == b.labels &&
-         a.scale.factor == b.scale.factor && a.scale.median_norm == b.scale.median_norm &&
-         a.scale.max_norm == b.scale.max_norm &&
+         equal_bits(a.feature_index.features(), b.feature_index.features()) &&
+         a.labels == b.labels && a.scale.factor == b.scale.factor &&
+         a.scale.median_norm == b.scale.median_norm && a.scale.max_norm == b.scale.max_norm &&
          equal_bits(std::span<const double>(a.mean_square),
                     std::span<const double>(b.mean_square)) &&
          a.fingerprint == b.fingerprint && a.shared_source == b.shared_source && a.names == b.names;

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/formats/csr_file.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/formats/csr_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/load.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {

@@ -16,10 +16,10 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/formats/cache_file.hpp"
-#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/base/decimal.hpp"
+#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
@@ -101,7 +101,7 @@ BOOST_AUTO_TEST_CASE(values_match_from_chars_in_random_text) {
     const auto parsed = parse(text);
     if (!parsed) return parsed.error().message();
     return equal_bits<float>(parsed->rows.all_values(), expected) ? find_violation(parsed, text)
-                                                             : "other values";
+                                                                  : "other values";
   });
 }
 
@@ -165,7 +165,8 @@ std::string find_violation(const Dataset& dataset) {
     if (std::ranges::adjacent_find(features, std::greater_equal()) != features.end())
       return "no order";
   }
-  return std::ranges::all_of(dataset.rows.all_values(), is_finite) ? "" : "a value that is not finite";
+  return std::ranges::all_of(dataset.rows.all_values(), is_finite) ? ""
+                                                                   : "a value that is not finite";
 }
 
 BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
@@ -358,7 +359,8 @@ std::string validate_recipe(FuzzRandom& random) {
   mutate(random, kCsvTokens, text);
   const auto parsed = parse_recipe(text, "r");
   if (!parsed) return "";
-  const auto dataset = apply_recipe(*parsed, TextBuffer::copy_of("a,c\n1,some text here\n"), "f", 1);
+  const auto dataset =
+      apply_recipe(*parsed, TextBuffer::copy_of("a,c\n1,some text here\n"), "f", 1);
   return dataset && dataset->row_count() != 1 ? "rows from nowhere" : "";
 }
 

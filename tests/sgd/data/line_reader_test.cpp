@@ -1,3 +1,5 @@
+#include "sgd/data/io/line_reader.hpp"
+
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,9 +14,8 @@
 #include <utility>
 
 #include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/load.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/load.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
@@ -32,8 +33,8 @@ struct Compressor {
   std::size_t header;  ///< leading bytes that no checksum covers
 };
 
-const std::array<Compressor, 3> kCompressors = {Compressor{"gzip", gzip, 10}, Compressor{"bzip2", bzip2, 0},
-                                        Compressor{"zstd", zstd, 0}};
+const std::array<Compressor, 3> kCompressors = {
+    Compressor{"gzip", gzip, 10}, Compressor{"bzip2", bzip2, 0}, Compressor{"zstd", zstd, 0}};
 
 /// Writes `bytes` to a file and returns all chunks that LineReader reads from it.
 Result<std::vector<TextBuffer>> read_chunks(std::string_view bytes, std::size_t chunk_bytes) {
@@ -94,8 +95,8 @@ BOOST_AUTO_TEST_CASE(only_a_leading_byte_order_mark_is_dropped) {
 BOOST_AUTO_TEST_CASE(concatenated_members_form_one_text) {
   const std::string big(3'000'000, 'b');
   for (const Compressor& compressor : kCompressors) {
-    const auto text =
-        read_text(compressor.compress("one\ntw") + compressor.compress("") + compressor.compress(big) + compressor.compress("o\n"));
+    const auto text = read_text(compressor.compress("one\ntw") + compressor.compress("") +
+                                compressor.compress(big) + compressor.compress("o\n"));
     BOOST_TEST_REQUIRE(text.has_value(), compressor.kind);
     BOOST_TEST((*text == "one\ntw" + big + "o\n"), compressor.kind);
   }
@@ -112,7 +113,8 @@ BOOST_AUTO_TEST_CASE(only_zero_padding_may_follow_the_last_member) {
     for (const std::size_t zeros : {1U, 3U, 700U, 600'000U}) {
       BOOST_TEST((read_text(compressed + std::string(zeros, '\0')) == "x\n"), compressor.kind);
     }
-    const std::string place = "f: byte " + std::to_string(compressed.size() + 1) + " follows the last";
+    const std::string place =
+        "f: byte " + std::to_string(compressed.size() + 1) + " follows the last";
     for (const std::string rest : {"garbage", "+1 1:1\n", "x"}) {
       const auto text = read_text(compressed + rest);
       BOOST_TEST_REQUIRE(!text.has_value(), compressor.kind);
@@ -134,7 +136,8 @@ BOOST_AUTO_TEST_CASE(truncated_compressed_data_is_reported) {
       // A cut exactly between the two members leaves a valid file.
       BOOST_TEST(text.has_value() == (size == first.size()), compressor.kind << " " << size);
       if (text || (size > first.size() && size < first.size() + kMagicBytes)) continue;
-      const std::string expected = "f: the " + std::string(compressor.kind) + " data is truncated after ";
+      const std::string expected =
+          "f: the " + std::string(compressor.kind) + " data is truncated after ";
       BOOST_TEST(text.error().message().starts_with(expected), text.error().message());
     }
   }
@@ -189,8 +192,9 @@ BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
   const std::string text = write_all(synthetic_rows(30));
   for (const char* first : {"", "x\n"}) {  // with and without a real syntax error
     std::string compressed = gzip(first + text);
-    BOOST_TEST(error_message(parse_in_chunks(*this, compressed.substr(0, compressed.size() - 9), 200, 3))
-                   .starts_with("train.svm: the gzip data is truncated"));
+    BOOST_TEST(
+        error_message(parse_in_chunks(*this, compressed.substr(0, compressed.size() - 9), 200, 3))
+            .starts_with("train.svm: the gzip data is truncated"));
     compressed[compressed.size() - 6] ^= 1;  // corrupts the checksum
     BOOST_TEST(error_message(parse_in_chunks(*this, compressed, 200, 3))
                    .starts_with("train.svm: the gzip data is corrupt"));

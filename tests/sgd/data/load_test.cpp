@@ -87,7 +87,8 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
   const DataSource source = *parse_data_source(path_of("part-?"));
   const std::string place = path_of("part-5") + ":2:1: no label";
   BOOST_TEST(load_training(source, 1).error().message().starts_with(place));
-  BOOST_TEST(infer_label_encoding(load(path_of("part-?")).value()).error().message().starts_with(place));
+  BOOST_TEST(
+      infer_label_encoding(load(path_of("part-?")).value()).error().message().starts_with(place));
 }
 
 BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first_error) {
@@ -173,8 +174,10 @@ BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
   for (std::size_t size = 1; size < original.size(); ++size) {
     BOOST_TEST(load_error(original.substr(0, size)) != "accepted");
   }
-  BOOST_TEST(load_error(to_csr_bytes({.rows = CsrMatrix(0, 0)})) == "no rows; expected at least one");
-  BOOST_TEST(load_error(original + "x") == "has 97 bytes, which does not match 2 rows with 4 nonzeros");
+  BOOST_TEST(load_error(to_csr_bytes({.rows = CsrMatrix(0, 0)})) ==
+             "no rows; expected at least one");
+  BOOST_TEST(load_error(original + "x") ==
+             "has 97 bytes, which does not match 2 rows with 4 nonzeros");
   BOOST_TEST(with(8, ~std::uint64_t{0})
                  .ends_with("does not match 18446744073709551615 rows with 4 nonzeros"));
   BOOST_TEST(with(24, std::uint64_t{7}) ==
@@ -204,7 +207,8 @@ BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
   BOOST_TEST(equal_contents(*load(write_file("rows.hwd", to_cache_bytes(*weighted))), *weighted));
   const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
   RecipeContext context{.options = RecipeOptions{.columns = {{"n", ColumnKind::kWeight}}}};
-  const auto table = load_data(*parse_data_source(write_file("rows.csv", csv)), 1, {.recipe_context = &context});
+  const auto table =
+      load_data(*parse_data_source(write_file("rows.csv", csv)), 1, {.recipe_context = &context});
   BOOST_TEST((table.value().weight == weighted->weight));
   write_file("rows.svm.weight", "1\n1\n1\n");
   BOOST_TEST(equal_contents(*load(path), *plain));
@@ -224,8 +228,7 @@ BOOST_AUTO_TEST_CASE(first_thousand_synthetic_rows_of_each_split_match_the_publi
              "e0ec334fef15f92232efd668a3c3905702cd38f644e26468f16c391391821c6c");
 }
 
-BOOST_AUTO_TEST_CASE(
-    synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text) {
+BOOST_AUTO_TEST_CASE(synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text) {
   const Dataset one = valid(load("synth:rcv1?n=5000&seed=7", 1));
   BOOST_TEST(equal_contents(one, valid(load("synth:rcv1?n=5000&seed=7", 7))));
   const std::string text = write_all(one);

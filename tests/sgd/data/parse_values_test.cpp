@@ -67,8 +67,8 @@ BOOST_AUTO_TEST_CASE(pandas_na_strings_and_bare_punctuation_are_missing_values) 
 BOOST_AUTO_TEST_CASE(unit_is_the_suffix_after_a_number) {
   // The '|' marks where the unit should start.
   for (const std::string& text : split_words("194 |m²;194 |m2;1,234.5 |kWh;1 234 |km;5|ms;55|\";-3 "
-                                          "|°C;3 |of 5;5|;|;A5|;5-7|;room 5 left|;5 |",
-                                          ';')) {
+                                             "|°C;3 |of 5;5|;|;A5|;5-7|;room 5 left|;5 |",
+                                             ';')) {
     const std::size_t bar = text.find('|');
     BOOST_TEST(find_unit(std::string(text).erase(bar, 1)) == text.substr(bar + 1), text);
   }

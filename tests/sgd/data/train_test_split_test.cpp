@@ -89,8 +89,8 @@ BOOST_AUTO_TEST_CASE(column_kinds_do_not_change_which_csv_rows_are_held_out) {
   BOOST_TEST(usual.size() < 140U);
   BOOST_TEST(test_labels({.format = InputFormat::kCsv, .columns = {{"a", ColumnKind::kIgnored}}}) ==
              usual);
-  BOOST_TEST(test_labels(
-                 {.format = InputFormat::kCsv, .columns = {{"b", ColumnKind::kCategorical}}}) == usual);
+  BOOST_TEST(test_labels({.format = InputFormat::kCsv,
+                          .columns = {{"b", ColumnKind::kCategorical}}}) == usual);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -91,10 +91,8 @@ BOOST_AUTO_TEST_CASE(remapping_a_shard_preserves_its_rows) {
 
 // A shard with a single class gets a made-up second class, which must not reach the run.
 BOOST_AUTO_TEST_CASE(merged_labels_are_the_labels_that_occur_in_rows) {
-  BOOST_TEST(merge_texts({"1 1:1\n", "0 1:1\n"}).labels.labels ==
-             (std::vector<float>{0, 1}));
-  BOOST_TEST(merge_texts({"3 1:1\n", "3 2:1\n"}).labels.labels ==
-             (std::vector<float>{-3, 3}));
+  BOOST_TEST(merge_texts({"1 1:1\n", "0 1:1\n"}).labels.labels == (std::vector<float>{0, 1}));
+  BOOST_TEST(merge_texts({"3 1:1\n", "3 2:1\n"}).labels.labels == (std::vector<float>{-3, 3}));
   const RunConstants run = merge_texts({"1 1:1\n", "2 1:1\n", "5 1:1\n2 1:1\n"});
   BOOST_TEST(run.labels.labels == (std::vector<float>{1, 2, 5}));
   for (const std::string text : {"1 1:1\n", "5 1:1\n1 1:1\n", "1 1:1\n2 1:1\n5 1:1\n"}) {
@@ -171,12 +169,12 @@ BOOST_AUTO_TEST_CASE(text_summaries_with_impossible_totals_are_rejected) {
     std::vector<DataSummary> summaries;
     for (const std::uint32_t index : {0U, 1U}) {
       summaries.push_back({.rows = rows,
-                        .labels = {-1, 1},
-                        .features = {0},
-                        .frequency = {0},
-                        .mean_square = {mean_square},
-                        .assignment = {index, 2},
-                        .segments = {{.rows = rows}}});
+                           .labels = {-1, 1},
+                           .features = {0},
+                           .frequency = {0},
+                           .mean_square = {mean_square},
+                           .assignment = {index, 2},
+                           .segments = {{.rows = rows}}});
       BOOST_TEST(decode<DataSummary>(encode(summaries.back())).has_value());
     }
     return merge_summaries(summaries).has_value();

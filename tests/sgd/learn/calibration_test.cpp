@@ -21,7 +21,7 @@ Sigmoid fit(const std::vector<double>& scores, const std::vector<int>& positive)
 
 /// Returns the loss that fit_sigmoid() minimises, computed directly from the definition.
 double compute_loss(const Sigmoid& sigmoid, const std::vector<double>& scores,
-               const std::vector<int>& positive) {
+                    const std::vector<int>& positive) {
   double n_positive = 0;
   for (const int p : positive) n_positive += p;
   const double n_negative = static_cast<double>(scores.size()) - n_positive;

@@ -70,7 +70,8 @@ BOOST_AUTO_TEST_CASE(many_nodes_with_long_windows_converge_only_with_the_lookahe
 BOOST_AUTO_TEST_CASE(many_nodes_find_the_intercept_of_a_rare_class_wherever_they_begin) {
   const auto objective_from = [](std::size_t count, std::uint64_t first_row) {
     LockstepCluster cluster(
-        rare_class(), {.rows_per_tick = nodes(count, 100), .has_bias = true, .first_row = first_row});
+        rare_class(),
+        {.rows_per_tick = nodes(count, 100), .has_bias = true, .first_row = first_row});
     cluster.train_and_settle(rare_class().rows.row_count());
     return cluster.compute_objective(0);
   };

@@ -180,9 +180,9 @@ BOOST_AUTO_TEST_CASE(an_unseen_class_has_the_loss_of_a_zero_score) {
   };
   // The scores are 0, 2 and 0. The row's unseen class also gets the score 0.
   const double rivals = std::exp(0.0) + std::exp(2.0) + std::exp(0.0);
-  BOOST_TEST(
-      compute_loss(Loss::kLogistic, RowLabels(3, false, {0, 1}, {3}, {9})) == std::log(1.0 + rivals),
-      boost::test_tools::tolerance(1e-12));
+  BOOST_TEST(compute_loss(Loss::kLogistic, RowLabels(3, false, {0, 1}, {3}, {9})) ==
+                 std::log(1.0 + rivals),
+             boost::test_tools::tolerance(1e-12));
   for (const Loss loss : {Loss::kHinge, Loss::kLogistic}) {
     BOOST_TEST(compute_loss(loss, RowLabels(3, false, {0, 1}, {3}, {9})) ==
                compute_loss(loss, RowLabels(3, false, {0, 0}, {})));

@@ -123,7 +123,8 @@ BOOST_AUTO_TEST_CASE(concurrent_merges_and_collects_lose_nothing) {
     for (int w = 0; w < kWorkers; ++w) {
       workers.emplace_back([&pending, &running] {
         for (int done = 0; done < kRounds;) {
-          for (std::uint32_t stripe = 0; stripe < pending.stripe_count() && done < kRounds; ++stripe) {
+          for (std::uint32_t stripe = 0; stripe < pending.stripe_count() && done < kRounds;
+               ++stripe) {
             const auto lock = pending.try_lock_stripe(stripe);
             if (!lock) continue;
             for (std::int32_t& cell : pending.unsent(stripe)) ++cell;

@@ -38,8 +38,12 @@ BOOST_AUTO_TEST_CASE(targets_are_not_centred_without_an_intercept) {
 BOOST_AUTO_TEST_CASE(constant_targets_get_a_positive_unit) {
   for (const Loss loss : {Loss::kSquared, Loss::kHuber}) {
     for (const bool has_bias : {false, true}) {
-      BOOST_TEST(make_target_scale(compute_target_stats(std::vector<float>(9, 5.0F)), loss, has_bias).unit > 0.0);
-      BOOST_TEST(make_target_scale(compute_target_stats(std::vector<float>(9, 0.0F)), loss, has_bias).unit == 1.0);
+      BOOST_TEST(
+          make_target_scale(compute_target_stats(std::vector<float>(9, 5.0F)), loss, has_bias)
+              .unit > 0.0);
+      BOOST_TEST(
+          make_target_scale(compute_target_stats(std::vector<float>(9, 0.0F)), loss, has_bias)
+              .unit == 1.0);
     }
   }
   // More than half of the targets are equal, so the median absolute deviation is 0.

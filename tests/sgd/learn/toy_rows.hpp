@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 using Entries = std::vector<std::pair<std::uint32_t, float>>;
 
 inline TrainingRows make_rows(const std::vector<Entries>& rows, RowLabels labels,
-                            std::uint32_t feature_count) {
+                              std::uint32_t feature_count) {
   std::size_t size = 0;
   for (const Entries& row : rows) size += row.size();
   CsrMatrix sparse(rows.size(), size);
@@ -37,7 +37,7 @@ inline TrainingRows one_row(float value, std::vector<std::uint32_t> positive,
 
 /// Returns a binary training set, including the mean squares of its features.
 inline TrainingSet make_training_set(const std::vector<Entries>& rows, std::vector<float> targets,
-                          std::uint32_t feature_count) {
+                                     std::uint32_t feature_count) {
   TrainingSet set{.mean_square = std::vector<double>(feature_count)};
   for (const Entries& row : rows) {
     for (const auto& [feature, value] : row) {

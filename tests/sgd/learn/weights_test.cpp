@@ -34,7 +34,7 @@ BOOST_AUTO_TEST_CASE(with_l1_sums_within_the_threshold_give_zero_weights) {
   SharedSums sums({3, 1});
   sums.add({SumsLayout::kUpdatesCell, 100});
   const std::uint32_t first = sums.layout().scalar_count();
-  sums.add({first, 5 * 64});  // exactly t·λ₁
+  sums.add({first, 5 * 64});       // exactly t·λ₁
   sums.add({first + 1, 8 * 64});   // 3 more
   sums.add({first + 2, -6 * 64});  // 1 more
   const Weights weights = compute_weights(sums.snapshot(), rule);
@@ -53,11 +53,11 @@ BOOST_AUTO_TEST_CASE(with_l1_sums_within_the_threshold_give_zero_weights) {
 BOOST_AUTO_TEST_CASE(initial_sums_reproduce_the_initial_weights) {
   InitialWeights start{{.w = {0.5, -2.0, 0.0, 1e-3}, .bias = {0.25, -1.0}}, {0.5, 0.1}};
   const UpdateRule rule{.has_bias = true,
-                  .lambda = 1e-3,
-                  .preconditioner = {0.1F, 0.7F},
-                  .l1 = 1e-5,
-                  .initial_updates = 1e5,
-                  .initial_gradient_count = 1e6};
+                        .lambda = 1e-3,
+                        .preconditioner = {0.1F, 0.7F},
+                        .l1 = 1e-5,
+                        .initial_updates = 1e5,
+                        .initial_gradient_count = 1e6};
   const auto snapshot = make_initial_sums(start, rule);
   BOOST_TEST_REQUIRE(snapshot.has_value());
   const Weights weights = compute_weights(*snapshot, rule);
@@ -71,10 +71,10 @@ BOOST_AUTO_TEST_CASE(initial_sums_reproduce_the_initial_weights) {
 
 BOOST_AUTO_TEST_CASE(initial_sums_reproduce_regression_weights_in_the_unit_of_the_targets) {
   const UpdateRule rule{.loss = Loss::kSquared,
-                  .has_bias = true,
-                  .lambda = 1e-4,
-                  .preconditioner = {0.5F},
-                  .target = {.centre = 250'000.0, .unit = 40'000.0}};
+                        .has_bias = true,
+                        .lambda = 1e-4,
+                        .preconditioner = {0.5F},
+                        .target = {.centre = 250'000.0, .unit = 40'000.0}};
   InitialWeights start{.weights = {}, .mean_squared_gradient = {0.1}};
   start.weights.w = {3'000.0};
   start.weights.bias = {190'000.0};
@@ -148,7 +148,8 @@ BOOST_AUTO_TEST_CASE(the_mean_loss_uses_class_weights) {
 BOOST_AUTO_TEST_CASE(each_column_has_the_weights_that_it_has_alone) {
   constexpr std::uint32_t kFeatures = 5;
   constexpr std::uint32_t kOutputs = 3;
-  const UpdateRule rule{.has_bias = true, .lambda = 1e-3, .preconditioner = {0.1F, 0.7F, 0.01F, 1, 0.33F}};
+  const UpdateRule rule{
+      .has_bias = true, .lambda = 1e-3, .preconditioner = {0.1F, 0.7F, 0.01F, 1, 0.33F}};
   std::mt19937 random(11);
   SharedSums together({kFeatures, kOutputs});
   together.add({SumsLayout::kUpdatesCell, 12'345});

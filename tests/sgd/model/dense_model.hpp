@@ -27,12 +27,15 @@ struct Outcome {
   std::string lines{};
   PredictionResult stats{};
 
-  [[nodiscard]] Metrics metrics() const { return MetricsAccumulator(stats.value().metrics).finish(); }
+  [[nodiscard]] Metrics metrics() const {
+    return MetricsAccumulator(stats.value().metrics).finish();
+  }
 };
 
 /// Runs a Predictor on a Dataset or on svmlight text, and returns its output and statistics.
 template <class Rows>
-Outcome predict(const LinearModel& model, PredictionFormat format, Rows&& rows, unsigned threads = 1) {
+Outcome predict(const LinearModel& model, PredictionFormat format, Rows&& rows,
+                unsigned threads = 1) {
   Outcome outcome;
   outcome.stats = Predictor(model, format)
                       .predict(std::forward<Rows>(rows), threads, make_string_sink(outcome.lines));

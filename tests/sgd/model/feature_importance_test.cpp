@@ -12,8 +12,8 @@ BOOST_AUTO_TEST_SUITE(feature_importance)
 
 BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) {
   const FeatureInfo two{.name = {"small", "large", "", "against"},
-                         .spread = {0.1, 10.0, 1.0, 1.0},
-                         .classes = {"no", "yes"}};
+                        .spread = {0.1, 10.0, 1.0, 1.0},
+                        .classes = {"no", "yes"}};
   const auto effects =
       rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 1.0, 5.0, -3.0}}), two);
   BOOST_TEST(
@@ -33,12 +33,12 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
 // Three quarters of the rows have news=yes. The raw weights of both values favour "leaves".
 BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
   const FeatureInfo info{.name = {"news=yes", "news=no", "news=", "age"},
-                           .spread = {std::sqrt(0.75), 0.5, 0.0, 1.0},
-                           .frequency = {0.75, 0.25, 0.0, 0.0},
-                           .columns = {{"news", ColumnKind::kCategorical},
-                                       {"age", ColumnKind::kNumeric},
-                                       {"town", ColumnKind::kCategorical}},
-                           .classes = {"stays", "leaves"}};
+                         .spread = {std::sqrt(0.75), 0.5, 0.0, 1.0},
+                         .frequency = {0.75, 0.25, 0.0, 0.0},
+                         .columns = {{"news", ColumnKind::kCategorical},
+                                     {"age", ColumnKind::kNumeric},
+                                     {"town", ColumnKind::kCategorical}},
+                         .classes = {"stays", "leaves"}};
   const auto effects =
       rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info);
   BOOST_TEST_REQUIRE(effects.size() == 5U);
@@ -58,10 +58,12 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
 }
 
 BOOST_AUTO_TEST_CASE(a_column_that_leaks_the_label_is_reported) {
-  const std::vector<FeatureImportance> effects{{"end date", "", 0.95}, {"end date=(empty)", "stays", 2.0}};
+  const std::vector<FeatureImportance> effects{{"end date", "", 0.95},
+                                               {"end date=(empty)", "stays", 2.0}};
   BOOST_TEST(format_feature_importance(effects, 0.001).ends_with("--columns 'end date=ignored'\n"));
   BOOST_TEST(format_feature_importance(effects, 0.1).ends_with("end date=(empty)\n"));
-  const std::vector<FeatureImportance> words{{"review", "", 0.95}, {"review:good", "positive", 2.0}};
+  const std::vector<FeatureImportance> words{{"review", "", 0.95},
+                                             {"review:good", "positive", 2.0}};
   BOOST_TEST(format_feature_importance(words, 0.001).ends_with("review:good\n"));
 }
 

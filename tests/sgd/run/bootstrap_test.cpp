@@ -33,7 +33,9 @@ Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTrainin
 /// A member that has loaded its data, among peers that keep repeating their `heartbeats`.
 struct NewMember {
   explicit NewMember(const RunSettings& settings = {}, const SettingValues& explicit_settings = {})
-      : local{.id = kSelf, .start_time = 10, .options = {.settings = settings, .explicit_settings = explicit_settings}} {
+      : local{.id = kSelf,
+              .start_time = 10,
+              .options = {.settings = settings, .explicit_settings = explicit_settings}} {
     local.data = LocalData{.has_train = true, .constants = toy_constants(), .nonzeros = 500'000};
     bootstrap.on_data_loaded(now);
   }
@@ -103,9 +105,13 @@ BOOST_AUTO_TEST_CASE(data_sets_are_compared_by_content_and_not_by_file_name) {
   RunSpec spec{.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}};
   BOOST_TEST(validate_compatibility(member.local, spec).has_value());
   spec.constants.test_fingerprint = 6;
-  BOOST_TEST(validate_compatibility(member.local, spec).error().starts_with("the test data has fingerprint"));
+  BOOST_TEST(validate_compatibility(member.local, spec)
+                 .error()
+                 .starts_with("the test data has fingerprint"));
   spec.constants.train_fingerprint += 1;
-  BOOST_TEST(validate_compatibility(member.local, spec).error().starts_with("the training data has fingerprint"));
+  BOOST_TEST(validate_compatibility(member.local, spec)
+                 .error()
+                 .starts_with("the training data has fingerprint"));
 }
 
 BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_number_of_epochs) {
@@ -160,8 +166,8 @@ BOOST_AUTO_TEST_CASE(a_finished_run_wins_then_a_run_that_is_clearly_ahead_then_t
   }
 }
 
-BOOST_FIXTURE_TEST_CASE(a_run_is_not_joined_before_it_trains_during_backoff_or_if_the_current_run_wins,
-                        NewMember) {
+BOOST_FIXTURE_TEST_CASE(
+    a_run_is_not_joined_before_it_trains_during_backoff_or_if_the_current_run_wins, NewMember) {
   const auto is_targeted = [&](const Heartbeat& heartbeat, const RunContext* current = nullptr) {
     heartbeats[kLater] = heartbeat;
     receive_heartbeats();
@@ -171,7 +177,8 @@ BOOST_FIXTURE_TEST_CASE(a_run_is_not_joined_before_it_trains_during_backoff_or_i
   BOOST_TEST(is_targeted(in_run(8, 0)));
   BOOST_TEST(!is_targeted(in_run(8, 0, Phase::kJoining)));
   const RunContext joined(
-      local, {.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}}, 0.0, now);
+      local, {.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}}, 0.0,
+      now);
   BOOST_TEST(!is_targeted(in_run(8, 0), &joined));
   BOOST_TEST(is_targeted(in_run(8, 90'000), &joined));
   local.peers.find(kLater)->retry_at = now + 1s;

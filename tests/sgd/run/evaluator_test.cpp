@@ -67,7 +67,8 @@ BOOST_AUTO_TEST_CASE(advice_reports_a_model_that_is_no_better_than_a_constant) {
   BOOST_TEST(advise({95, 100, 95}, {5, 0, 0}) ==
              guesses + "largest class; --class-weight balanced may find the rare classes");
   BOOST_TEST(advise({95, 81, 80}, {5, 19, 4}).empty());  // less accurate, but useful
-  BOOST_TEST(diagnose_model({}, {.rows = 9, .regression = {.rmse = 2, .r2 = -0.1}}) == guesses + "mean");
+  BOOST_TEST(diagnose_model({}, {.rows = 9, .regression = {.rmse = 2, .r2 = -0.1}}) ==
+             guesses + "mean");
   BOOST_TEST(diagnose_model({}, {.rows = 9, .regression = {.rmse = 2, .r2 = 0.1}}).empty());
 }
 
@@ -86,7 +87,8 @@ BOOST_AUTO_TEST_CASE(each_epoch_milestone_is_evaluated_once_whatever_the_interva
 
 BOOST_AUTO_TEST_CASE(epoch_milestones_become_sparser_in_long_runs) {
   std::vector<double> marks;
-  for (double epoch = 0.0; epoch < 5'000.0; epoch = marks.back()) marks.push_back(next_milestone_epoch(epoch));
+  for (double epoch = 0.0; epoch < 5'000.0; epoch = marks.back())
+    marks.push_back(next_milestone_epoch(epoch));
   const std::vector<double> expected{0.1, 0.2, 0.5, 1,   2,   3,     4,     5,    10,
                                      20,  50,  100, 200, 500, 1'000, 2'000, 5'000};
   BOOST_TEST(marks == expected, boost::test_tools::per_element());
@@ -183,14 +185,16 @@ BOOST_AUTO_TEST_CASE(epochs_since_the_best_row_ignore_rows_before_the_first_epoc
   BOOST_TEST(!none.best_row.has_value());
   BOOST_TEST(none.epochs_since_best == 0U);
   const auto some = compute_early_stopping_state(
-      make_history({{10, 0.1}, {100, 0.5}, {150, 0.4}, {200, 0.39999}, {250, 0.41}, {370, 0.4}}), 100);
+      make_history({{10, 0.1}, {100, 0.5}, {150, 0.4}, {200, 0.39999}, {250, 0.41}, {370, 0.4}}),
+      100);
   BOOST_TEST(some.best_row.value() == 2U);
   BOOST_TEST(some.epochs_since_best == 2U);
   // Early stopping counts epochs, not evaluations.
   const auto often = compute_early_stopping_state(
       make_history({{100, 0.5}, {110, 0.6}, {120, 0.6}, {130, 0.6}, {190, 0.6}, {199, 0.6}}), 100);
   BOOST_TEST(often.epochs_since_best == 0U);
-  const auto unknown = compute_early_stopping_state(make_history({{100, kUnknown}, {200, kUnknown}}), 100);
+  const auto unknown =
+      compute_early_stopping_state(make_history({{100, kUnknown}, {200, kUnknown}}), 100);
   BOOST_TEST(!unknown.best_row.has_value());
 }
 

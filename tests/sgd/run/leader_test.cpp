@@ -18,7 +18,7 @@ constexpr LeaderRank kLocalRank{.start_time = 100, .id = 1};
 /// Returns the time until a member with `members_ahead` members before it takes over a task. One
 /// member ahead is active until `work_before`, and one member behind is active until `work_after`.
 std::chrono::nanoseconds time_until_takeover(std::uint64_t members_ahead, Instant work_before = {},
-                                     Instant work_after = {}, bool is_capable = true) {
+                                             Instant work_after = {}, bool is_capable = true) {
   TakeoverTimer timer;
   for (Instant now = kDue;; now += 100ms) {
     LeaderRanking ranking(kLocalRank);
@@ -50,7 +50,8 @@ BOOST_AUTO_TEST_CASE(a_task_that_never_ends_is_taken_over_after_the_task_timeout
 
 BOOST_AUTO_TEST_CASE(an_incapable_member_waits_as_if_the_members_ahead_were_active) {
   BOOST_CHECK(time_until_takeover(0, {}, {}, /*is_capable=*/false) == 0s);
-  BOOST_CHECK(time_until_takeover(1, {}, {}, /*is_capable=*/false) == kTaskTimeout + kMinLeaderTimeout);
+  BOOST_CHECK(time_until_takeover(1, {}, {}, /*is_capable=*/false) ==
+              kTaskTimeout + kMinLeaderTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(the_timer_restarts_after_a_suspension_and_for_each_task) {

@@ -61,7 +61,8 @@ struct Cluster {
     for (auto& member : members) {
       if (member->peer != 1) member->rounds.follow(at(1).rounds.last_commit(), now);
     }
-    for (int i = 0; i < 10 && !at(1).rounds.last_commit().has_started; ++i) run(5ms, /*works=*/false);
+    for (int i = 0; i < 10 && !at(1).rounds.last_commit().has_started; ++i)
+      run(5ms, /*works=*/false);
     for (const auto& member : members) {
       BOOST_TEST_REQUIRE(member->rounds.is_member());
       BOOST_TEST_REQUIRE(member->rounds.last_commit().has_started);
@@ -121,7 +122,8 @@ struct Cluster {
       for (auto& member : members) {
         if (!member->is_up) continue;
         const Rounds& rounds = member->rounds;
-        if (works && rounds.is_member() && rounds.contributed_round() <= rounds.last_commit().round) {
+        if (works && rounds.is_member() &&
+            rounds.contributed_round() <= rounds.last_commit().round) {
           publish(member->peer, 1);
           contribute(member->peer);
         }
@@ -141,7 +143,7 @@ struct Cluster {
   Instant now = kStart;
   std::vector<std::unique_ptr<Member>> members;
   std::set<std::pair<PeerId, PeerId>> cuts;  ///< Directed links that drop all round messages.
-  std::set<PeerId> drops_deltas;  ///< Members that receive round messages but no deltas.
+  std::set<PeerId> drops_deltas;             ///< Members that receive round messages but no deltas.
 };
 
 }  // namespace
@@ -361,7 +363,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_receives_nothing_does_not_take_over) {
 BOOST_AUTO_TEST_CASE(healed_partitions_keep_the_work_of_both_sides) {
   Cluster cluster(4);
   const std::set<std::pair<PeerId, PeerId>> partition = {{1, 3}, {1, 4}, {2, 3}, {2, 4},
-                                                    {3, 1}, {3, 2}, {4, 1}, {4, 2}};
+                                                         {3, 1}, {3, 2}, {4, 1}, {4, 2}};
   cluster.cuts = partition;
   cluster.run(5s);
   BOOST_TEST(cluster.at(1).rounds.coordinator() != cluster.at(3).rounds.coordinator());

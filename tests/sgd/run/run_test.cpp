@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sgd/run/toy_run.hpp"
 #include "sgd/run/messages/bootstrap_message.hpp"
+#include "tests/sgd/run/toy_run.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,8 +34,10 @@ RunConstants standardized() {
 }
 
 LocalData local_data() {
-  return {
-      .has_train = true, .constants = toy_constants(), .standardized = standardized(), .nonzeros = 500'000};
+  return {.has_train = true,
+          .constants = toy_constants(),
+          .standardized = standardized(),
+          .nonzeros = 500'000};
 }
 
 BootstrapMessage make_bootstrap_message(const RunConstants& constants) {
@@ -70,7 +72,8 @@ struct SingleNode {
         send_heartbeat(*repeated_heartbeat);
       }
       if (pending_timeout && now >= pending_timeout->second) {
-        run.on_response(std::exchange(pending_timeout, std::nullopt)->first, std::nullopt, now, out);
+        run.on_response(std::exchange(pending_timeout, std::nullopt)->first, std::nullopt, now,
+                        out);
       }
       run.on_tick(now, out);
       process_outbox();
@@ -89,7 +92,9 @@ struct SingleNode {
   }
   /// Returns a heartbeat of the faulty peer that claims to train in the node's run.
   [[nodiscard]] Heartbeat in_run() const { return make_heartbeat(run.spec()->id, kFaultyOrigin); }
-  void receive(const Bytes& bytes, PeerId from = kFaulty) { run.on_datagram(from, bytes, now, out); }
+  void receive(const Bytes& bytes, PeerId from = kFaulty) {
+    run.on_datagram(from, bytes, now, out);
+  }
   void publish(std::uint64_t seq, std::int64_t updates) {
     receive(make_updates_delta({run.spec()->id, kFaultyOrigin, seq}, updates));
   }
@@ -105,7 +110,8 @@ struct SingleNode {
       }
       for (const PeerRequest& request : batch.requests) {
         ++requests;
-        if (response == Response::kRefusal) run.on_response(request.token, Donor::absent_response(), now, out);
+        if (response == Response::kRefusal)
+          run.on_response(request.token, Donor::absent_response(), now, out);
         if (response == Response::kEchoSnapshot) {
           run.on_response(request.token, run.on_request(kSelf, request.bytes, now), now, out);
         }
@@ -205,11 +211,11 @@ BOOST_AUTO_TEST_CASE(a_shard_whose_summary_is_unavailable_or_invalid_is_left_out
   for (const bool is_served : {false, true}) {
     SingleNode node({.is_sharded = true});
     DataSummary local{.rows = 10,
-                    .fingerprint = 3,
-                    .labels = {-1, 1},
-                    .features = {4, 2},
-                    .frequency = {9, 5},
-                    .mean_square = {0.5, 0.25}};
+                      .fingerprint = 3,
+                      .labels = {-1, 1},
+                      .features = {4, 2},
+                      .frequency = {9, 5},
+                      .mean_square = {0.5, 0.25}};
     DataSummary forged = local;
     forged.fingerprint = 4;
     forged.rows = (std::uint64_t{1} << 40U) - 1;
@@ -217,7 +223,8 @@ BOOST_AUTO_TEST_CASE(a_shard_whose_summary_is_unavailable_or_invalid_is_left_out
     node.summary = encode(forged);
     node.response = is_served ? SingleNode::Response::kDataSummary : SingleNode::Response::kTimeout;
     node.repeated_heartbeat = Heartbeat{};
-    node.repeated_heartbeat->has_train = node.repeated_heartbeat->is_loaded = node.repeated_heartbeat->has_shard = true;
+    node.repeated_heartbeat->has_train = node.repeated_heartbeat->is_loaded =
+        node.repeated_heartbeat->has_shard = true;
     LocalData data = local_data();
     data.constants.reset();
     data.summary = std::make_shared<const DataSummary>(local);
@@ -264,7 +271,8 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_run) 
     }
     node.load();
     node.receive(encode(bootstrap_message));
-    const bool is_in_it = node.run.spec() != nullptr && node.run.spec()->id == bootstrap_message.spec.id;
+    const bool is_in_it =
+        node.run.spec() != nullptr && node.run.spec()->id == bootstrap_message.spec.id;
     BOOST_TEST(is_in_it == !has_checkpoint);
   }
 }
@@ -368,8 +376,8 @@ BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Cr
 }
 
 // A member that targets another run serves no snapshots of its current run.
-BOOST_FIXTURE_TEST_CASE(a_member_still_serves_snapshots_while_a_larger_run_is_advertised_but_unavailable,
-                        Creator) {
+BOOST_FIXTURE_TEST_CASE(
+    a_member_still_serves_snapshots_while_a_larger_run_is_advertised_but_unavailable, Creator) {
   const Bytes request = encode(ChunkRequest{TransferKind::kSnapshot, run.spec()->id, 0, 0});
   repeated_heartbeat = in_run();
   repeated_heartbeat->run = 99;

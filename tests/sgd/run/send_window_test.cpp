@@ -26,7 +26,8 @@ struct Sender {
     for (std::uint64_t id = 2; id <= size; ++id) members.push_back({.id = PeerId(id)});
     local.peers.set_members(members, now);
     for (const MemberView& member : members) {
-      local.peers.record_heartbeat(member.id, make_heartbeat(kRun, OriginId(10 * member.id.bits)), now);
+      local.peers.record_heartbeat(member.id, make_heartbeat(kRun, OriginId(10 * member.id.bits)),
+                                   now);
     }
   }
 
@@ -49,8 +50,10 @@ struct Sender {
 
   Instant now{1h};
   LocalMember local{.id = 1, .options = {}};
-  RunContext run{
-      local, {.id = kRun, .settings = {}, .constants = toy_constants(), .initial_members = {1}}, 0.0, now};
+  RunContext run{local,
+                 {.id = kRun, .settings = {}, .constants = toy_constants(), .initial_members = {1}},
+                 0.0,
+                 now};
   AntiEntropy anti_entropy{run};
   SendWindow window{run};
   RunOutbox out;
@@ -98,7 +101,8 @@ BOOST_AUTO_TEST_CASE(an_ack_request_is_answered_when_the_missing_delta_arrives) 
   Sender receiver(2);
   const auto deliver = [&](std::uint64_t seq) {
     BOOST_TEST_REQUIRE(
-        receiver.run.replica.apply(make_updates_delta({kRun, 20, seq}, 5), receiver.now).has_value());
+        receiver.run.replica.apply(make_updates_delta({kRun, 20, seq}, 5), receiver.now)
+            .has_value());
     receiver.anti_entropy.send_requested_ack(20, receiver.out);
   };
   deliver(2);

@@ -28,7 +28,8 @@ std::optional<SettingsMerger::Merged> merge(const SettingsMerger& settings, Memb
 
 BOOST_AUTO_TEST_CASE(settings_of_all_members_are_merged_and_the_oldest_member_wins) {
   SettingsMerger settings(kSelf, {}, {{"l1", "0.5"}});
-  BOOST_TEST(settings.add_member_settings(kLast, {{"epochs", "7"}, {"mode", "sync"}, {"l1", "3"}}).has_value());
+  BOOST_TEST(settings.add_member_settings(kLast, {{"epochs", "7"}, {"mode", "sync"}, {"l1", "3"}})
+                 .has_value());
   BOOST_TEST(settings.add_member_settings(kFirst, {{"epochs", "20"}}).has_value());
   for (const MemberRole first : {MemberRole::kCanCreate, MemberRole::kFollower}) {
     const auto merged = merge(settings, first);
@@ -45,7 +46,8 @@ BOOST_AUTO_TEST_CASE(settings_of_all_members_are_merged_and_the_oldest_member_wi
 BOOST_AUTO_TEST_CASE(a_younger_member_gets_an_error_for_a_conflicting_setting) {
   SettingsMerger settings(kSelf, {}, {{"epochs", "5"}, {"train", "a.svm"}});
   BOOST_TEST(settings.add_member_settings(kLast, {{"epochs", "20"}}).has_value());
-  const std::string reason = settings.add_member_settings(kFirst, {{"epochs", "20"}, {"train", "b.svm"}}).error();
+  const std::string reason =
+      settings.add_member_settings(kFirst, {{"epochs", "20"}, {"train", "b.svm"}}).error();
   BOOST_TEST(reason == "--epochs is 5 here and 20 on a node that started earlier");
   BOOST_TEST(format_difference("max-time", "1.5", "0") == "--max-time is 1.5s here and not set");
   BOOST_TEST(format_difference("l1", "0.1", "0") == "--l1 is 0.1 here and 0");
@@ -53,7 +55,8 @@ BOOST_AUTO_TEST_CASE(a_younger_member_gets_an_error_for_a_conflicting_setting) {
 
 BOOST_AUTO_TEST_CASE(settings_that_the_local_data_cannot_support_are_left_to_an_older_member) {
   SettingsMerger settings(kSelf, {}, {});
-  BOOST_TEST(settings.add_member_settings(kFirst, {{"features", "500"}, {"epochs", "20"}}).has_value());
+  BOOST_TEST(
+      settings.add_member_settings(kFirst, {{"features", "500"}, {"epochs", "20"}}).has_value());
   BOOST_TEST(!merge(settings, MemberRole::kCanCreate).has_value());
   BOOST_TEST(merge(settings, MemberRole::kFollower)->settings.epochs == 0.0);
   BOOST_TEST(merge(settings, MemberRole::kDead)->settings.epochs == 0.0);

@@ -5,9 +5,9 @@
 #include <numeric>
 #include <vector>
 
+#include "sgd/run/messages/bootstrap_message.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
-#include "sgd/run/messages/bootstrap_message.hpp"
 
 namespace hogwild::sgd {
 
@@ -167,11 +167,12 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
 BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
   BOOST_TEST(!is_refused([](Snapshot&) {}));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.digest += 1; }));
-  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = ~0ULL; }));
-  BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = 1ULL << 49U; }));
-  // The run's 100 rows make two blocks.
   BOOST_TEST(
-      !is_refused([](Snapshot& s) { s.state.replica.block_counts = BlockCounts(2, 0); }));
+      is_refused([](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = ~0ULL; }));
+  BOOST_TEST(is_refused(
+      [](Snapshot& s) { s.state.replica.version_vector[0].cumulative_ack = 1ULL << 49U; }));
+  // The run's 100 rows make two blocks.
+  BOOST_TEST(!is_refused([](Snapshot& s) { s.state.replica.block_counts = BlockCounts(2, 0); }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.replica.block_counts = BlockCounts(3, 0); }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.rows = 1ULL << 41U; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_ids[0] = 0xffff'ffffU; }));

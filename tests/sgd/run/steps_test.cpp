@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/run/steps/termination.hpp"
 #include "sgd/run/steps/round_driver.hpp"
+#include "sgd/run/steps/termination.hpp"
 #include "tests/sgd/run/toy_run.hpp"
 
 namespace hogwild::sgd {
@@ -24,7 +24,10 @@ constexpr RunId kRun = 5;
 struct Cluster {
   explicit Cluster(const RunSettings& settings = {})
       : run(local,
-            {.id = kRun, .settings = settings, .constants = toy_constants(), .initial_members = {kSelf}},
+            {.id = kRun,
+             .settings = settings,
+             .constants = toy_constants(),
+             .initial_members = {kSelf}},
             0.0, now) {
     local.data = LocalData{.has_train = true, .has_test = true, .constants = toy_constants()};
     local.peers.enter_run(kRun, {kSelf});
@@ -45,8 +48,8 @@ struct Cluster {
   }
   /// Applies a delta that contains `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
-    BOOST_TEST_REQUIRE(run.replica.apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
-                       origin);
+    BOOST_TEST_REQUIRE(
+        run.replica.apply(make_updates_delta({kRun, origin, seq}, updates), now).value() == origin);
   }
   /// Calls `tick` every 100 ms until an event of `type` occurs, for at most a minute. Returns the
   /// elapsed time.
@@ -72,7 +75,8 @@ struct Cluster {
 
 }  // namespace
 
-BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_as_sources, Cluster) {
+BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_as_sources,
+                        Cluster) {
   add_members({1, 2, 3});
   std::mt19937_64 random(1);
   now += 10s;
@@ -130,7 +134,8 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster)
 }
 
 // The local evaluation may be of an older state than the row that arrived.
-BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_meanwhile, Cluster) {
+BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_meanwhile,
+                        Cluster) {
   train(30, 1, 500);
   stop_rules.on_tick(now, out);
   const std::uint64_t number = out.events.at(0).evaluation->number;
@@ -146,7 +151,8 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
     alone.stop_rules.on_tick(alone.now, alone.out);
     const EvaluationReport report{.number = alone.out.events.at(0).evaluation->number,
                                   .test_loss = loss};
-    alone.stop_rules.on_evaluated(alone.run.evaluator.complete(report).value(), alone.now, alone.out);
+    alone.stop_rules.on_evaluated(alone.run.evaluator.complete(report).value(), alone.now,
+                                  alone.out);
     BOOST_TEST((alone.run.stop && alone.run.stop->reason == "min_loss") == (loss == 0.3));
   }
 }
@@ -159,8 +165,9 @@ BOOST_AUTO_TEST_CASE(the_leader_uploads_and_the_next_member_takes_over_only_if_n
     cluster.send_heartbeat(12, [&](Heartbeat& heartbeat) { heartbeat.has_links = has_links; });
     cluster.run.final_record.emplace().leader = leader;
     cluster.run.phase = Phase::kDone;
-    return cluster.time_until(RunEventType::kUpload,
-                              [&] { cluster.termination.on_tick(false, cluster.now, cluster.out); });
+    return cluster.time_until(RunEventType::kUpload, [&] {
+      cluster.termination.on_tick(false, cluster.now, cluster.out);
+    });
   };
   BOOST_CHECK(upload_after(kSelf, false) == 0s);
   BOOST_CHECK(upload_after(3, false) == kMinLeaderTimeout);
@@ -186,7 +193,8 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
     driver.on_tick(alone.now, alone.out);
     driver.drive(pending, barrier, /*can_send=*/true, alone.now, alone.out);
     if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
-    while (const auto rows = barrier.next(0)) pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
+    while (const auto rows = barrier.next(0))
+      pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
     lengths.push_back(static_cast<std::uint64_t>(pending.unsent_scalar(SumsLayout::kUpdatesCell)));
     barrier.finish(0);
   });
@@ -238,8 +246,8 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   send_heartbeat(17, stop);
   BOOST_TEST(is_evaluating());
 
-  termination.on_evaluated({}, *run.evaluator.complete({.number = out.events.back().evaluation->number}),
-                  now, out);
+  termination.on_evaluated(
+      {}, *run.evaluator.complete({.number = out.events.back().evaluation->number}), now, out);
   send_heartbeat(12, [&](Heartbeat& heartbeat) {
     heartbeat.phase = Phase::kConfirmed;
     heartbeat.final_record_id = run.final_record.value().id();
@@ -251,7 +259,8 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   BOOST_TEST(termination.unreached() == std::vector<PeerId>{17});
 }
 
-BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
+                        Cluster) {
   add_members({12});
   run.request_stop("user", now, out);
   send_heartbeat(12, [](Heartbeat& heartbeat) {
@@ -268,7 +277,8 @@ BOOST_FIXTURE_TEST_CASE(a_finished_member_waits_a_minute_for_the_upload_links, C
   BOOST_TEST(termination.can_exit(now + 61s));
 }
 
-BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_or_the_wrong_best_model_is_rejected, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_or_the_wrong_best_model_is_rejected,
+                        Cluster) {
   add_members({3});
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
@@ -315,7 +325,8 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
     std::int64_t rows = 0;
     while (feeder.feed(queue, now) == FeedResult::kBlocked && queue.pushed() > queue.popped()) {
       PendingDelta work(run.spec.layout());
-      while (const auto range = queue.pop()) work.add_scalar(SumsLayout::kUpdatesCell, range->count);
+      while (const auto range = queue.pop())
+        work.add_scalar(SumsLayout::kUpdatesCell, range->count);
       const std::int64_t more = work.unsent_scalar(SumsLayout::kUpdatesCell);
       feeder.publish(work, now, out);
       run.replica.sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
@@ -324,7 +335,8 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
     return rows;
   };
   const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
-    return rows <= all / 4 && rows + BlockSampler::rows_per_block(run.spec.trained_rows()) > all / 4;
+    return rows <= all / 4 &&
+           rows + BlockSampler::rows_per_block(run.spec.trained_rows()) > all / 4;
   };
   const auto acknowledge_all = [&] {
     for (const PeerId id : {3, 7}) {

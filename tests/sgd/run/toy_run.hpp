@@ -3,8 +3,8 @@
 #include <array>
 #include <cstdint>
 
-#include "sgd/replica/delta.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/replica/delta.hpp"
 #include "sgd/run/messages/heartbeat.hpp"
 #include "tests/support/print_ids.hpp"
 

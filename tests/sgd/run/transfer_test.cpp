@@ -56,7 +56,7 @@ struct FetchFixture {
   }
   /// Sends the next request to `donor`, and returns the result of its response.
   std::optional<FetchResult> exchange(Donor& donor, TransferKind kind = TransferKind::kTrain,
-                                  const Donor::Serializer& serialize = {}) {
+                                      const Donor::Serializer& serialize = {}) {
     return respond(donor.on_request(kReader, send_request(kind), serialize, now));
   }
 
@@ -85,7 +85,8 @@ BOOST_FIXTURE_TEST_CASE(chunks_arrive_in_order_and_add_up_to_the_data, FetchFixt
 }
 
 // Offsets exceed 32 bits, but the data is never in memory. Each chunk comes from a different donor.
-BOOST_FIXTURE_TEST_CASE(a_five_gigabyte_transfer_resumes_at_the_stored_offset_with_any_donor, FetchFixture) {
+BOOST_FIXTURE_TEST_CASE(a_five_gigabyte_transfer_resumes_at_the_stored_offset_with_any_donor,
+                        FetchFixture) {
   constexpr std::uint64_t kMany = 5'000'000'000;
   fetcher.start({TransferKind::kTrain, 5, 9, kMany - kMaxChunkBytes - 3});
   for (const std::uint64_t end : {kMany - 3, kMany}) {
@@ -120,7 +121,8 @@ BOOST_FIXTURE_TEST_CASE(a_transfer_restarts_if_the_stored_bytes_do_not_match, Fe
   }
 }
 
-BOOST_FIXTURE_TEST_CASE(a_donor_with_different_data_is_skipped_unless_no_donor_matches, FetchFixture) {
+BOOST_FIXTURE_TEST_CASE(a_donor_with_different_data_is_skipped_unless_no_donor_matches,
+                        FetchFixture) {
   Donor donor = make_donor(9);
   Donor other = make_donor(8);
   fetcher.start({TransferKind::kTrain, 5});
@@ -136,7 +138,7 @@ BOOST_AUTO_TEST_CASE(a_donor_respects_its_rate_limit) {
   std::uint64_t served = 0;
   for (int ms = 0; ms < 5000; ++ms) {
     const Bytes response = donor.on_request(kReader, {TransferKind::kTrain, 5, 0, 0}, {},
-                                         Instant{} + milliseconds(1000 + ms));
+                                            Instant{} + milliseconds(1000 + ms));
     if (response.size() > 1) ++served;
   }
   BOOST_TEST(served >= 20U);
@@ -167,7 +169,8 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
   const Bytes first = send_request(1, 0, 0, start);
   std::uint64_t id = 0;
   std::memcpy(&id, first.data() + 1, sizeof id);
-  for (PeerId peer = 2; peer <= 50; ++peer.bits) BOOST_TEST((send_request(peer, 0, 0, start + 1s) == first));
+  for (PeerId peer = 2; peer <= 50; ++peer.bits)
+    BOOST_TEST((send_request(peer, 0, 0, start + 1s) == first));
   BOOST_TEST(snapshot_count == 1);
   BOOST_TEST(send_request(60, 0, 0, start + 2s).size() == 1U);  // busy
   BOOST_TEST(donor.has_readers(start + 2s));
@@ -198,9 +201,11 @@ BOOST_AUTO_TEST_CASE(a_snapshot_that_took_long_to_serialize_is_reused) {
   BOOST_TEST((send_request(1, start + 35s) == first));
 }
 
-BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_responses_are_harmless, FetchFixture) {
-  BOOST_TEST(checked_decode<ChunkRequest>(encode(ChunkRequest{TransferKind::kTrain, 5, 1, 12})).offset ==
-             12U);
+BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_responses_are_harmless,
+                        FetchFixture) {
+  BOOST_TEST(
+      checked_decode<ChunkRequest>(encode(ChunkRequest{TransferKind::kTrain, 5, 1, 12})).offset ==
+      12U);
   fetcher.start({TransferKind::kTrain, 5});
   const auto is_accepted = [&](const Bytes& response) {
     send_request();
@@ -221,7 +226,8 @@ BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_respon
              }) == 9U);
 }
 
-BOOST_FIXTURE_TEST_CASE(an_interrupted_snapshot_transfer_resumes_with_the_same_donor, FetchFixture) {
+BOOST_FIXTURE_TEST_CASE(an_interrupted_snapshot_transfer_resumes_with_the_same_donor,
+                        FetchFixture) {
   Donor donor(1, 0, /*chunk_bytes=*/100);
   const Donor::Serializer serialize = [] { return std::optional(Bytes(250, std::byte{7})); };
   fetcher.start({TransferKind::kSnapshot, 5});
@@ -234,7 +240,8 @@ BOOST_FIXTURE_TEST_CASE(an_interrupted_snapshot_transfer_resumes_with_the_same_d
   BOOST_TEST(last_request.to == from);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_busy_donor_is_retried_and_a_donor_that_fails_three_times_is_dropped, FetchFixture) {
+BOOST_FIXTURE_TEST_CASE(a_busy_donor_is_retried_and_a_donor_that_fails_three_times_is_dropped,
+                        FetchFixture) {
   fetcher.start({TransferKind::kSnapshot, 5});
   for (const auto& response :
        std::vector<std::optional<Bytes>>{Bytes{std::byte{1}}, make_response(300, 0, 100), {}, {}}) {
@@ -255,7 +262,8 @@ BOOST_FIXTURE_TEST_CASE(a_delay_follows_each_refusal, FetchFixture) {
       const std::size_t before = out.requests.size();
       BOOST_TEST(fetcher.fetch(FetchTarget{kind, 5, {1}}, now, out));
       if (out.requests.size() == before) continue;
-      static_cast<void>(fetcher.on_response(out.requests.back().token, Donor::absent_response(), now));
+      static_cast<void>(
+          fetcher.on_response(out.requests.back().token, Donor::absent_response(), now));
     }
     BOOST_TEST(std::ssize(out.requests) == 300ms / pause);
   }

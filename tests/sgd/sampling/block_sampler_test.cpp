@@ -147,7 +147,8 @@ BOOST_AUTO_TEST_CASE(a_member_that_has_finished_its_epochs_steals_blocks_from_sl
   BlockCounts counts(sampler.block_count());
   const std::uint64_t last = sampler.block_count() - 1;  // another member has trained on it
   for (const std::uint64_t epoch : {0U, 1U}) {
-    static_cast<void>(counts.add(BlockCounts::block_index(epoch, last, last + 1), BlockCounts::kAssigned));
+    static_cast<void>(
+        counts.add(BlockCounts::block_index(epoch, last, last + 1), BlockCounts::kAssigned));
   }
   std::map<std::uint64_t, int> increment;
   for (std::uint64_t i = 0; i < 2 * last; ++i) ++increment[sampler.next(counts)->first];

@@ -44,8 +44,9 @@ class SamplerCluster {
       open = std::min(open, participants_[key].epoch = member.sampler.epoch());
     for (auto& [key, member] : members_) {
       member.sampler.set_participants(participants_);
-      member.sampler.claim_leftovers(
-          member.counts, [&, self = key](std::uint64_t epoch) { return compute_share(self, epoch); });
+      member.sampler.claim_leftovers(member.counts, [&, self = key](std::uint64_t epoch) {
+        return compute_share(self, epoch);
+      });
       member.counts.advance_to(open);
     }
   }

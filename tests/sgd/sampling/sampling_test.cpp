@@ -19,7 +19,8 @@ constexpr std::uint64_t kRows = 50'000;
 std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions options,
                                      bool uses_sampler) {
   SamplerCluster samplers(kRows, options.rows_per_tick.size());
-  std::vector<RowRange> rest(options.rows_per_tick.size());  // the rest of each node's current block
+  std::vector<RowRange> rest(
+      options.rows_per_tick.size());  // the rest of each node's current block
   if (uses_sampler) {
     options.next_rows = [&](std::size_t node, std::uint32_t max_rows) {
       while (rest[node].count == 0) rest[node] = samplers.train(node).value_or(RowRange{});
