@@ -14,11 +14,12 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
       (tombstone->state == MemberState::kLeft || update.incarnation <= tombstone->incarnation)) {
     return ApplyResult::kIgnored;
   }
+  // Read this first, because an eviction adds a tombstone, which may displace `*tombstone`.
+  const bool had_address_conflict = tombstone != nullptr && tombstone->had_address_conflict;
   if (!evict_if_full(context.now, out)) {
     ++counters_.members_over_limit_total;
     return ApplyResult::kIgnored;
   }
-  const bool had_address_conflict = tombstone != nullptr && tombstone->had_address_conflict;
   if (!had_address_conflict) {
     const ApplyResult result = check_address(update, context);
     if (result != ApplyResult::kApplied) return result;
