@@ -21,7 +21,7 @@ std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
   std::size_t ties = 0;
   for (const Member& member : table.all()) {
     if (member.is_self || !member.is_live()) continue;
-    const Instant since = std::max(member.last_heard, member.last_probed);
+    const Instant since = std::max(member.last_contact, member.last_probed);
     if (since > oldest) continue;
     ties = since < oldest ? 1 : ties + 1;
     oldest = since;

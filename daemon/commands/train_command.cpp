@@ -279,7 +279,7 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   }
   result.model =
       to_linear_model(weights, job.info, sigmoids, &train.feature_index, job.learn.threads);
-  result.notes = make_feature_notes(result.model, job.info);
+  result.notes = make_feature_info(result.model, job.info);
   return result;
 }
 

@@ -13,7 +13,7 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   settings.lambda = learn.lambda.front();
   settings.l1 = learn.l1;
   settings.class_weight = learn.class_weight;
-  settings.shape = learn.shape;
+  settings.schema = learn.shape;
   settings.init = init_fingerprint;
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;

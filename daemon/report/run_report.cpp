@@ -48,7 +48,7 @@ void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
   result.test_loss = final_result.test_loss;
   if (result.micro_f1) result.micro_f1 = final_result.micro_f1;
   if (result.macro_f1) result.macro_f1 = final_result.macro_f1;
-  result.measures = make_metrics_report(final_result.measures, run.constants.labels.labels);
+  result.measures = make_metrics_report(final_result.metrics, run.constants.labels.labels);
   result.objective = final_result.objective;
   result.elapsed_seconds = final_result.elapsed_s;
   result.stop_reason = record.stop.reason;
@@ -86,7 +86,7 @@ std::optional<std::string> final_advice(const sgd::RunSpec& run, const sgd::Fina
   if (reason == "epochs" || reason == "updates" || reason == "max_time") {
     for (const auto& point : record.history) losses.add(point.train_loss, point.test_loss);
   }
-  std::string advice = sgd::diagnose_model(losses, record.result.measures);
+  std::string advice = sgd::diagnose_model(losses, record.result.metrics);
   return advice.empty() ? std::nullopt : std::optional(std::move(advice));
 }
 

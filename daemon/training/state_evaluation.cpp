@@ -17,7 +17,7 @@ void evaluate_test_rows(const sgd::Weights& weights, const sgd::UpdateRule& rule
   if (result.regression) {
     report.test_rmse = result.regression->rmse;
     report.test_r2 = result.regression->r2;
-    report.measures = {.rows = result.rows, .regression = *result.regression};
+    report.metrics = {.rows = result.rows, .regression = *result.regression};
   }
   if (result.f1) {
     report.micro_f1 = result.f1->micro;
@@ -51,7 +51,7 @@ sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
   }
   if (data->test && !sgd::is_regression(rule.loss)) {
     const auto sigmoids = sgd::resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());
-    report.measures = sgd::compute_metrics(weights, *data->test, sigmoids, threads);
+    report.metrics = sgd::compute_metrics(weights, *data->test, sigmoids, threads);
   }
   return report;
 }

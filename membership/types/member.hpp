@@ -122,7 +122,7 @@ struct Member {
   /// Time at which this node saw the member enter its current state.
   Instant since;
   /// Time of the last authenticated message from the member, or Instant{} if there was none.
-  Instant last_heard;
+  Instant last_contact;
   /// Time at which this node last started to probe the member. Before the first probe, it is a
   /// pseudo-random time in the past, which shuffles the probe order.
   Instant last_probed;

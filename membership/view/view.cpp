@@ -178,7 +178,7 @@ bool View::can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now)
 
 void View::record_contact(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
-  if (member != nullptr) member->last_heard = now;
+  if (member != nullptr) member->last_contact = now;
 }
 
 void View::record_probe(std::uint64_t short_id, Instant now) {

@@ -99,14 +99,14 @@ void View::expire_suspicions(Instant now, Outbox& out) {
     const bool was_late = now - suspicion.deadline() > kMaxTimerLateness;
     // A suspect that still sends is alive, and will refute as soon as it gets the accusation. The
     // extension is bounded, because a member that cannot receive is of no use.
-    const bool is_heard = member.last_heard > suspicion.start() &&
-                          now - member.last_heard < kProbeInterval &&
-                          now < suspicion.start() + suspicion.max_timeout();
+    const bool is_sending = member.last_contact > suspicion.start() &&
+                            now - member.last_contact < kProbeInterval &&
+                            now < suspicion.start() + suspicion.max_timeout();
     // Queues may have grown since the suspicion began. The accusation and its refutation travel by
     // gossip, so they pass through several queues.
     const bool may_be_queued = now - suspicion.start() < kRefutationHops * health_.queueing_delay();
     if (was_late) health_.record_failure();
-    if (was_late || is_heard || may_be_queued) {
+    if (was_late || is_sending || may_be_queued) {
       suspicion.postpone(now + kProbeInterval);
       continue;
     }

@@ -171,7 +171,7 @@ void code(Codec& codec, DataSummary& summary) {
 }
 
 std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> all_summaries,
-                                                         const DeclaredSchema& shape) {
+                                                         const DeclaredSchema& schema) {
   // Sort the summaries, because floating-point sums depend on the order of their terms.
   std::vector<const DataSummary*> summaries;
   for (const DataSummary& summary : all_summaries) {
@@ -181,10 +181,10 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
 
   RunConstants constants;
   constants.scale_exponent = kMaxScaleExponent;
-  std::set<float> labels(shape.labels.begin(), shape.labels.end());
+  std::set<float> labels(schema.labels.begin(), schema.labels.end());
   bool is_multilabel = false;
   std::vector<FeatureSum> sums;
-  for (std::uint32_t feature = 0; feature < shape.features; ++feature) sums.push_back({feature});
+  for (std::uint32_t feature = 0; feature < schema.features; ++feature) sums.push_back({feature});
   for (const DataSummary* summary : summaries) {
     constants.rows += summary->rows;
     constants.scale_exponent = std::min(constants.scale_exponent, summary->scale_exponent);
@@ -223,12 +223,12 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
         "some shards have regression targets and others have classes; use the same --loss on all "
         "nodes");
   }
-  if (!shape.labels.empty() && labels.size() > shape.labels.size()) {
-    return std::unexpected("a shard has a label that is not in --labels " + shape.format_labels());
+  if (!schema.labels.empty() && labels.size() > schema.labels.size()) {
+    return std::unexpected("a shard has a label that is not in --labels " + schema.format_labels());
   }
-  if (shape.features > 0 && sums.size() > shape.features) {
+  if (schema.features > 0 && sums.size() > schema.features) {
     return std::unexpected("a shard has features beyond --features " +
-                           std::to_string(shape.features));
+                           std::to_string(schema.features));
   }
   constants.labels =
       is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
@@ -252,7 +252,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
 
 std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                                                     const RunConstants& run,
-                                                    const TempFileFactory& new_file) {
+                                                    const TempFileFactory& create_file) {
   if (shard.labels.is_regression() != run.labels.is_regression()) {
     return std::unexpected(std::string("the run predicts ") +
                            (run.labels.is_regression() ? "numbers" : "classes") +
@@ -293,7 +293,7 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
   const CsrMatrix& source = shard.rows.sparse();
-  CsrMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), new_file);
+  CsrMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), create_file);
   std::ranges::copy(source.starts(), rows.starts().begin());
   std::ranges::transform(source.all_features(), rows.all_features().begin(),
                          [&](std::uint32_t index) { return index_in_run[index]; });

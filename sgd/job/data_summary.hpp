@@ -71,7 +71,7 @@ void code(Codec& codec, DataSummary& summary);
 /// Returns an error if the summaries are incompatible, or exceed what `shape` declares.
 /// REQUIRES: the summaries are all of shards, or cover each segment of a text exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
-    std::span<const DataSummary> summaries, const DeclaredSchema& shape = {});
+    std::span<const DataSummary> summaries, const DeclaredSchema& schema = {});
 
 /// Returns a copy of `shard` converted to the feature order, scale and label encoding of `run`. The
 /// order of the rows is unchanged. The copy is in memory, or on disk if `new_file` is given.
@@ -79,6 +79,6 @@ void code(Codec& codec, DataSummary& summary);
 /// Returns an error if the shard has a label or feature that the run lacks, or needs a smaller
 /// scale.
 [[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(
-    const TrainingSet& shard, const RunConstants& run, const TempFileFactory& new_file = {});
+    const TrainingSet& shard, const RunConstants& run, const TempFileFactory& create_file = {});
 
 }  // namespace hogwild::sgd

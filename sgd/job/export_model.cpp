@@ -108,25 +108,25 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   return model;
 }
 
-sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model, const sgd::RunSpec& spec) {
+sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model, const sgd::RunSpec& spec) {
   const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
   if (!recipe) return {};
-  sgd::FeatureInfo notes{.classes = recipe->classes};
-  if (spec.feature_names.empty()) return notes;
-  notes.columns = recipe->columns;
+  sgd::FeatureInfo info{.classes = recipe->classes};
+  if (spec.feature_names.empty()) return info;
+  info.columns = recipe->columns;
   const sgd::RunConstants& constants = spec.constants;
   const auto order = sgd::FeatureIndex::from_features(constants.feature_ids);
   const std::vector<std::string_view> names = sgd::split_names(spec.feature_names);
   for (const std::uint32_t feature : model.feature) {
     const std::uint32_t index = order.to_index(feature);
-    notes.name.push_back(index < names.size() ? names[index] : std::string_view());
+    info.name.push_back(index < names.size() ? names[index] : std::string_view());
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
-    notes.spread.push_back(spread);
-    notes.frequency.push_back(mean != 0.0 ? mean
-                                          : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
+    info.spread.push_back(spread);
+    info.frequency.push_back(mean != 0.0 ? mean
+                                         : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
   }
-  return notes;
+  return info;
 }
 
 }  // namespace hogwild::daemon

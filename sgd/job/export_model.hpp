@@ -21,7 +21,7 @@ namespace hogwild::daemon {
 
 /// Returns the feature names, class names and feature spreads that make the weights of `model`
 /// human-readable. The result is empty if the model has no recipe. `spec` must outlive it.
-[[nodiscard]] sgd::FeatureInfo make_feature_notes(const sgd::LinearModel& model,
-                                                  const sgd::RunSpec& spec);
+[[nodiscard]] sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model,
+                                                 const sgd::RunSpec& spec);
 
 }  // namespace hogwild::daemon

@@ -120,14 +120,14 @@ bool is_consistent(const RunSpec& spec) {
          validate_run_spec(spec).has_value();
 }
 
-void code(Codec& codec, TargetStats& range) {
-  codec.fixed(range.mean, range.stddev, range.median, range.median_abs_deviation);
-  codec.bounded(range.huber_halvings, kMaxHuberHalvings);
+void code(Codec& codec, TargetStats& stats) {
+  codec.fixed(stats.mean, stats.stddev, stats.median, stats.median_abs_deviation);
+  codec.bounded(stats.huber_halvings, kMaxHuberHalvings);
   codec.check([&] {
     constexpr double kMaxMagnitude = 2.0 * std::numeric_limits<float>::max();
-    return std::abs(range.mean) <= kMaxMagnitude && std::abs(range.median) <= kMaxMagnitude &&
-           range.stddev >= 0 && range.stddev <= kMaxMagnitude && range.median_abs_deviation >= 0 &&
-           range.median_abs_deviation <= kMaxMagnitude;
+    return std::abs(stats.mean) <= kMaxMagnitude && std::abs(stats.median) <= kMaxMagnitude &&
+           stats.stddev >= 0 && stats.stddev <= kMaxMagnitude && stats.median_abs_deviation >= 0 &&
+           stats.median_abs_deviation <= kMaxMagnitude;
   });
 }
 

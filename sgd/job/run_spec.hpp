@@ -194,7 +194,7 @@ struct RunSpec {
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
 /// Encodes or decodes `range`, depending on the direction of `codec`. Decoding validates it.
-void code(Codec& codec, TargetStats& range);
+void code(Codec& codec, TargetStats& stats);
 /// Encodes or decodes `segment`, depending on the direction of `codec`.
 void code(Codec& codec, SegmentSummary& segment);
 /// Encodes or decodes `spec`, depending on the direction of `codec`. Decoding validates it.

@@ -40,7 +40,7 @@ std::string format_setting(bool flag) { return flag ? "true" : "false"; }
 std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
 std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
-std::string format_setting(const DeclaredSchema& shape) { return shape.format_labels(); }
+std::string format_setting(const DeclaredSchema& schema) { return schema.format_labels(); }
 
 bool assign_if_parsed(auto parsed, auto& value) {
   if (parsed) value = std::move(*parsed);
@@ -62,8 +62,8 @@ bool parse_setting(std::string_view text, Interval& value) {
 bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
   return assign_if_parsed(ClassWeightSetting::parse(text), weights);
 }
-bool parse_setting(std::string_view text, DeclaredSchema& shape) {
-  return assign_if_parsed(DeclaredSchema::parse_labels(text), shape.labels);
+bool parse_setting(std::string_view text, DeclaredSchema& schema) {
+  return assign_if_parsed(DeclaredSchema::parse_labels(text), schema.labels);
 }
 
 /// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
@@ -74,8 +74,8 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("lambda", settings.lambda);
   visit("l1", settings.l1);
   visit("class-weight", settings.class_weight);
-  visit("features", settings.shape.features);
-  visit("labels", settings.shape);
+  visit("features", settings.schema.features);
+  visit("labels", settings.schema);
   visit("init", settings.init);
   visit("bias", settings.bias);
   visit("keep-state", settings.keeps_state);
@@ -147,9 +147,10 @@ std::string_view RunSettings::option_requiring_all_rows() const {
   return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
 }
 
-void RunSettings::apply_defaults(const SettingValues& given, std::uint64_t nonzeros,
+void RunSettings::apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros,
                                  std::uint32_t outputs) {
-  if (is_sync() && !given.contains("broadcast-interval")) broadcast_interval = kDefaultRoundLength;
+  if (is_sync() && !explicit_settings.contains("broadcast-interval"))
+    broadcast_interval = kDefaultRoundLength;
   const bool is_unlimited = !has_limit() && nonzeros > 0;
   if (is_unlimited) epochs = default_epochs(nonzeros, outputs);
   if (const auto prior_rows = static_cast<double>(init_rows().value_or(0));
@@ -157,7 +158,7 @@ void RunSettings::apply_defaults(const SettingValues& given, std::uint64_t nonze
     // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
     epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
   }
-  if (given.contains("early-stopping")) return;
+  if (explicit_settings.contains("early-stopping")) return;
   // One short epoch shows little, so the patience scales with the run, like 3 epochs out of 5.
   early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
   if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;

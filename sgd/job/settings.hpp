@@ -40,7 +40,7 @@ struct RunSettings {
   bool bias = false;           ///< true to fit an intercept
   bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
   ClassWeightSetting class_weight{};
-  DeclaredSchema shape{};  ///< --features and --labels, which may exceed what the rows have
+  DeclaredSchema schema{};  ///< --features and --labels, which may exceed what the rows have
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
   /// unknown. Empty if training starts from zero weights.
   std::string init{};
@@ -88,7 +88,8 @@ struct RunSettings {
   /// Sets the default epochs, early stopping and round length, unless the user chose them. `given`
   /// has the options that the user set. The defaults depend on the number of nonzeros in the
   /// training data and on the number of model outputs.
-  void apply_defaults(const SettingValues& given, std::uint64_t nonzeros, std::uint32_t outputs);
+  void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros,
+                      std::uint32_t outputs);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 

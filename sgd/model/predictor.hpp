@@ -90,7 +90,7 @@ class Predictor {
   /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread
   /// holds only one block of text in memory. Returns an error if the input is invalid or `write`
   /// fails.
-  [[nodiscard]] PredictionResult predict(LineReader&& blocks, unsigned threads,
+  [[nodiscard]] PredictionResult predict(LineReader&& reader, unsigned threads,
                                          const ByteSink& write) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }

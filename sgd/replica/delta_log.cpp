@@ -51,7 +51,7 @@ DeltaLog::DatagramMap::iterator DeltaLog::erase(DatagramMap::iterator at) {
   return datagrams_.erase(at);
 }
 
-void DeltaLog::discard_through(OriginId origin, std::uint64_t seq) {
+void DeltaLog::discard_up_to(OriginId origin, std::uint64_t seq) {
   auto at = datagrams_.lower_bound({origin, 0});
   while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
     at = erase(at);

@@ -40,7 +40,7 @@ class DeltaLog {
   /// the next non-const call.
   [[nodiscard]] std::span<const std::byte> find(OriginId origin, std::uint64_t seq) const;
   /// Removes the datagrams of `origin` up to and including `seq`.
-  void discard_through(OriginId origin, std::uint64_t seq);
+  void discard_up_to(OriginId origin, std::uint64_t seq);
   /// Calls `visit(seq)` for each stored datagram of `origin`, in ascending order.
   void for_each(OriginId origin, const auto& visit) const {
     for (auto it = datagrams_.lower_bound({origin, 0});

@@ -42,7 +42,7 @@ void NackTimer::update(const SeqWindow& window, std::uint64_t highest_known,
                        const RepairDelays& delays, Instant now) {
   if (window.missing_count(highest_known) == 0) {
     stop();
-    requested_through_ = highest_known;
+    last_requested_seq_ = highest_known;
     return;
   }
   highest_known_ = highest_known;
@@ -51,8 +51,8 @@ void NackTimer::update(const SeqWindow& window, std::uint64_t highest_known,
 }
 
 void NackTimer::start_reorder_timer(const RepairDelays& delays, Instant now) {
-  if (highest_known_ <= requested_through_ || reorder_deadline_ != Instant::max()) return;
-  reorder_through_ = highest_known_;
+  if (highest_known_ <= last_requested_seq_ || reorder_deadline_ != Instant::max()) return;
+  last_reorder_seq_ = highest_known_;
   reorder_deadline_ = now + kReorderDelay + delays.queueing / 2;  // the delta may still be queued
 }
 
@@ -62,17 +62,17 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
   std::uint64_t after = 0;
   for (auto nack = pending_.begin(); nack != pending_.end();) {
     if (nack->retry_at > now) {
-      after = nack->through;
+      after = nack->last_seq;
       ++nack;
       continue;
     }
     // One NACK holds a limited number of ranges. Retries rotate through all of them, because the
     // first ranges may be lost on every member.
     auto missing =
-        window.missing_ranges(nack->through, kMaxNackRanges, std::max(after, nack->resume_after));
-    if (missing.empty()) missing = window.missing_ranges(nack->through, kMaxNackRanges, after);
+        window.missing_ranges(nack->last_seq, kMaxNackRanges, std::max(after, nack->resume_after));
+    if (missing.empty()) missing = window.missing_ranges(nack->last_seq, kMaxNackRanges, after);
     if (missing.empty()) {
-      last_progress_ = {nack->through, now};
+      last_progress_ = {nack->last_seq, now};
       nack = pending_.erase(nack);
       continue;
     }
@@ -80,8 +80,8 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
     nack->resume_after = missing.size() < kMaxNackRanges ? 0 : missing.back().last;
     if (missing_count < nack->missing_count) {
       nack->retries = 1;
-      last_progress_ = {nack->through, now};
-    } else if (nack->through <= last_progress_.through || last_progress_.through == 0 ||
+      last_progress_ = {nack->last_seq, now};
+    } else if (nack->last_seq <= last_progress_.last_seq || last_progress_.last_seq == 0 ||
                now - last_progress_.at > kProgressTimeout + delays.queueing) {
       // This is not counted as a failure while an older gap is shrinking, because the sender
       // retransmits older deltas first, as fast as the link allows.
@@ -93,7 +93,7 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
     }
     nack->retry_at = now + nack->interval;
     all.push_back({nack->retries, std::move(missing)});
-    after = nack->through;
+    after = nack->last_seq;
     ++nack;
   }
   if (reorder_deadline_ <= now) {
@@ -109,16 +109,16 @@ NackTimer::DueNack NackTimer::request_new_gaps(const SeqWindow& window, const Re
   const auto interval =
       std::clamp(delays.repair * 5 / 4, min_interval(delays), max_interval(delays));
   reorder_deadline_ = Instant::max();
-  DueNack first{0, window.missing_ranges(reorder_through_, kMaxNackRanges, requested_through_)};
+  DueNack first{0, window.missing_ranges(last_reorder_seq_, kMaxNackRanges, last_requested_seq_)};
   if (first.missing.size() == kMaxNackRanges) {
     reorder_deadline_ = now;  // the NACK is full; request the rest immediately
-    requested_through_ = first.missing.back().last;
+    last_requested_seq_ = first.missing.back().last;
   } else {
-    requested_through_ = std::max(requested_through_, reorder_through_);
+    last_requested_seq_ = std::max(last_requested_seq_, last_reorder_seq_);
     start_reorder_timer(delays, now);
   }
   if (first.missing.empty()) return first;
-  pending_.push_back({.through = requested_through_,
+  pending_.push_back({.last_seq = last_requested_seq_,
                       .missing_count = count_seqs(first.missing),
                       .interval = interval,
                       .retry_at = now + interval});

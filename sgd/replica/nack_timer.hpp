@@ -54,7 +54,7 @@ class NackTimer {
  private:
   /// An unanswered NACK. It covers the gaps after the previous NACK's `through`, up to its own.
   struct PendingNack {
-    std::uint64_t through = 0;
+    std::uint64_t last_seq = 0;
     std::uint64_t resume_after = 0;   ///< the next retry starts after this number
     std::uint64_t missing_count = 0;  ///< how many deltas were last requested
     std::uint32_t retries = 0;
@@ -71,13 +71,13 @@ class NackTimer {
   std::vector<PendingNack> pending_;  ///< sorted by `through`
   /// Identifies the most recent NACK whose gap shrank, and when it did.
   struct LastProgress {
-    std::uint64_t through = 0;
+    std::uint64_t last_seq = 0;
     Instant at{};
   };
   LastProgress last_progress_;
   std::uint64_t highest_known_ = 0;
-  std::uint64_t requested_through_ = 0;  ///< gaps up to this number have been requested
-  std::uint64_t reorder_through_ = 0;    ///< gaps up to this number are due at reorder_deadline_
+  std::uint64_t last_requested_seq_ = 0;  ///< gaps up to this number have been requested
+  std::uint64_t last_reorder_seq_ = 0;    ///< gaps up to this number are due at reorder_deadline_
   Instant reorder_deadline_ = Instant::max();
   Instant next_deadline_ = Instant::max();
 };

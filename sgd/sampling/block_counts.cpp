@@ -20,7 +20,7 @@ constexpr std::uint64_t kMaxBlockIndices = (std::uint64_t{1} << 31U) - (std::uin
 std::uint64_t epochs_per_index_cycle(std::uint64_t blocks) { return kMaxBlockIndices / blocks; }
 
 /// Returns the sum of the two 4-bit counters of a block.
-std::uint32_t total_count(std::uint8_t packed) { return packed % 16U + packed / 16U; }
+std::uint32_t total_count(std::uint8_t counter) { return counter % 16U + counter / 16U; }
 
 }  // namespace
 
@@ -65,13 +65,13 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
   if (ahead > std::min(2 * max_stored_epochs(), cycle / 2)) return std::nullopt;
   const std::uint64_t epoch = first_ + ahead;
   Epoch& at = find_or_add_epoch(epoch);
-  std::uint8_t& packed = at.counters[index % blocks_];
-  const std::uint32_t before = total_count(packed);
-  const std::uint64_t assigned = std::min<std::uint64_t>(packed % 16U + increment % 16U, 15);
-  const std::uint64_t leftover = std::min<std::uint64_t>(packed / 16U + increment / 16U, 15);
-  packed = static_cast<std::uint8_t>(assigned + 16U * leftover);
-  if (before == 0 && total_count(packed) > 0) ++at.trained;
-  if (before < 2 && total_count(packed) >= 2) ++at.repeated;
+  std::uint8_t& counter = at.counters[index % blocks_];
+  const std::uint32_t before = total_count(counter);
+  const std::uint64_t assigned = std::min<std::uint64_t>(counter % 16U + increment % 16U, 15);
+  const std::uint64_t leftover = std::min<std::uint64_t>(counter / 16U + increment / 16U, 15);
+  counter = static_cast<std::uint8_t>(assigned + 16U * leftover);
+  if (before == 0 && total_count(counter) > 0) ++at.trained;
+  if (before < 2 && total_count(counter) >= 2) ++at.repeated;
   return epoch;
 }
 
@@ -133,9 +133,9 @@ void code(Codec& codec, BlockCounts& counts) {
   for (BlockCounts::Epoch& epoch : counts.epochs_) {
     codec.raw(epoch.counters, counts.blocks_);
     if (!codec.is_reading()) continue;
-    for (const std::uint8_t packed : epoch.counters) {
-      epoch.trained += total_count(packed) > 0 ? 1 : 0;
-      epoch.repeated += total_count(packed) > 1 ? 1 : 0;
+    for (const std::uint8_t counter : epoch.counters) {
+      epoch.trained += total_count(counter) > 0 ? 1 : 0;
+      epoch.repeated += total_count(counter) > 1 ? 1 : 0;
     }
   }
 }

@@ -160,11 +160,11 @@ BOOST_AUTO_TEST_CASE(each_member_is_probed_once_per_cycle_in_an_order_that_diffe
   BOOST_TEST(orders.size() > 15U);
 }
 
-BOOST_AUTO_TEST_CASE(recently_heard_members_are_probed_last_and_dead_members_never) {
+BOOST_AUTO_TEST_CASE(members_with_recent_traffic_are_probed_last_and_dead_members_never) {
   MemberTable table = make_table(4);
   RandomEngine random(1);
-  table.find(1)->last_heard = kTestStart + 1s;
-  table.find(2)->last_heard = kTestStart + 2s;
+  table.find(1)->last_contact = kTestStart + 1s;
+  table.find(2)->last_contact = kTestStart + 2s;
   table.set_state(*table.find(3), MemberState::kDead, 0, kTestStart);
   BOOST_TEST(next_to_probe(table, random) == 4U);
   table.find(4)->last_probed = kTestStart + 3s;

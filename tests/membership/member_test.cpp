@@ -9,7 +9,7 @@
 
 namespace hogwild::membership {
 
-BOOST_AUTO_TEST_SUITE(members)
+BOOST_AUTO_TEST_SUITE(member)
 
 BOOST_AUTO_TEST_CASE(endpoint_is_formatted_canonically) {
   const std::pair<Endpoint, const char*> cases[] = {

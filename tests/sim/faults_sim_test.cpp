@@ -233,7 +233,7 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     if (cluster.options().round_updates > 0) return;
     for (const auto& [node, before] : rounds_done) {
       const sgd::Replica& replica = *cluster.run(node).replica();
-      BOOST_TEST(cluster.run(first).replica()->applied_through(replica.self()) ==
+      BOOST_TEST(cluster.run(first).replica()->last_committed_seq(replica.self()) ==
                  replica.last_seq());
     }
   });

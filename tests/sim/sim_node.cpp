@@ -77,7 +77,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
     settings.seed = options.run_seed;
     core.run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
   }
-  core.run.retained_bytes = options.delta_log_bytes;
+  core.run.delta_log_bytes = options.delta_log_bytes;
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;
   core.run.chunk_bytes = options.chunk_bytes;
   return core;
@@ -254,7 +254,7 @@ bool SimNode::check_progress() {
   if (run.rounds() == nullptr) return false;
   // This bounds the work in flight: each member has at most one uncommitted contribution.
   const sgd::Replica& replica = *run.replica();
-  const bool is_committed = replica.applied_through(replica.self()) >= replica.last_seq();
+  const bool is_committed = replica.last_committed_seq(replica.self()) >= replica.last_seq();
   require(is_committed || !session_ || !session_->is_training(),
           "trained while its previous contribution was uncommitted");
   // Deltas that are retransmitted after the stop may arrive too late for the final state.

@@ -168,7 +168,7 @@ void NodeBackend::export_model(http::ModelFormat format,
         std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
                             : format == kBinary
                                 ? sgd::to_binary(model)
-                                : sgd::to_weights_csv(model, make_feature_notes(model, info));
+                                : sgd::to_weights_csv(model, make_feature_info(model, info));
         // The token lives as long as the response body, so slow clients cannot make models pile up
         // in memory.
         const auto held =

@@ -146,9 +146,9 @@ http::TrainingInfo NodeBackend::training() const {
     const sgd::RunResult& result = run.final_record()->result;
     if (if_finite(result.test_loss)) training.test_loss = result.test_loss;
     if (if_finite(result.test_accuracy)) training.test_accuracy = result.test_accuracy;
-    if (result.measures.is_regression()) {
-      training.test_rmse = if_finite(result.measures.regression.rmse);
-      training.test_r2 = if_finite(result.measures.regression.r2);
+    if (result.metrics.is_regression()) {
+      training.test_rmse = if_finite(result.metrics.regression.rmse);
+      training.test_r2 = if_finite(result.metrics.regression.r2);
     }
   }
   training.sampling = to_sampling_info(*run.replica());
@@ -279,7 +279,7 @@ http::NodeStatus NodeBackend::status() const {
     status.result->nodes = run.confirmed_count();
     if (run.final_record()) {
       status.result->objective = if_finite(run.final_record()->result.objective);
-      fill_result_metrics(run.final_record()->result.measures, *run.spec(), *status.result);
+      fill_result_metrics(run.final_record()->result.metrics, *run.spec(), *status.result);
       status.result->advice = final_advice(*run.spec(), *run.final_record());
       status.result->diverged = run.final_record()->result.has_diverged;
     }

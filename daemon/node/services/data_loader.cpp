@@ -254,7 +254,7 @@ bool DataLoader::is_fetching() const {
 LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& info) const {
   LearnOptions learn = context_.options.learn;
   if (learn.test.empty()) learn.test = info.settings.test_source;
-  learn.shape = info.settings.shape;
+  learn.shape = info.settings.schema;
   learn.recipe_text = info.recipe;
   return learn;
 }

@@ -130,7 +130,7 @@ void RunResults::export_model() {
        options = context_.options] {
         const sgd::LinearModel model =
             to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
-        const sgd::FeatureInfo notes = make_feature_notes(model, info);
+        const sgd::FeatureInfo notes = make_feature_info(model, info);
         const auto errors = write_result_files(options, model, notes, history);
         return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, notes));
       },
@@ -287,7 +287,7 @@ void RunResults::print_result() {
   const sgd::Run& run = context_.run();
   const sgd::FinalRecord& record = *run.final_record();
   const auto rows = static_cast<double>(run.spec()->trained_rows());
-  const sgd::Metrics& measures = record.result.measures;
+  const sgd::Metrics& measures = record.result.metrics;
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
   const double rmse = measures.rows > 0 ? measures.regression.rmse : sgd::kUnknown;
   const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";

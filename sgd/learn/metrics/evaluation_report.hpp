@@ -26,7 +26,7 @@ struct EvaluationReport {
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
   double micro_f1 = kUnknown;
   double macro_f1 = kUnknown;
-  Metrics measures{};  ///< Detailed metrics on the test data. Only in a final evaluation.
+  Metrics metrics{};  ///< Detailed metrics on the test data. Only in a final evaluation.
   /// The probability calibration, fitted to held-out rows. Only in a final evaluation.
   Sigmoids sigmoids{};
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.

@@ -14,15 +14,15 @@ constexpr std::size_t kMaxUploadLinks = 32;
 constexpr std::size_t kMaxUploadLinkBytes = 2048;
 
 /// Returns true if the per-label arrays of `measures` have the sizes that the run's labels imply.
-bool matches_labels(const Metrics& measures, const RunSpec& spec) {
+bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
   if (spec.constants.labels.is_regression()) {
-    return measures.labels.empty() && measures.unseen.empty() && measures.confusion.empty();
+    return metrics.labels.empty() && metrics.unseen.empty() && metrics.confusion.empty();
   }
-  const std::uint32_t columns = spec.constants.labels.output_count();
-  const std::size_t labels = (columns == 1 ? 2 : columns) + measures.unseen.size();
-  return measures.labels.size() == labels &&
-         (measures.confusion.empty() || measures.confusion.size() == labels * labels) &&
-         std::ranges::all_of(measures.unseen, [](float label) { return std::isfinite(label); });
+  const std::uint32_t outputs = spec.constants.labels.output_count();
+  const std::size_t labels = (outputs == 1 ? 2 : outputs) + metrics.unseen.size();
+  return metrics.labels.size() == labels &&
+         (metrics.confusion.empty() || metrics.confusion.size() == labels * labels) &&
+         std::ranges::all_of(metrics.unseen, [](float label) { return std::isfinite(label); });
 }
 
 }  // namespace
@@ -44,23 +44,23 @@ static void code(Codec& codec, Sigmoid& sigmoid) {
   codec.check([&] { return std::isfinite(sigmoid.slope) && std::isfinite(sigmoid.offset); });
 }
 
-static void code(Codec& codec, Metrics& measures, const RunSpec& spec) {
-  codec.counter(measures.rows);
-  if (measures.rows == 0) return;
-  codec.flags(measures.is_multilabel);
-  codec.list(measures.labels, kMaxOutputs);
-  codec.array(measures.unseen, kMaxOutputs);
-  codec.list(measures.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
-  codec.fixed(measures.roc_auc, measures.log_loss, measures.regression.rmse,
-              measures.regression.mae, measures.regression.r2, measures.regression.mean_rmse);
-  codec.check([&] { return matches_labels(measures, spec); });
+static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
+  codec.counter(metrics.rows);
+  if (metrics.rows == 0) return;
+  codec.flags(metrics.is_multilabel);
+  codec.list(metrics.labels, kMaxOutputs);
+  codec.array(metrics.unseen, kMaxOutputs);
+  codec.list(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
+  codec.fixed(metrics.roc_auc, metrics.log_loss, metrics.regression.rmse, metrics.regression.mae,
+              metrics.regression.r2, metrics.regression.mean_rmse);
+  codec.check([&] { return matches_labels(metrics, spec); });
 }
 
 static void code(Codec& codec, RunResult& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
               result.macro_f1, result.elapsed_s);
   codec.flags(result.has_diverged);
-  code(codec, result.measures, spec);
+  code(codec, result.metrics, spec);
   codec.list(result.sigmoids, kMaxOutputs);
   codec.check([&] {
     return result.sigmoids.empty() ||

@@ -16,7 +16,7 @@ Evaluator::Evaluator(const RunSpec& spec, Instant now)
 
 bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
   if (is_busy() || !can_add_history_point(history_, updates)) return false;
-  if (spec_.to_epochs(updates) >= next_mark_) return true;
+  if (spec_.to_epochs(updates) >= next_milestone_) return true;
   if (spec_.settings.loss_interval.in_updates) return updates >= next_updates_;
   // A reproducible run must not depend on the clock.
   return !spec_.settings.is_reproducible() && now >= next_at_;
@@ -24,7 +24,7 @@ bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
 
 void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
   const Interval& interval = spec_.settings.loss_interval;
-  next_mark_ = next_milestone_epoch(spec_.to_epochs(updates));
+  next_milestone_ = next_milestone_epoch(spec_.to_epochs(updates));
   next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
   next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
 }

@@ -70,7 +70,7 @@ class Evaluator {
                    Instant now);
 
   [[nodiscard]] const std::optional<BestModel>& best_model() const { return best_model_; }
-  void set_best_model(BestModel state) { best_model_ = std::move(state); }
+  void set_best_model(BestModel best_model) { best_model_ = std::move(best_model); }
   /// Returns true if `best_model` has the update count of its row in the local history. They differ
   /// if another leader has written different rows, for example during a partition.
   [[nodiscard]] bool matches_history(const BestModel& best_model) const {
@@ -97,7 +97,7 @@ class Evaluator {
 
   const RunSpec& spec_;
   double loss_scale_;
-  double next_mark_ = 0;
+  double next_milestone_ = 0;
   Instant next_at_{};
   std::uint64_t next_updates_ = 0;
   /// Starts at the run id, so that a late report from another run matches no request.

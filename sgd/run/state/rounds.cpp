@@ -183,7 +183,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
   commit_ = std::move(commit);
   // A contribution may consist of no deltas, so the round is compared too.
   const bool is_committed = commit_.round >= contribution_.round &&
-                            replica_.applied_through(replica_.self()) >= contribution_.last_seq;
+                            replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
   if (is_member() && is_committed) contribution_.committed_at = now;
   next_deadline_ = now;
   if (is_later) out.events.push_back({RunEventType::kRoundCommitted, coordinator_.id});
@@ -360,7 +360,7 @@ const Rounds::MemberReport* Rounds::find(OriginId origin) const {
 bool Rounds::has_contribution(OriginId origin) const {
   const MemberReport* member = find(origin);
   if (member == nullptr || replica_.cumulative_ack(origin) < member->report.last_seq) return false;
-  const bool is_uncommitted = member->report.last_seq > replica_.applied_through(origin);
+  const bool is_uncommitted = member->report.last_seq > replica_.last_committed_seq(origin);
   return member->report.contributed_round > commit_.round || (is_uncommitted && !inputs_.is_final);
 }
 
@@ -402,7 +402,7 @@ RoundCommit Rounds::build_next_commit() const {
   std::set<OriginId> listed;
   const auto add = [&](OriginId origin, PeerId peer, bool is_trainer) {
     if (!is_alive(peer, origin) || !listed.insert(origin).second) return;
-    RosterEntry entry{origin, peer, is_trainer, replica_.applied_through(origin)};
+    RosterEntry entry{origin, peer, is_trainer, replica_.last_committed_seq(origin)};
     if (const MemberReport* member = find(origin)) {
       const RoundReport& report = member->report;
       // A member that was partitioned for a while may have completed more rounds than the others.
@@ -439,7 +439,7 @@ void Rounds::advance(Instant now, RunOutbox& out) {
   };
   const bool has_change = !std::ranges::equal(next.roster, commit_.roster, {}, identity, identity);
   const bool has_work = std::ranges::any_of(next.roster, [this](const RosterEntry& entry) {
-    return entry.last_seq > replica_.applied_through(entry.origin) ||
+    return entry.last_seq > replica_.last_committed_seq(entry.origin) ||
            has_contribution(entry.origin);
   });
   const auto trainers = std::ranges::count(next.roster, true, &RosterEntry::is_trainer);
@@ -482,7 +482,7 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
   // If reports arrive but deltas do not, the path to this member may be dropping large packets. The
   // next member in the roster then becomes the coordinator.
   const bool has_remote_deltas = std::ranges::any_of(next.roster, [this](const RosterEntry& entry) {
-    return entry.peer != self_ && entry.last_seq > replica_.applied_through(entry.origin);
+    return entry.peer != self_ && entry.last_seq > replica_.last_committed_seq(entry.origin);
   });
   const bool is_missing_deltas = std::ranges::any_of(members_, [this](const auto& entry) {
     return replica_.cumulative_ack(entry.first) < entry.second.report.last_seq;

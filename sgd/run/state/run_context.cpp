@@ -21,7 +21,7 @@ RoundOptions round_options(const Interval& interval) {
 RunContext::RunContext(LocalMember& local_member, RunSpec run, double elapsed_s, Instant now)
     : local(local_member),
       spec(std::move(run)),
-      replica(spec.id, OriginId(local.generate_id()), spec.layout(), local.options.retained_bytes,
+      replica(spec.id, OriginId(local.generate_id()), spec.layout(), local.options.delta_log_bytes,
               spec.settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
               BlockCounts(spec.block_count())),
       evaluator(spec, now),
@@ -33,7 +33,7 @@ RunContext::RunContext(LocalMember& local_member, RunSpec run, double elapsed_s,
                                     replica, local.timeouts(), now);
 }
 
-LeaderRanking RunContext::ranking(Instant heard_since) const {
+LeaderRanking RunContext::ranking(Instant seen_since) const {
   std::uint64_t max_seen = updates();
   for (const auto& [id, peer] : local.peers.in_run())
     max_seen = std::max(max_seen, peer.heartbeat.updates);
@@ -51,7 +51,7 @@ LeaderRanking RunContext::ranking(Instant heard_since) const {
       compute_rank(local.id, local.start_time, updates(), can_evaluate(), can_train()));
   for (const auto& [id, peer] : local.peers.in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (heartbeat.phase < Phase::kTraining || peer.last_heartbeat_at < heard_since) continue;
+    if (heartbeat.phase < Phase::kTraining || peer.last_heartbeat_at < seen_since) continue;
     ranking.add(compute_rank(id, peer.start_time, heartbeat.updates, heartbeat.has_test,
                              heartbeat.has_train),
                 peer.last_active_at);

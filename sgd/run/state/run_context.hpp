@@ -47,7 +47,7 @@ struct RunOptions {
   bool is_trainer = true;  ///< False if this member only replicates the state.
   double rate_limit = 0;   ///< The maximum number of updates per second; 0 means no limit.
   /// The capacity of the log of deltas that are kept for retransmission.
-  std::size_t retained_bytes = std::size_t{64} << 20U;
+  std::size_t delta_log_bytes = std::size_t{64} << 20U;
   bool can_upload = true;      ///< False if this node has no destination for the result files.
   std::uint64_t name_key = 0;  ///< The hash of this member's name; see MemberView::name_key.
   /// The rate limit for all TCP transfers to other members; 0 means no limit.
@@ -166,7 +166,7 @@ struct RunContext {
 
   /// Returns this member's position in the order of succession for the leader. It considers the
   /// members that hold the run's state and have sent a heartbeat since `heard_since`.
-  [[nodiscard]] LeaderRanking ranking(Instant heard_since = {}) const;
+  [[nodiscard]] LeaderRanking ranking(Instant seen_since = {}) const;
   /// Returns true if this member should do the leader task that is due, either as the leader or
   /// because the members ahead are inactive. Call it on every tick while the task is due. See
   /// TakeoverTimer::try_take_task() for `is_capable`.
@@ -230,7 +230,7 @@ struct RunContext {
 
   /// Returns true if a synchronous run has not committed this member's latest contribution yet.
   [[nodiscard]] bool has_uncommitted_work() const {
-    return rounds && replica.applied_through(replica.self()) < replica.last_seq();
+    return rounds && replica.last_committed_seq(replica.self()) < replica.last_seq();
   }
   /// Returns the number of deltas that this member is missing and could still get from a live
   /// member.

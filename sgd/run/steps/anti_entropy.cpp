@@ -161,7 +161,7 @@ void AntiEntropy::trim_delta_log(Instant now) {
     for (const auto& [id, peer] : run_.local.peers.in_run()) {
       stable = std::min(stable, peer.cumulative_ack(entry.origin));
     }
-    run_.replica.discard_through(entry.origin, stable);
+    run_.replica.discard_up_to(entry.origin, stable);
   }
 }
 

@@ -95,7 +95,7 @@ std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
                              (settings.bias == local.bias && settings.l1 == local.l1);
     if (is_text && !settings.option_requiring_all_rows().empty()) return false;
     return has_columns && is_regression(settings.loss) == is_regression(local.loss) &&
-           settings.shape == local.shape && settings.init == local.init &&
+           settings.schema == local.schema && settings.init == local.init &&
            settings.recipe == local.recipe && settings.is_sharded == local.is_sharded;
   });
 }
@@ -141,11 +141,11 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
   }
   if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
       data.constants->labels != constants.labels) {
-    const DeclaredSchema& shape = spec.settings.shape;
+    const DeclaredSchema& schema = spec.settings.schema;
     return std::unexpected(
         "the run has " +
-        (shape.features == 0 ? "no --features" : "--features " + std::to_string(shape.features)) +
-        " and " + (shape.labels.empty() ? "no --labels" : "--labels " + shape.format_labels()) +
+        (schema.features == 0 ? "no --features" : "--features " + std::to_string(schema.features)) +
+        " and " + (schema.labels.empty() ? "no --labels" : "--labels " + schema.format_labels()) +
         "; expected the same here");
   }
   if (data.constants->rows != constants.rows ||
@@ -313,7 +313,7 @@ std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged
     for (const DataSummary& summary : summaries) {
       nonzeros = std::accumulate(summary.frequency.begin(), summary.frequency.end(), nonzeros);
     }
-    auto constants = merge_summaries(summaries, spec.settings.shape);
+    auto constants = merge_summaries(summaries, spec.settings.schema);
     if (!constants) return std::unexpected(constants.error());
     spec.constants = std::move(*constants);
     spec.constants.text_id = data.text_id;
@@ -354,7 +354,7 @@ bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
     return true;
   }
   const auto both =
-      merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.shape);
+      merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.schema);
   if (!both || summary.assignment.count != 0) {
     incompatible_.insert(member);  // the member learns the reason when it tries to join
     return false;

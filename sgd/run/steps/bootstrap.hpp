@@ -68,8 +68,8 @@ class Bootstrap {
   /// Returns true if this member is creating a run and is fetching data summaries for it from a
   /// responsive peer.
   [[nodiscard]] bool has_leader_task() const {
-    const Peer* asked = local_.peers.find(summary_source_);
-    return asked != nullptr && !asked->failing_since;
+    const Peer* source = local_.peers.find(summary_source_);
+    return source != nullptr && !source->failing_since;
   }
 
   // ── Joining the run of another member ──

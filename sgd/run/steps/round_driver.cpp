@@ -165,7 +165,7 @@ void RoundDriver::on_round_committed(Instant now, RunOutbox& out) {
   run_.local.wake_at(now);
   RoundSummary summary{.round = run_.rounds->last_commit().round};
   for (const RosterEntry& entry : run_.rounds->last_commit().roster) {
-    const std::uint64_t last_seq = run_.replica.applied_through(entry.origin);
+    const std::uint64_t last_seq = run_.replica.last_committed_seq(entry.origin);
     summary.contributors +=
         std::exchange(committed_seqs_[entry.origin], last_seq) < last_seq ? 1 : 0;
   }

@@ -48,7 +48,7 @@ bool Termination::have_all_stopped() const {
   // In a synchronous run, the deltas must also be committed.
   const auto has_deltas = [&](OriginId origin, std::uint64_t last) {
     if (!run_.rounds) return replica.cumulative_ack(origin) >= last;
-    return run_.is_at_reproducible_end() || replica.applied_through(origin) >= last;
+    return run_.is_at_reproducible_end() || replica.last_committed_seq(origin) >= last;
   };
   if (!has_deltas(replica.self(), replica.last_seq())) return false;
   return std::ranges::all_of(run_.local.peers, [&](const auto& entry) {

@@ -40,11 +40,11 @@ BOOST_AUTO_TEST_CASE(values_are_followed_by_zero_padding) {
 }
 
 BOOST_AUTO_TEST_CASE(donating_pages_preserves_the_bytes_around_the_destination) {
-  for (const std::size_t given : {1U, 5'000U, 400'000U}) {
+  for (const std::size_t appended : {1U, 5'000U, 400'000U}) {
     Array<std::uint32_t> array(1'000'000);
     std::ranges::fill(array.span(), 7U);
     SpillArray<std::uint32_t> growing;
-    growing.append(std::vector<std::uint32_t>(given, 8U));
+    growing.append(std::vector<std::uint32_t>(appended, 8U));
     const std::span<std::uint32_t> destination = array.span().subspan(100'001, 300'000);
     growing.donate_pages(std::as_writable_bytes(destination));
     BOOST_TEST(growing.size() == 0U);

@@ -19,7 +19,9 @@ struct Files {
   std::string write_file(std::string_view name, std::string_view bytes) const {
     return directory.write(name, bytes);
   }
-  [[nodiscard]] std::string path_of(std::string_view name) const { return directory.path() / name; }
+  [[nodiscard]] std::string temp_path(std::string_view name) const {
+    return directory.path() / name;
+  }
 
   TemporaryDirectory directory;
 };

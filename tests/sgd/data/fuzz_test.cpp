@@ -148,7 +148,7 @@ BOOST_AUTO_TEST_CASE(mutated_rcv1_files_are_parsed_or_rejected) {
     write_file("rcv1-v2.topics.qrels", qrels);
     write_file("lyrl2004_vectors_train.dat", vectors);
     const char* const topic = random.one_of({"", "&topic=CCAT", "&topic=X"});
-    const auto rows = load("lyrl2004:" + path_of(".") + "?part=test" + topic);
+    const auto rows = load("lyrl2004:" + temp_path(".") + "?part=test" + topic);
     if (!rows) return rows.error().reason.empty() ? "no reason" : "";
     return find_violation(rows, vectors);
   });

@@ -23,7 +23,7 @@
 namespace hogwild::sgd {
 namespace {
 
-BOOST_FIXTURE_TEST_SUITE(texts, Files)
+BOOST_FIXTURE_TEST_SUITE(line_reader, Files)
 
 constexpr std::size_t kMagicBytes = 4;
 
@@ -165,7 +165,7 @@ BOOST_AUTO_TEST_CASE(corrupt_compressed_data_never_gives_different_text) {
 BOOST_AUTO_TEST_CASE(pipe_that_gives_a_byte_at_a_time_is_read_to_its_end) {
   const std::string text = "+1 1:0.5\n-1 2:0.25\n+1 3:1\n";
   for (const std::string& bytes : {text, gzip(text), bzip2(text), zstd(text)}) {
-    const std::string path = path_of("pipe");
+    const std::string path = temp_path("pipe");
     BOOST_TEST_REQUIRE(mkfifo(path.c_str(), 0600) == 0);
     const std::jthread writer([&] {
       const int descriptor = open(path.c_str(), O_WRONLY);

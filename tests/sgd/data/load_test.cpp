@@ -24,7 +24,7 @@
 namespace hogwild::sgd {
 namespace {
 
-BOOST_FIXTURE_TEST_SUITE(source, Files)
+BOOST_FIXTURE_TEST_SUITE(loading, Files)
 
 BOOST_AUTO_TEST_CASE(paths_and_standard_input_default_to_svmlight) {
   for (const char* path : {"-", "train.svm", "/data/a b?c=d", "./synth:rcv1", "synth"}) {
@@ -72,23 +72,24 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
   write_file(".hidden", "?");
   const Dataset expected = parse_valid("+1 1:1\n-1 2:1\n-1 3:1\n+1 9:1\n");
   for (const char* name : {".", "part-*"}) {
-    const auto all = load(path_of(name));
+    const auto all = load(temp_path(name));
     BOOST_TEST_REQUIRE(all.has_value(), name);
     BOOST_TEST(equal_rows(all->rows, expected.rows), name);
     BOOST_TEST((all->weight == std::vector<float>{1, 1, 2, 1}), name);
   }
-  BOOST_TEST(load(path_of("no-*")).error().message().starts_with(path_of("no-*")));
-  BOOST_TEST(load(path_of("part-3")).error().reason.starts_with("no rows"));
+  BOOST_TEST(load(temp_path("no-*")).error().message().starts_with(temp_path("no-*")));
+  BOOST_TEST(load(temp_path("part-3")).error().reason.starts_with("no rows"));
 
   // An error names the right file and line, whether it is found during or after parsing.
   write_file("part-5", "# none\n+1 9:x\n");
-  BOOST_TEST(load(path_of("part-?")).error().message().starts_with(path_of("part-5") + ":2:6: "));
+  BOOST_TEST(
+      load(temp_path("part-?")).error().message().starts_with(temp_path("part-5") + ":2:6: "));
   write_file("part-5", "# none\n 9:1\n");
-  const DataSource source = *parse_data_source(path_of("part-?"));
-  const std::string place = path_of("part-5") + ":2:1: no label";
+  const DataSource source = *parse_data_source(temp_path("part-?"));
+  const std::string place = temp_path("part-5") + ":2:1: no label";
   BOOST_TEST(load_training(source, 1).error().message().starts_with(place));
   BOOST_TEST(
-      infer_label_encoding(load(path_of("part-?")).value()).error().message().starts_with(place));
+      infer_label_encoding(load(temp_path("part-?")).value()).error().message().starts_with(place));
 }
 
 BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first_error) {
@@ -101,7 +102,7 @@ BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first
     all += text;
   }
   const auto load_with = [&](std::uint64_t memory) {
-    return load_data(*parse_data_source(path_of(".")), 4,
+    return load_data(*parse_data_source(temp_path(".")), 4,
                      {.spill = {.memory_bytes = memory, .create_file = create_anonymous_file}});
   };
   for (const std::uint64_t memory : {0U, 1U << 30U}) {

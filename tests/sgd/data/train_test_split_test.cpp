@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(held_out)
+BOOST_AUTO_TEST_SUITE(train_test_split)
 
 namespace {
 

@@ -17,13 +17,14 @@ BOOST_AUTO_TEST_SUITE(data_summary)
 
 namespace {
 
-TrainingSet set_of(const std::string& text) {
+TrainingSet parse_training_set(const std::string& text) {
   return prepare_training(parse_valid(text), 1).value();
 }
 
 RunConstants merge_texts(const std::vector<std::string>& texts) {
   std::vector<DataSummary> summaries;
-  for (const std::string& text : texts) summaries.push_back(summarize_shard(set_of(text), 9));
+  for (const std::string& text : texts)
+    summaries.push_back(summarize_shard(parse_training_set(text), 9));
   return merge_summaries(summaries).value();
 }
 
@@ -37,8 +38,8 @@ std::vector<PlainRow> to_plain_rows(const TrainingSet& set) {
     if (set.rows.output_count() == 1) {
       one.first.push_back(set.labels.labels[set.rows.target(row) > 0 ? 1 : 0]);
     } else {
-      for (const auto column : set.rows.positives(row)) {
-        one.first.push_back(set.labels.labels[column]);
+      for (const auto output : set.rows.positives(row)) {
+        one.first.push_back(set.labels.labels[output]);
       }
     }
     for (std::size_t i = 0; i < set.rows.features(row).size(); ++i) {
@@ -55,7 +56,7 @@ const std::string kSecond = "-1 2:0.5 3:0.125\n-1 9:0.75\n";
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(merged_shards_have_the_constants_of_the_combined_data) {
-  const TrainingSet combined = set_of(kFirst + kSecond);
+  const TrainingSet combined = parse_training_set(kFirst + kSecond);
   const RunConstants constants = merge_texts({kFirst, kSecond});
   BOOST_TEST(constants.rows == 5U);
   BOOST_TEST(constants.test_fingerprint == 9U);
@@ -76,16 +77,16 @@ BOOST_AUTO_TEST_CASE(remapping_a_shard_preserves_its_rows) {
   const RunConstants run = merge_texts({kFirst, kSecond, "+1 3:6\n-1 3:7\n"});
   BOOST_TEST(run.scale_exponent == -3);  // set by the rows with the largest norm
   for (const std::string& text : {kFirst, kSecond}) {
-    const TrainingSet own = set_of(text);
-    const auto remapped = remap_shard(own, run);
+    const TrainingSet shard = parse_training_set(text);
+    const auto remapped = remap_shard(shard, run);
     BOOST_TEST_REQUIRE(remapped.has_value());
-    BOOST_TEST((to_plain_rows(*remapped) == to_plain_rows(own)));
+    BOOST_TEST((to_plain_rows(*remapped) == to_plain_rows(shard)));
     BOOST_TEST(remapped->rows.feature_count() == run.preconditioner.size());
     BOOST_TEST(remapped->scale.factor == 0.125F);
     // A remapped shard can be remapped again for another run.
     const auto again = remap_shard(*remapped, merge_texts({kSecond, kFirst, "+1 3:6\n"}));
     BOOST_TEST_REQUIRE(again.has_value());
-    BOOST_TEST((to_plain_rows(*again) == to_plain_rows(own)));
+    BOOST_TEST((to_plain_rows(*again) == to_plain_rows(shard)));
   }
 }
 
@@ -96,21 +97,21 @@ BOOST_AUTO_TEST_CASE(merged_labels_are_the_labels_that_occur_in_rows) {
   const RunConstants run = merge_texts({"1 1:1\n", "2 1:1\n", "5 1:1\n2 1:1\n"});
   BOOST_TEST(run.labels.labels == (std::vector<float>{1, 2, 5}));
   for (const std::string text : {"1 1:1\n", "5 1:1\n1 1:1\n", "1 1:1\n2 1:1\n5 1:1\n"}) {
-    const TrainingSet own = set_of(text);
-    BOOST_TEST((to_plain_rows(remap_shard(own, run).value()) == to_plain_rows(own)));
+    const TrainingSet shard = parse_training_set(text);
+    BOOST_TEST((to_plain_rows(remap_shard(shard, run).value()) == to_plain_rows(shard)));
   }
   const RunConstants multilabel = merge_texts({"1 1:1\n", "1,2 1:1\n 1:1\n"});
   BOOST_TEST(multilabel.labels.is_multilabel);
   for (const std::string text : {"2 1:1\n", "1,2 1:1\n 1:1\n"}) {
-    const TrainingSet own = set_of(text);
-    BOOST_TEST((to_plain_rows(remap_shard(own, multilabel).value()) == to_plain_rows(own)));
+    const TrainingSet shard = parse_training_set(text);
+    BOOST_TEST((to_plain_rows(remap_shard(shard, multilabel).value()) == to_plain_rows(shard)));
   }
 }
 
 BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the_run) {
   const RunConstants run = merge_texts({kFirst});
   const auto error_for = [&](const std::string& text) {
-    const auto remapped = remap_shard(set_of(text), run);
+    const auto remapped = remap_shard(parse_training_set(text), run);
     return remapped ? std::string() : remapped.error();
   };
   BOOST_TEST(error_for("+1 3:1\n").empty());
@@ -121,8 +122,8 @@ BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the
 }
 
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
-  DataSummary first = summarize_shard(set_of(kFirst), 9);
-  DataSummary second = summarize_shard(set_of(kSecond), 8);
+  DataSummary first = summarize_shard(parse_training_set(kFirst), 9);
+  DataSummary second = summarize_shard(parse_training_set(kSecond), 8);
   BOOST_TEST(merge_summaries(std::vector{first, second})
                  .error()
                  .starts_with("members have different test data"));
@@ -131,7 +132,7 @@ BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
-  const DataSummary sent = summarize_shard(set_of(kFirst), 9);
+  const DataSummary sent = summarize_shard(parse_training_set(kFirst), 9);
   BOOST_CHECK(checked_decode<DataSummary>(encode(sent)) == sent);
   DataSummary bad = sent;
   bad.mean_square[0] = -1;
@@ -142,22 +143,22 @@ BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
-  const DeclaredSchema shape{.features = 12, .labels = {-1, 1, 7}};
+  const DeclaredSchema schema{.features = 12, .labels = {-1, 1, 7}};
   std::vector<DataSummary> summaries;
   for (const std::string& text : {kFirst, kSecond}) {
-    TrainingSet set = set_of(text);
-    BOOST_TEST_REQUIRE(apply_schema(shape, set).has_value());
+    TrainingSet set = parse_training_set(text);
+    BOOST_TEST_REQUIRE(apply_schema(schema, set).has_value());
     summaries.push_back(summarize_shard(set, 9));
     BOOST_TEST(summaries.back().features.size() < 12U);  // only features that occur in rows
   }
-  const RunConstants constants = merge_summaries(summaries, shape).value();
+  const RunConstants constants = merge_summaries(summaries, schema).value();
   BOOST_TEST(constants.preconditioner.size() == 12U);
   BOOST_TEST(constants.labels.output_count() == 3U);
-  const auto later = remap_shard(set_of("7 11:0.5 12:0.25\n"), constants);
+  const auto later = remap_shard(parse_training_set("7 11:0.5 12:0.25\n"), constants);
   BOOST_TEST_REQUIRE(later.has_value());
   BOOST_TEST((to_plain_rows(*later) == std::vector<PlainRow>{{{7.0F}, {{11, 0.5F}, {12, 0.25F}}}}));
-  BOOST_TEST(!remap_shard(set_of("7 13:0.5\n"), constants));
-  BOOST_TEST(!remap_shard(set_of("8 1:0.5\n"), constants));
+  BOOST_TEST(!remap_shard(parse_training_set("7 13:0.5\n"), constants));
+  BOOST_TEST(!remap_shard(parse_training_set("8 1:0.5\n"), constants));
   BOOST_TEST(merge_summaries(summaries, {.features = 8}).error() ==
              "a shard has features beyond --features 8");
   BOOST_TEST(merge_summaries(summaries, {.labels = {1, 7}}).error() ==

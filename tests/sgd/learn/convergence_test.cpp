@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(cluster)
+BOOST_AUTO_TEST_SUITE(convergence)
 
 namespace {
 

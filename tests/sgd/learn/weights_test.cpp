@@ -13,7 +13,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(weights_and_evaluation)
+BOOST_AUTO_TEST_SUITE(weights)
 
 BOOST_AUTO_TEST_CASE(weights_follow_from_the_sums_by_the_update_rule) {
   const UpdateRule rule{.has_bias = true, .lambda = 0.5, .preconditioner = {0.25F, 2.0F}};
@@ -145,7 +145,7 @@ BOOST_AUTO_TEST_CASE(the_mean_loss_uses_class_weights) {
              boost::test_tools::tolerance(1e-12));
 }
 
-BOOST_AUTO_TEST_CASE(each_column_has_the_weights_that_it_has_alone) {
+BOOST_AUTO_TEST_CASE(each_output_has_the_same_weights_as_a_single_output_model) {
   constexpr std::uint32_t kFeatures = 5;
   constexpr std::uint32_t kOutputs = 3;
   const UpdateRule rule{

@@ -17,7 +17,7 @@ BOOST_AUTO_TEST_CASE(a_datagram_is_found_until_it_is_discarded) {
   for (std::uint64_t seq = 1; seq <= 5; ++seq) log.insert(1, seq, datagram);
   log.insert(2, 1, datagram);
   BOOST_TEST(log.bytes() == 6 * (100 + kOverhead));
-  log.discard_through(1, 3);
+  log.discard_up_to(1, 3);
   BOOST_TEST(log.find(1, 3).empty());
   BOOST_TEST(std::ranges::equal(log.find(1, 4), datagram));
   BOOST_TEST(!log.find(2, 1).empty());

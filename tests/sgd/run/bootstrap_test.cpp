@@ -185,7 +185,7 @@ BOOST_FIXTURE_TEST_CASE(
   BOOST_TEST(!is_targeted(in_run(8, 0)));
 }
 
-BOOST_AUTO_TEST_CASE(a_checkpoint_is_kept_if_it_has_more_and_only_its_expect_changes) {
+BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_may_change) {
   Snapshot saved;
   saved.spec.id = 7;
   saved.state.replica.version_vector = {{20, 5, {}}};

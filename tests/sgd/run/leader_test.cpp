@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(leader_ranking)
+BOOST_AUTO_TEST_SUITE(leader)
 
 namespace {
 

@@ -137,8 +137,10 @@ struct Cluster {
       deliver_all();
     }
   }
-  [[nodiscard]] std::uint64_t round_of(PeerId id) { return at(id).rounds.last_commit().round; }
-  [[nodiscard]] std::int64_t sum_of(PeerId id) { return at(id).replica.sums().sum(0); }
+  [[nodiscard]] std::uint64_t committed_round(PeerId id) {
+    return at(id).rounds.last_commit().round;
+  }
+  [[nodiscard]] std::int64_t first_sum(PeerId id) { return at(id).replica.sums().sum(0); }
 
   Instant now = kStart;
   std::vector<std::unique_ptr<Member>> members;
@@ -191,7 +193,7 @@ BOOST_AUTO_TEST_CASE(an_implausibly_large_commit_number_is_rejected) {
 
 BOOST_AUTO_TEST_CASE(a_forwarded_report_is_ignored_if_the_member_reports_directly) {
   Cluster cluster(3);
-  const std::uint64_t round = cluster.round_of(1);
+  const std::uint64_t round = cluster.committed_round(1);
   const Bytes forged = encode_round_report(kRun, {.peer = 2,
                                                   .origin = 20,
                                                   .is_trainer = true,
@@ -200,29 +202,29 @@ BOOST_AUTO_TEST_CASE(a_forwarded_report_is_ignored_if_the_member_reports_directl
                                                   .last_seq = 1'000});
   cluster.at(1).rounds.on_datagram(3, forged, cluster.now, cluster.at(1).out);
   cluster.run(1s);
-  BOOST_TEST(cluster.round_of(1) > round + 20);
-  BOOST_TEST(cluster.round_of(1) < round + 1'000);
+  BOOST_TEST(cluster.committed_round(1) > round + 20);
+  BOOST_TEST(cluster.committed_round(1) < round + 1'000);
   BOOST_TEST(cluster.at(1).rounds.counters().stragglers_total == 0U);
 }
 
 BOOST_AUTO_TEST_CASE(a_round_commits_only_complete_contributions_and_defers_late_contributions) {
   Cluster cluster(2);
-  const std::uint64_t round = cluster.round_of(1);
+  const std::uint64_t round = cluster.committed_round(1);
   cluster.publish(1, 5);
   cluster.contribute(1);
   cluster.publish(2, 7);
   const Bytes late = cluster.publish(2, 9, {1});
   cluster.contribute(2);  // only the first of its two deltas has arrived
-  BOOST_TEST(cluster.round_of(1) == round);
+  BOOST_TEST(cluster.committed_round(1) == round);
   cluster.run(100ms, /*works=*/false);  // the round expires
-  BOOST_TEST(cluster.round_of(1) > round);
-  for (const PeerId id : {1, 2}) BOOST_TEST(cluster.sum_of(id) == 5);
+  BOOST_TEST(cluster.committed_round(1) > round);
+  for (const PeerId id : {1, 2}) BOOST_TEST(cluster.first_sum(id) == 5);
   BOOST_TEST(cluster.at(1).rounds.counters().stragglers_total == 1U);
   cluster.at(1).replica.apply(late, cluster.now);
   cluster.contribute(2);
   cluster.contribute(1);
   cluster.run(100ms, /*works=*/false);
-  for (const PeerId id : {1, 2}) BOOST_TEST(cluster.sum_of(id) == 21);
+  for (const PeerId id : {1, 2}) BOOST_TEST(cluster.first_sum(id) == 21);
   BOOST_TEST(cluster.at(1).replica.applied_hash() == cluster.at(2).replica.applied_hash());
 }
 
@@ -240,17 +242,17 @@ BOOST_AUTO_TEST_CASE(a_round_outlasts_its_deadline_until_half_of_the_contributio
 
 BOOST_AUTO_TEST_CASE(a_commit_is_applied_when_all_of_its_deltas_have_arrived) {
   Cluster cluster(2);
-  const std::uint64_t round = cluster.round_of(2);
+  const std::uint64_t round = cluster.committed_round(2);
   const Bytes lost = cluster.publish(1, 5, {2});
   cluster.contribute(1);
   cluster.contribute(2);
   cluster.run(50ms, /*works=*/false);
-  BOOST_TEST(cluster.round_of(1) > round);
-  BOOST_TEST(cluster.round_of(2) == round);
+  BOOST_TEST(cluster.committed_round(1) > round);
+  BOOST_TEST(cluster.committed_round(2) == round);
   cluster.at(2).replica.apply(lost, cluster.now);
   cluster.at(2).rounds.on_delta(10, cluster.now, cluster.at(2).out);
-  BOOST_TEST(cluster.round_of(2) == cluster.round_of(1));
-  BOOST_TEST(cluster.sum_of(2) == 5);
+  BOOST_TEST(cluster.committed_round(2) == cluster.committed_round(1));
+  BOOST_TEST(cluster.first_sum(2) == 5);
 }
 
 // On a slow path, each delta arrives after the next round has begun.
@@ -264,8 +266,8 @@ BOOST_AUTO_TEST_CASE(a_member_that_always_misses_the_newest_deltas_keeps_up) {
     if (!late.empty()) cluster.at(2).replica.apply(late, cluster.now);
     late = next;
   }
-  BOOST_TEST(cluster.round_of(2) + 2 >= cluster.round_of(1));
-  BOOST_TEST(cluster.sum_of(2) >= cluster.sum_of(1) - 3);
+  BOOST_TEST(cluster.committed_round(2) + 2 >= cluster.committed_round(1));
+  BOOST_TEST(cluster.first_sum(2) >= cluster.first_sum(1) - 3);
 }
 
 // No live member has the deltas of the pending commit, so the next commit replaces it.
@@ -277,23 +279,23 @@ BOOST_AUTO_TEST_CASE(deltas_that_only_dead_members_had_are_dropped) {
   cluster.kill(1);
   cluster.run(1s);
   for (const PeerId id : {2, 3}) {
-    BOOST_TEST(cluster.sum_of(id) ==
-               static_cast<std::int64_t>(cluster.at(2).replica.applied_through(20) +
-                                         cluster.at(2).replica.applied_through(30)));
-    BOOST_TEST(cluster.round_of(id) > 20U);
+    BOOST_TEST(cluster.first_sum(id) ==
+               static_cast<std::int64_t>(cluster.at(2).replica.last_committed_seq(20) +
+                                         cluster.at(2).replica.last_committed_seq(30)));
+    BOOST_TEST(cluster.committed_round(id) > 20U);
   }
 }
 
 BOOST_AUTO_TEST_CASE(the_next_member_takes_over_and_the_old_coordinator_follows_it) {
   Cluster cluster(3);
   cluster.run(200ms);
-  const std::uint64_t round = cluster.round_of(2);
+  const std::uint64_t round = cluster.committed_round(2);
   cluster.at(1).is_up = false;  // silent, but not yet declared dead
   cluster.run(1400ms);
   BOOST_TEST(cluster.at(2).rounds.coordinator() == 1);
   cluster.run(600ms);
   for (const PeerId id : {2, 3}) BOOST_TEST(cluster.at(id).rounds.coordinator() == 2);
-  BOOST_TEST(cluster.round_of(3) > round + 5);
+  BOOST_TEST(cluster.committed_round(3) > round + 5);
   cluster.at(1).is_up = true;
   cluster.run(100ms);
   for (const PeerId id : {1, 2, 3}) BOOST_TEST(cluster.at(id).rounds.coordinator() == 2);
@@ -322,11 +324,11 @@ BOOST_AUTO_TEST_CASE(a_broken_link_excludes_no_member) {
     if ((directions & 1) != 0) cluster.cuts.emplace(1, 3);
     if ((directions & 2) != 0) cluster.cuts.emplace(3, 1);
     cluster.run(1s);
-    const std::uint64_t applied = cluster.at(1).replica.applied_through(30);
+    const std::uint64_t applied = cluster.at(1).replica.last_committed_seq(30);
     cluster.run(5s);
     for (const PeerId id : {1, 2, 3, 4}) BOOST_TEST(cluster.at(id).rounds.coordinator() == 1);
-    BOOST_TEST(cluster.at(1).replica.applied_through(30) > applied + 50);
-    BOOST_TEST(cluster.round_of(3) + 5 > cluster.round_of(1));
+    BOOST_TEST(cluster.at(1).replica.last_committed_seq(30) > applied + 50);
+    BOOST_TEST(cluster.committed_round(3) + 5 > cluster.committed_round(1));
   }
 }
 
@@ -334,11 +336,11 @@ BOOST_AUTO_TEST_CASE(a_broken_link_excludes_no_member) {
 // shows that its report was lost.
 BOOST_AUTO_TEST_CASE(an_empty_contribution_is_relayed_around_a_broken_link) {
   Cluster cluster(3, {.waits_for_all = true});
-  const std::uint64_t round = cluster.round_of(1);
+  const std::uint64_t round = cluster.committed_round(1);
   cluster.cuts.emplace(3, 1);
   for (const PeerId id : {1, 2, 3}) cluster.contribute(id);
   cluster.run(1s, /*works=*/false);
-  BOOST_TEST(cluster.round_of(1) > round);
+  BOOST_TEST(cluster.committed_round(1) > round);
 }
 
 BOOST_AUTO_TEST_CASE(rounds_stay_short_while_a_new_coordinator_has_no_report_from_a_member) {
@@ -346,9 +348,9 @@ BOOST_AUTO_TEST_CASE(rounds_stay_short_while_a_new_coordinator_has_no_report_fro
   cluster.run(100ms);
   cluster.cuts = {{4, 2}, {4, 3}};
   cluster.kill(1);
-  const std::uint64_t round = cluster.round_of(2);
+  const std::uint64_t round = cluster.committed_round(2);
   cluster.run(5s);
-  BOOST_TEST(cluster.round_of(2) > round + 50);
+  BOOST_TEST(cluster.committed_round(2) > round + 50);
   BOOST_TEST((cluster.at(2).rounds.round_time() < 50ms));
 }
 
@@ -379,7 +381,7 @@ BOOST_AUTO_TEST_CASE(healed_partitions_keep_the_work_of_both_sides) {
   std::uint64_t published = 0;
   for (const auto& member : cluster.members) published += member->replica.last_seq();
   for (const PeerId id : {1, 2, 3, 4}) {
-    BOOST_TEST(cluster.sum_of(id) == static_cast<std::int64_t>(published));
+    BOOST_TEST(cluster.first_sum(id) == static_cast<std::int64_t>(published));
   }
 }
 
@@ -387,22 +389,22 @@ BOOST_AUTO_TEST_CASE(a_survivor_continues_alone) {
   Cluster cluster(2);
   cluster.run(100ms);
   cluster.kill(1);
-  const std::uint64_t round = cluster.round_of(2);
+  const std::uint64_t round = cluster.committed_round(2);
   cluster.run(5s);
-  BOOST_TEST(cluster.round_of(2) > round + 10);
+  BOOST_TEST(cluster.committed_round(2) > round + 10);
   BOOST_TEST(!cluster.at(2).rounds.lacks_coordinator(cluster.now));
 }
 
 // A regression test for simulator seed 417, in which the coordinator committed one round forever.
 BOOST_AUTO_TEST_CASE(a_coordinator_with_a_frozen_replica_commits_no_round) {
   Cluster cluster(2);
-  const std::uint64_t round = cluster.round_of(1);
+  const std::uint64_t round = cluster.committed_round(1);
   cluster.publish(2, 1);
   cluster.at(1).replica.freeze();
   cluster.at(1).set_inputs({.is_stopping = true});
   cluster.contribute(2);
   cluster.run(1s, /*works=*/false);
-  BOOST_TEST(cluster.round_of(1) == round);
+  BOOST_TEST(cluster.committed_round(1) == round);
   BOOST_TEST(cluster.at(2).rounds.coordinator() == 1);  // it still sends keep-alives
 }
 
@@ -410,7 +412,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_a_frozen_replica_commits_no_round) {
 BOOST_AUTO_TEST_CASE(contributions_are_committed_until_the_state_is_final) {
   for (const bool is_final : {false, true}) {
     Cluster cluster(2, {.waits_for_all = true});
-    const std::uint64_t before = cluster.at(1).replica.applied_through(20);
+    const std::uint64_t before = cluster.at(1).replica.last_committed_seq(20);
     for (auto& member : cluster.members) {
       member->set_inputs({.is_stopping = true, .is_final = is_final});
     }
@@ -418,7 +420,7 @@ BOOST_AUTO_TEST_CASE(contributions_are_committed_until_the_state_is_final) {
     cluster.contribute(2);
     cluster.run(1s, /*works=*/false);
     for (const PeerId id : {1, 2}) {
-      BOOST_TEST(cluster.at(id).replica.applied_through(20) == before + (is_final ? 0 : 1));
+      BOOST_TEST(cluster.at(id).replica.last_committed_seq(20) == before + (is_final ? 0 : 1));
     }
   }
 }
@@ -429,10 +431,10 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_gets_no_deltas_hands_over) {
   cluster.drops_deltas = {1};
   cluster.run(2s);
   for (const PeerId id : {1, 2, 3}) BOOST_TEST(cluster.at(id).rounds.coordinator() == 2);
-  const std::uint64_t applied = cluster.at(2).replica.applied_through(30);
+  const std::uint64_t applied = cluster.at(2).replica.last_committed_seq(30);
   cluster.run(1s);
   BOOST_TEST(cluster.at(2).rounds.coordinator() == 2);
-  BOOST_TEST(cluster.at(2).replica.applied_through(30) > applied + 20);
+  BOOST_TEST(cluster.at(2).replica.last_committed_seq(30) > applied + 20);
 }
 
 // The coordinator's work per report must not grow with the roster, or this test takes minutes.

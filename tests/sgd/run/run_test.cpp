@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(runs)
+BOOST_AUTO_TEST_SUITE(run)
 
 namespace {
 

@@ -21,7 +21,7 @@ constexpr SettingsMerger::Seniority kLast{30, 1};
 std::optional<SettingsMerger::Merged> merge(const SettingsMerger& settings, MemberRole first) {
   return settings.merge(
       [first](PeerId id) { return id == kFirst.second ? first : MemberRole::kFollower; },
-      [](const RunSettings& candidate) { return candidate.shape.features <= 100; });
+      [](const RunSettings& candidate) { return candidate.schema.features <= 100; });
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(a_long_setting_is_abbreviated_and_still_comparable) {
   BOOST_TEST_REQUIRE(got.has_value());
   SettingsMerger same(kSelf, {}, explicit_settings);
   BOOST_TEST(same.add_member_settings(kFirst, got->explicit_settings).has_value());
-  BOOST_TEST(merge(same, MemberRole::kCanCreate)->settings.shape.labels.size() == 500U);
+  BOOST_TEST(merge(same, MemberRole::kCanCreate)->settings.schema.labels.size() == 500U);
   SettingsMerger other(kSelf, {}, {{"labels", labels + ",501"}});
   BOOST_TEST(!other.add_member_settings(kFirst, got->explicit_settings).has_value());
 }

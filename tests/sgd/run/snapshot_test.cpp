@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(snapshots)
+BOOST_AUTO_TEST_SUITE(snapshot)
 
 namespace {
 
@@ -52,14 +52,14 @@ Snapshot full_snapshot() {
   record.result.has_diverged = true;
   record.result.micro_f1 = 0.75;
   record.result.macro_f1 = 0.5;
-  record.result.measures = {.rows = 9,
-                            .is_multilabel = false,
-                            .labels = {{5, 4, 3}, {1, 3, 1}, {2, 2, 0}, {1, 0, 0}},
-                            .unseen = {9.5F},
-                            .confusion = {3, 1, 1, 0, 0, 1, 0, 0, 1, 1, 0, 0, 0, 0, 1, 0},
-                            .roc_auc = 0.75,
-                            .log_loss = 0.5,
-                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
+  record.result.metrics = {.rows = 9,
+                           .is_multilabel = false,
+                           .labels = {{5, 4, 3}, {1, 3, 1}, {2, 2, 0}, {1, 0, 0}},
+                           .unseen = {9.5F},
+                           .confusion = {3, 1, 1, 0, 0, 1, 0, 0, 1, 1, 0, 0, 0, 0, 1, 0},
+                           .roc_auc = 0.75,
+                           .log_loss = 0.5,
+                           .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
   record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
   record.history = snapshot.state.history;
   record.best_row = 0;
@@ -146,7 +146,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_TEST(got.state.final_record->result.has_diverged);
   BOOST_TEST(got.state.final_record->result.micro_f1 == 0.75);
   BOOST_TEST(got.state.final_record->result.macro_f1 == 0.5);
-  BOOST_CHECK(got.state.final_record->result.measures == sent.state.final_record->result.measures);
+  BOOST_CHECK(got.state.final_record->result.metrics == sent.state.final_record->result.metrics);
   BOOST_CHECK(got.state.final_record->result.sigmoids == sent.state.final_record->result.sigmoids);
   BOOST_TEST(got.state.final_record->best_row.value() == 0U);
   BOOST_TEST(compute_digest(got.state.best_model->sums) == sent.state.final_record->best_digest);

@@ -214,7 +214,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   state.replica.version_vector.push_back({40, 1, {}});
   BOOST_TEST(anti_entropy.try_install(state, 3, now, out));
   BOOST_TEST(run.updates() == 10U);  // the delta that the snapshot is missing is still in the log
-  run.replica.discard_through(30, 2);
+  run.replica.discard_up_to(30, 2);
   state.replica.version_vector.push_back({50, 1, {}});
   BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));
   // If no lossless snapshot arrives in time, the member with fewer updates yields.
