@@ -18,8 +18,8 @@ namespace hogwild::membership {
 using RandomEngine = std::mt19937_64;
 
 /// Returns the short id of the member to probe next: the live member that has gone longest without
-/// being heard from or probed. Breaks ties at random. Returns 0 if this node has no live peer.
-/// Takes O(members) time.
+/// sending a message or being probed. Breaks ties at random. Returns 0 if this node has no live
+/// peer. Takes O(members) time.
 ///
 /// SWIM (section 4.3) bounds the time until a member is probed by shuffling the member list. This
 /// order has the same bound, and all nodes also probe a member soon after it falls silent. Failed

@@ -68,7 +68,8 @@ struct Packet {
   std::uint32_t sequence = 0;  ///< Matches a response to its request. Unused in gossip packets.
   std::uint64_t digest = 0;    ///< In pings and acks: the sender's MemberTable::view_digest().
   std::uint64_t target = 0;    ///< In ping requests: the short id of the member to ping.
-  std::vector<MemberUpdate> updates{};  ///< Only if carries_updates(type).
+  /// Only if carries_updates(type).
+  std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const Packet&, const Packet&) = default;
 };

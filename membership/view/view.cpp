@@ -152,7 +152,8 @@ View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& u
   limit_confirmations();
   schedule_reap(context.now + config_.reap_after);
   if (context.should_gossip) rumors_.enqueue(update);
-  if (was_gone && !is_left) return ApplyResult::kApplied;  // It was dead in an earlier incarnation.
+  // A member that was already dead in an earlier incarnation causes no second event.
+  if (was_gone && !is_left) return ApplyResult::kApplied;
   ++(is_left ? counters_.left_total : counters_.failed_total);
   out.events.push_back(
       {is_left ? MemberEventType::kLeft : MemberEventType::kFailed, member, std::move(evidence)});

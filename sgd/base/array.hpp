@@ -68,6 +68,7 @@ class Array {
     array.size_ = values.size();
     return array;
   }
+  /// Returns an Array that owns a copy of `values`.
   [[nodiscard]] static Array copy_of(std::span<const T> values) {
     Array array(values.size());
     std::ranges::copy(values, array.data());

@@ -1,7 +1,7 @@
 #pragma once
 
 // sgd/base/ holds the low-level utilities that the rest of sgd/ builds on. Nothing in it knows
-// about rows or models, and it includes no other folder.
+// about features or models, and it includes no other folder.
 //
 //   Errors         Operations on files return Result<T>, which holds a value or a DataError with
 //                  the file, line and column. Output goes to a ByteSink and returns WriteResult.
@@ -16,6 +16,9 @@
 //                  number of threads.
 //   Numbers        read_decimal() parses floats quickly and exactly; format_number() prints the
 //                  shortest text that round-trips.
+//   Strings        strings.hpp trims text, and suggests similar names for error messages.
+//   Small types    ids.hpp has Instant and the typed ids. RowRange names consecutive training rows.
+//   Rates          TokenBucket limits a rate, and RateMeter measures a rate.
 
 #include <atomic>
 #include <cstdint>

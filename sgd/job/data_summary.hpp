@@ -32,7 +32,7 @@ struct FeatureScaling {
   friend bool operator==(const FeatureScaling&, const FeatureScaling&) = default;
 };
 
-/// The statistics of one member's part of the training data: its shard with `--shard`, or its
+/// The statistics of one member's training rows: its shard with `--shard`, or its
 /// assigned segments of text with `--split`. The summaries of all members are enough to compute the
 /// RunConstants, so no row has to leave its node.
 struct DataSummary {
@@ -41,8 +41,9 @@ struct DataSummary {
   std::uint64_t test_fingerprint = 0;  ///< a hash of the member's test data, or 0 for none
   std::int32_t scale_exponent = 0;     ///< see RunConstants::scale_exponent
   bool is_multilabel = false;
-  std::vector<float> labels{};  ///< the classes that occur, ascending; empty for regression
-  TargetStats target_stats{};   ///< location and spread of regression targets
+  /// The classes that occur, ascending; empty for regression.
+  std::vector<float> labels{};
+  TargetStats target_stats{};              ///< location and spread of regression targets
   std::vector<std::uint32_t> features{};   ///< the ids of the features that occur
   std::vector<std::uint32_t> frequency{};  ///< for each of `features`, the rows that have it
   std::vector<double> mean_square{};       ///< for each of `features`; centred, but not scaled
@@ -66,15 +67,15 @@ void code(Codec& codec, DataSummary& summary);
 /// Computes the constants of a run from the summaries of all members, in any order. The result is
 /// as if the rows were one data set, with two exceptions: the scale is the smallest of the members'
 /// scales, and the median of the targets is a weighted mean of their medians. It also includes the
-/// features and labels that `shape` declares.
+/// features and labels that `schema` declares.
 ///
-/// Returns an error if the summaries are incompatible, or exceed what `shape` declares.
+/// Returns an error if the summaries are incompatible, or have features or labels outside `schema`.
 /// REQUIRES: the summaries are all of shards, or cover each segment of a text exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary> summaries, const DeclaredSchema& schema = {});
 
 /// Returns a copy of `shard` converted to the feature order, scale and label encoding of `run`. The
-/// order of the rows is unchanged. The copy is in memory, or on disk if `new_file` is given.
+/// order of the rows is unchanged. The copy is in memory, or on disk if `create_file` is given.
 ///
 /// Returns an error if the shard has a label or feature that the run lacks, or needs a smaller
 /// scale.

@@ -7,7 +7,7 @@
 //   RunConstants  the values derived from the training data: row count, labels, feature order and
 //                 scaling, preconditioner
 //   RunSpec       both of these, plus the run's id and initial members; fixed at creation
-//   DataSummary   the statistics of one member's part of the data, if no member reads all of it
+//   DataSummary   the statistics of one member's shard or segments, if no member reads all data
 //
 // The creator of a run computes the constants from its rows, or with merge_summaries() from the
 // summaries of all members. It then fills in default settings, and sends the RunSpec to every
@@ -109,6 +109,7 @@ struct RunSpec {
   RunSettings settings;
   RunConstants constants;
   std::vector<PeerId> initial_members;  ///< the members that divide up the first epoch
+  /// The serialized Recipe that turns CSV or text input into features. Empty for other input.
   std::string recipe{};
   /// The names of the features, in the format of TrainingSet::names, or empty. They are used in
   /// reports, and never stored in a model.
@@ -148,6 +149,7 @@ struct RunSpec {
   /// Returns the row count to store in the trained model: the total sample weight of this run's
   /// rows, plus the row count of the --init model.
   [[nodiscard]] std::uint64_t rows_learned() const;
+  /// Returns the layout of the replicated state for this run's features and outputs.
   [[nodiscard]] SumsLayout layout() const {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
@@ -156,7 +158,7 @@ struct RunSpec {
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;
   /// Returns the factor by which the objective is divided for training, so that objectives that
-  /// differ only by a factor train alike. See Rule::loss_scale.
+  /// differ only by a factor train alike. See UpdateRule::loss_scale.
   [[nodiscard]] double loss_scale() const;
   /// Returns the centre and unit with which regression targets are normalized for training.
   [[nodiscard]] TargetScale target() const;
@@ -193,7 +195,7 @@ struct RunSpec {
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// Encodes or decodes `range`, depending on the direction of `codec`. Decoding validates it.
+/// Encodes or decodes `stats`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, TargetStats& stats);
 /// Encodes or decodes `segment`, depending on the direction of `codec`.
 void code(Codec& codec, SegmentSummary& segment);

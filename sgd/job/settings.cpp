@@ -159,7 +159,7 @@ void RunSettings::apply_defaults(const SettingValues& explicit_settings, std::ui
     epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
   }
   if (explicit_settings.contains("early-stopping")) return;
-  // One short epoch shows little, so the patience scales with the run, like 3 epochs out of 5.
+  // One short epoch shows little progress, so early stopping waits for 60 % of the run's epochs.
   early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
   if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
 }

@@ -40,7 +40,7 @@ struct RunSettings {
   bool bias = false;           ///< true to fit an intercept
   bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
   ClassWeightSetting class_weight{};
-  DeclaredSchema schema{};  ///< --features and --labels, which may exceed what the rows have
+  DeclaredSchema schema{};  ///< the values of --features and --labels
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
   /// unknown. Empty if training starts from zero weights.
   std::string init{};
@@ -50,11 +50,13 @@ struct RunSettings {
   std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
   double min_loss = 0;               ///< stop when the test loss falls below this value
   std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
-  Interval loss_interval{false, 1000};    ///< the period between evaluations
-  Interval broadcast_interval{false, 5};  ///< the period between deltas, or a round's length
-  std::uint32_t expect = 1;               ///< the number of members to wait for before starting
-  std::uint64_t seed = 0;                 ///< seeds the order in which rows are sampled
-  bool is_sharded = false;                ///< true if each member trains on its own private shard
+  /// The period between evaluations.
+  Interval loss_interval{false, 1000};
+  /// The period between deltas, or a round's length.
+  Interval broadcast_interval{false, 5};
+  std::uint32_t expect = 1;    ///< the number of members to wait for before starting
+  std::uint64_t seed = 0;      ///< seeds the order in which rows are sampled
+  bool is_sharded = false;     ///< true if each member trains on its own private shard
   bool is_split = false;       ///< true if each member reads only its segments of the data
   std::string recipe{};        ///< hash_text() of RunSpec::recipe
   std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
@@ -85,9 +87,9 @@ struct RunSettings {
   /// Returns a copy in which the settings named in `values` are replaced. Ignores unknown names.
   /// Returns nullopt if a value is malformed.
   [[nodiscard]] std::optional<RunSettings> with_overrides(const SettingValues& values) const;
-  /// Sets the default epochs, early stopping and round length, unless the user chose them. `given`
-  /// has the options that the user set. The defaults depend on the number of nonzeros in the
-  /// training data and on the number of model outputs.
+  /// Sets the default epochs, early stopping and round length, unless the user chose them.
+  /// `explicit_settings` has the options that the user set. The defaults depend on the number of
+  /// nonzeros in the training data and on the number of model outputs.
   void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros,
                       std::uint32_t outputs);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;

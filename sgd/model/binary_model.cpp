@@ -182,7 +182,7 @@ std::string to_binary(const LinearModel& model) {
 }
 
 bool is_binary_model(std::string_view bytes) {
-  // No text starts with the first byte of the magic number. Checking only this byte also recognises
+  // No text starts with the first byte of the magic number. Checking only this byte also recognizes
   // a binary file that is truncated within the magic number.
   return bytes.starts_with('\x89');
 }

@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 //   u8[8]   magic 89 'H' 'W' 'M' 0d 0a 1a 0a    (a transfer in text mode would damage it)
 //   u32     version, 1
 //   u32     0x01020304, the byte order mark
-//   u32     flags: 1 multi-label, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
+//   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
 //           32 TrainingState
 //   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 unknown
 //   u32[4]  label count L (0 for regression), output count K (1 or L), maximum feature id D, and
@@ -33,7 +33,7 @@ namespace hogwild::sgd {
 // A file takes about one byte per feature, one bit per feature and output, and eight bytes per
 // nonzero weight. A forged header cannot make the reader allocate more than 64 times the file size.
 
-/// Serialises `model` in hogwild's binary model format. Equal models give equal bytes.
+/// Serializes `model` in hogwild's binary model format. Equal models give equal bytes.
 [[nodiscard]] std::string to_binary(const LinearModel& model);
 
 /// Returns true if `bytes` starts like a binary model file. Checks only the first byte.

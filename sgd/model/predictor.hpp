@@ -35,7 +35,7 @@ struct PredictionStats {
   std::uint64_t labelled = 0;          ///< Rows that have a true label.
   std::uint64_t correct = 0;           ///< Rows that were classified correctly; see Predictor.
   std::uint64_t unknown_labels = 0;    ///< Occurrences of labels that the model does not know.
-  MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multi-label.
+  MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multilabel.
   RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
 
   PredictionStats& operator+=(PredictionStats&& other);
@@ -63,11 +63,11 @@ using PredictionResult = std::expected<PredictionStats, PredictionError>;
 ///   model         kLabels               kScores
 ///   two classes   LABEL                 LABEL SCORE
 ///   multiclass    LABEL                 LABEL LABEL:SCORE …
-///   multi-label   LABEL,LABEL… or ""    LABEL,LABEL… LABEL:SCORE …
+///   multilabel   LABEL,LABEL… or ""    LABEL,LABEL… LABEL:SCORE …
 ///   regression    PREDICTION            PREDICTION
 ///
 /// kProbabilities appends LABEL:PROBABILITY for every label, also with two classes. The pairs are
-/// in the model's label order. The lines of a multi-label model are valid svmlight text.
+/// in the model's label order. The lines of a multilabel model are valid svmlight text.
 ///
 /// Unknown features are ignored. A row counts as correct if its set of labels equals the predicted
 /// set, so a row with an unknown label is always wrong.
@@ -88,7 +88,7 @@ class Predictor {
   [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
                                          const ByteSink& write) const;
   /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread
-  /// holds only one block of text in memory. Returns an error if the input is invalid or `write`
+  /// holds only one chunk of text in memory. Returns an error if the input is invalid or `write`
   /// fails.
   [[nodiscard]] PredictionResult predict(LineReader&& reader, unsigned threads,
                                          const ByteSink& write) const;

@@ -52,7 +52,7 @@ class NackTimer {
   void stop();
 
  private:
-  /// An unanswered NACK. It covers the gaps after the previous NACK's `through`, up to its own.
+  /// An unanswered NACK. It covers the gaps between the previous NACK's `last_seq` and its own.
   struct PendingNack {
     std::uint64_t last_seq = 0;
     std::uint64_t resume_after = 0;   ///< the next retry starts after this number
@@ -68,7 +68,7 @@ class NackTimer {
   void start_reorder_timer(const RepairDelays& delays, Instant now);
   void update_next_deadline();
 
-  std::vector<PendingNack> pending_;  ///< sorted by `through`
+  std::vector<PendingNack> pending_;  ///< sorted by `last_seq`
   /// Identifies the most recent NACK whose gap shrank, and when it did.
   struct LastProgress {
     std::uint64_t last_seq = 0;

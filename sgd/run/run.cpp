@@ -264,11 +264,11 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
     return has_recent_change ? period : 15 * period;
   }
   if (phase() == Phase::kStopped || phase() == Phase::kConfirmed) {
-    period =
-        // each step of the termination takes one heartbeat
-        timeouts().fast_heartbeat_interval(milliseconds(20));
+    // Each step of the termination takes one heartbeat.
+    period = timeouts().fast_heartbeat_interval(milliseconds(20));
   } else if (phase() == Phase::kTraining && now - run_->phase_since < seconds(1)) {
-    period = timeouts().fast_heartbeat_interval(milliseconds(10));  // Acks raise the send rate.
+    // Heartbeats acknowledge deltas, so frequent heartbeats raise the initial send rate.
+    period = timeouts().fast_heartbeat_interval(milliseconds(10));
   }
   if (period <= leader_period) return period;
   return std::min(period, (run_->ranking().members_ahead() + 1) * leader_period);

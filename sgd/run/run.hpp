@@ -175,8 +175,11 @@ class Run {
   [[nodiscard]] const RoundDriver& round_driver() const { return *run_->round_driver; }
   /// Returns the run's evaluations so far, oldest first. Empty if this member is in no run.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const;
+  /// Returns the earliest known order to stop training, or nullopt if there is none.
   [[nodiscard]] const std::optional<StopOrder>& stop_order() const;
+  /// Returns the run's agreed outcome, or nullopt until this member has created or adopted it.
   [[nodiscard]] const std::optional<FinalRecord>& final_record() const;
+  /// Returns the URLs of the uploaded result files, or nullopt until they are known.
   [[nodiscard]] const std::optional<UploadLinks>& links() const;
   /// Returns the member that evaluates and finishes the run, or 0 if this member is in no run.
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
@@ -224,6 +227,7 @@ class Run {
   [[nodiscard]] std::size_t confirmed_count() const {
     return run_ ? run_->termination.confirmed_count() : 0;
   }
+  /// Returns the counters of the snapshots that this member has sent and received.
   [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
 
  private:

@@ -18,10 +18,12 @@ using TempFileFactory = std::function<int()>;
 
 /// Limits the memory that rows may use during loading. Rows beyond the limit go to temporary files.
 struct SpillPolicy {
-  std::uint64_t memory_bytes = std::uint64_t{1} << 62U;  ///< the limit; unlimited by default
-  TempFileFactory create_file{};                         ///< needed if the limit can be exceeded
+  /// The limit; unlimited by default.
+  std::uint64_t memory_bytes = std::uint64_t{1} << 62U;
+  TempFileFactory create_file{};     ///< needed if the limit can be exceeded
   std::uint64_t expected_bytes = 0;  ///< estimated size of all rows; 0 if unknown
-  std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;  ///< smaller writes are deferred
+  /// Smaller writes are deferred.
+  std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;
   CorruptionHandler on_corruption{};  ///< called if lazily loaded rows are corrupt
 
   /// Returns `create_file` if `bytes` exceeds the memory limit, and an empty function otherwise.

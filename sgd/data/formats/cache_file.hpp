@@ -50,6 +50,7 @@ enum class CacheSection : std::size_t {
 inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSection::kCount);
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
+/// The version of the cache format. A file with any other version is rejected.
 inline constexpr std::uint32_t kCacheVersion = 7;
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {

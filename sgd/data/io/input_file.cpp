@@ -33,7 +33,7 @@ std::vector<std::string> list_files(const std::string& path) {
     for (const auto& entry : fs::directory_iterator(path, error)) {
       const std::string name = entry.path().filename();
       const bool is_hidden = name.starts_with('.') || name.starts_with('_');
-      const bool is_broken_link = !entry.exists(error);  // Reading reports it.
+      const bool is_broken_link = !entry.exists(error);  // reading it reports the error
       if (!is_hidden && (entry.is_regular_file(error) || is_broken_link))
         files.push_back(entry.path());
     }

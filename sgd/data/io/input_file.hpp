@@ -12,6 +12,8 @@
 //
 // A TextSegment names a byte range of a file that can be read independently, so that each node can
 // read only its own shard of a large input.
+// file_type.hpp has the magic numbers of hogwild's binary data files, so that a text reader can
+// recognize and reject them.
 //
 // Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
 // the error. Always check status() at the end of the input.

@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 ///
 /// SGD converges very slowly on a column that is far from zero or on a different scale from the
 /// others. Only such columns are centred or rescaled, so sparse text data stays unchanged. The
-/// reported objective is still that of the original data (see Rule::square_unit).
+/// reported objective is still that of the original data (see UpdateRule::penalty_factor).
 struct Standardization {
   /// The offset of each feature index, in the units of the incoming rows; 0 if it is not centred. A
   /// centred feature gets an explicit entry in every row.

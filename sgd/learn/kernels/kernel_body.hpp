@@ -36,7 +36,7 @@ namespace {
 /// exchanges, because nodes reject deltas with huge values (sgd/replica/delta.hpp).
 constexpr float kMaxMergeUnits = 1 << 22;
 /// Adding and subtracting 1.5·2²³ rounds a float of magnitude up to 2²² to the nearest integer,
-/// because floats of that size are 1 apart. A call to nearbyint() would prevent vectorisation.
+/// because floats of that size are 1 apart. A call to nearbyint() would prevent vectorization.
 constexpr float kRoundingConstant = 0x1.8p23F;
 /// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher.
 constexpr std::uint64_t kPrefetchRows = 20;
@@ -413,7 +413,7 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
 template <class Isa, Loss kLoss, bool kL1>
 void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowParams& params,
                          LocalModelView model, WindowStats& stats) {
-  if constexpr (!is_regression(kLoss)) {  // A regression has one column.
+  if constexpr (!is_regression(kLoss)) {  // a regression has one output
     if (params.bias.size() > 1) {
       return train_multi_output<Isa, kLoss, kL1>(rows, range, params, model, stats);
     }
@@ -450,7 +450,7 @@ void train_window(const TrainingRows& rows, RowRange range, Loss loss, const Win
 }
 
 /// Implements exchange_tile(). The arrays do not alias and no branch depends on the data, so the
-/// compiler can vectorise the loop. Integer additions wrap.
+/// compiler can vectorize the loop. Integer additions wrap.
 inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
                                   float* __restrict start, float* __restrict inverse_scale,
                                   const float* __restrict preconditioner,

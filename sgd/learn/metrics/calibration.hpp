@@ -42,7 +42,7 @@ using Sigmoids = std::vector<Sigmoid>;
 /// Fits a sigmoid that maps `scores` to probabilities (Platt scaling). The scores should come from
 /// rows that the model was not trained on.
 ///
-/// Maximises the likelihood by Newton's method with backtracking. The targets are (N₊+1)/(N₊+2) and
+/// Maximizes the likelihood by Newton's method with backtracking. The targets are (N₊+1)/(N₊+2) and
 /// 1/(N₋+2) instead of 1 and 0, which keeps the result finite if a class is missing or the classes
 /// are separable. The result is deterministic.
 /// Source: Lin, Lin and Weng, "A note on Platt's probabilistic outputs for support vector machines"
@@ -68,8 +68,8 @@ using Sigmoids = std::vector<Sigmoid>;
 
 /// Converts the scores of one row to probabilities, in place.
 ///
-/// A single score becomes the probability of the positive class. Multi-label scores are converted
-/// independently. Multiclass scores become the softmax of their log-odds. Unlike normalised
+/// A single score becomes the probability of the positive class. Multilabel scores are converted
+/// independently. Multiclass scores become the softmax of their log-odds. Unlike normalized
 /// sigmoids, this keeps the order of large scores, and it usually gives a lower log loss.
 /// REQUIRES: sigmoids.size() == scores.size().
 void to_probabilities(const Sigmoids& sigmoids, bool is_multilabel, std::span<double> scores);

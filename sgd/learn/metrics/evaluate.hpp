@@ -4,13 +4,17 @@
 //
 //   evaluate.hpp      evaluate() returns an Evaluation: the mean loss, and the accuracy or the
 //                     regression errors. It runs repeatedly during training. objective() adds the
-//                     regularisation penalty to the loss.
+//                     regularization penalty to the loss.
 //   metrics.hpp       compute_metrics() returns the detailed Metrics of a classifier for the final
 //                     report: precision, recall, confusion matrix, ROC AUC and log loss. The
 //                     predictor builds the same Metrics with a MetricsAccumulator.
 //   calibration.hpp   Sigmoid maps scores to probabilities, and fit_sigmoid() fits it to held-out
 //                     rows.
-//   history.hpp       records the evaluations of a run over time.
+//   history.hpp       HistoryPoint records one evaluation of a run. Early stopping and
+//                     diagnose_model() work on a sequence of these points.
+//   evaluation_report.hpp
+//                     EvaluationRequest and EvaluationReport, by which a Run (sgd/run/) asks its
+//                     caller to evaluate a model, and receives the result.
 //
 // Results do not depend on the number of threads, because chunks of rows are combined in a fixed
 // order. The definitions of the metrics follow scikit-learn.
@@ -32,12 +36,12 @@ namespace hogwild::sgd {
 /// REQUIRES: score.size() == weights.output_count().
 void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
                     std::span<double> score);
-/// Returns the outputs for which `row` is a positive example, in ascending order. With two classes,
+/// Returns the outputs for which `row` is positive, in ascending order. With two classes,
 /// the result is {0} for a positive row and empty for a negative row.
 [[nodiscard]] std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows,
                                                               std::uint64_t row);
 
-/// The averaged F1 scores of a multi-label model, over all labels of the training and evaluated
+/// The averaged F1 scores of a multilabel model, over all labels of the training and evaluated
 /// rows. F1 = 2·tp / (2·tp + fp + fn), where 0/0 counts as 0 (scikit-learn's zero_division=0).
 struct F1Scores {
   double micro = 0.0;  ///< The F1 score of the counts summed over all labels.
@@ -110,14 +114,14 @@ class RegressionAccumulator {
 /// The loss and accuracy of a model on a set of rows, as returned by evaluate().
 struct Evaluation {
   std::uint64_t rows = 0;
-  /// The number of correctly classified rows. A binary or multi-label output predicts its label if
+  /// The number of correctly classified rows. A binary or multilabel output predicts its label if
   /// the score is above 0, and a row is correct only if all outputs are. A multiclass model
   /// predicts the class with the highest score, and ties go to the first class.
   std::uint64_t correct = 0;
   /// The mean loss per row, summed over the outputs and weighted by class and sample weights. It
-  /// excludes the regularisation penalty.
+  /// excludes the regularization penalty.
   double mean_loss = 0.0;
-  std::optional<F1Scores> f1{};                  ///< Set only for multi-label data.
+  std::optional<F1Scores> f1{};                  ///< Set only for multilabel data.
   std::optional<RegressionScores> regression{};  ///< Set only for regression.
 
   /// Returns correct / rows. Returns 0 if there are no rows, and NaN for regression.
@@ -149,11 +153,11 @@ struct RowSpan {
                                   Loss loss, unsigned threads,
                                   std::span<const ClassWeight> class_weight = {});
 
-/// Returns the regularised objective λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss over all outputs, in the units
+/// Returns the regularized objective λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss over all outputs, in the units
 /// of the user's original data. `mean_loss` comes from evaluate().
 [[nodiscard]] double objective(const Weights& weights, const UpdateRule& rule, double mean_loss);
 
-/// Returns the regularisation term that training minimises, in the units of the loss. It differs
+/// Returns the regularization term that training minimizes, in the units of the loss. It differs
 /// from the term in objective() if features were standardized; see UpdateRule::penalty_factor.
 [[nodiscard]] double training_penalty(const Weights& weights, const UpdateRule& rule);
 

@@ -11,7 +11,8 @@ namespace hogwild::sgd {
 /// A request to the caller of Run to compute the loss and other metrics of a model. The caller
 /// responds with an EvaluationReport.
 struct EvaluationRequest {
-  std::uint64_t number = 0;  ///< Identifies the request. The report must repeat it.
+  /// Identifies the request. The report must repeat it.
+  std::uint64_t number = 0;
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
   SumsSnapshot sums;      ///< The state from which the model's weights are computed.
 };
@@ -24,9 +25,9 @@ struct EvaluationReport {
   double test_rmse = kUnknown;  ///< Only for regression.
   double test_r2 = kUnknown;    ///< Only for regression.
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
-  double micro_f1 = kUnknown;
-  double macro_f1 = kUnknown;
-  Metrics metrics{};  ///< Detailed metrics on the test data. Only in a final evaluation.
+  double micro_f1 = kUnknown;   ///< Only for multilabel data.
+  double macro_f1 = kUnknown;   ///< Only for multilabel data.
+  Metrics metrics{};            ///< Detailed metrics on the test data. Only in a final evaluation.
   /// The probability calibration, fitted to held-out rows. Only in a final evaluation.
   Sigmoids sigmoids{};
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.

@@ -87,6 +87,7 @@ struct EarlyStoppingState {
 [[nodiscard]] EarlyStoppingState compute_early_stopping_state(std::span<const HistoryPoint> points,
                                                               std::uint64_t rows_per_epoch);
 
+/// Encodes or decodes `point`, depending on the direction of `codec`.
 void code(Codec& codec, HistoryPoint& point);
 
 }  // namespace hogwild::sgd

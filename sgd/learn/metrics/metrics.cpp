@@ -17,7 +17,7 @@ double ratio(std::uint64_t numerator, std::uint64_t denominator) {
 }
 
 /// Returns the unweighted mean of `metric` over the labels. As in scikit-learn, it omits classes
-/// that are neither present nor predicted, except in multi-label data.
+/// that are neither present nor predicted, except in multilabel data.
 template <typename Metric>
 double mean_over_labels(const Metrics& metrics, Metric metric) {
   double sum = 0.0;

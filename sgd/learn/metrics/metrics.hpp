@@ -36,14 +36,14 @@ struct Metrics {
   std::vector<LabelCounts> labels{};  ///< The counts of each label; empty for regression.
   std::vector<float> unseen{};        ///< The values of the labels that the model does not know.
   /// The confusion matrix: entry i·labels.size() + j counts the rows of class i that were predicted
-  /// as class j. It is empty for multi-label data and for more than kMaxConfusionClasses classes.
+  /// as class j. It is empty for multilabel data and for more than kMaxConfusionClasses classes.
   std::vector<std::uint64_t> confusion{};
   /// The exact area under the ROC curve: the probability that a positive row scores higher than a
   /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
   /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
   /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
-  /// probabilities. The mean is over the rows of known classes, and for multi-label data also over
+  /// probabilities. The mean is over the rows of known classes, and for multilabel data also over
   /// the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
   RegressionScores regression{};  ///< For regression, this and `rows` are the only valid fields.
@@ -61,10 +61,10 @@ struct Metrics {
   /// Returns the fraction of rows whose class was predicted correctly. REQUIRES: !is_multilabel.
   [[nodiscard]] double accuracy() const;
   /// Returns the model's error rate divided by that of always predicting the majority class, or
-  /// 1 − R² for regression. 0 is perfect. Returns 1 for multi-label data or if there are no rows.
+  /// 1 − R² for regression. 0 is perfect. Returns 1 for multilabel data or if there are no rows.
   [[nodiscard]] double relative_error() const;
   /// Returns true if a constant prediction is as good as the model. A model that detects a rare
-  /// class counts as better, even if its accuracy is lower. Returns false for multi-label data.
+  /// class counts as better, even if its accuracy is lower. Returns false for multilabel data.
   [[nodiscard]] bool is_no_better_than_guessing() const;
   /// Returns the unweighted mean precision of all classes that occur or are predicted.
   [[nodiscard]] double macro_precision() const;
@@ -94,11 +94,11 @@ class MetricsAccumulator {
   void add_prediction(std::uint32_t actual, std::uint32_t predicted);
   /// Adds a row whose true label `actual` is unknown to the model. `predicted` is a class index.
   void add_unseen_class(float actual, std::uint32_t predicted);
-  /// Counts a multi-label row. Call add_label() for each label of the model afterwards.
+  /// Counts a multilabel row. Call add_label() for each label of the model afterwards.
   void add_row() { ++rows_; }
-  /// Records whether the current multi-label row has label index `label`, and if it was predicted.
+  /// Records whether the current multilabel row has label index `label`, and if it was predicted.
   void add_label(std::size_t label, bool is_actual, bool is_predicted);
-  /// Records that the current multi-label row has a label that is unknown to the model.
+  /// Records that the current multilabel row has a label that is unknown to the model.
   void add_unseen_label(float label) { ++unseen_[{label, 0}]; }
   /// Records a binary classifier's score of one row, for the ROC AUC. Higher scores indicate the
   /// positive class. NaN counts as the lowest score.
@@ -119,7 +119,7 @@ class MetricsAccumulator {
   std::uint64_t rows_ = 0;
   std::vector<LabelCounts> labels_;
   std::vector<std::uint64_t> confusion_;
-  /// The counts of rows with an unseen label, by label and predicted class (0 for multi-label).
+  /// The counts of rows with an unseen label, by label and predicted class (0 for multilabel).
   std::map<std::pair<float, std::uint32_t>, std::uint64_t> unseen_;
   std::vector<double> positive_scores_;
   std::vector<double> negative_scores_;

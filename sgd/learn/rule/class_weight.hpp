@@ -24,6 +24,7 @@ struct ClassWeight {
 
 /// The parsed value of --class-weight: either `balanced`, or explicit weights by label.
 struct ClassWeightSetting {
+  /// The largest weight that a label may have.
   static constexpr float kMaxWeight = 1e6F;
   /// The maximum length of to_string(), which is sent to other nodes in the run's settings.
   static constexpr std::size_t kMaxTextBytes = 4096;
@@ -56,7 +57,7 @@ struct ClassWeightSetting {
 ///
 /// With two classes, each row gets the weight of its class. With more, only the positive rows of an
 /// output are weighted, as in LIBLINEAR's -wi and scikit-learn's one-vs-rest class_weight.
-/// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multi-label
+/// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multilabel
 /// data, each output is balanced as a separate binary problem.
 ///
 /// `positives` holds the number of positive rows of each output, and `rows` is n.

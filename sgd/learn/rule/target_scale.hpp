@@ -33,14 +33,14 @@ inline constexpr std::uint32_t kMaxHuberHalvings = 5;
 /// robust fit to the first 1,024 rows and 64 features, which takes 12 least-squares solves.
 [[nodiscard]] TargetStats compute_target_stats(const TrainingRows& rows);
 
-/// The normalisation of regression targets. Training sees (y − centre) / unit instead of y, so that
+/// The normalization of regression targets. Training sees (y − centre) / unit instead of y, so that
 /// its step sizes do not depend on the magnitude of the targets.
 struct TargetScale {
   double centre = 0.0;  ///< Exactly representable as a 32-bit float.
   double unit = 1.0;    ///< Always positive.
 };
 
-/// Returns the normalisation of regression targets for `loss`, or the identity for classification.
+/// Returns the normalization of regression targets for `loss`, or the identity for classification.
 ///
 /// The squared loss uses the mean and the standard deviation. The Huber loss must resist outliers,
 /// so it uses the median, and 1.4826 times the median absolute deviation, halved

@@ -52,7 +52,7 @@ struct UpdateRule {
   std::vector<float> preconditioner;
   /// For each feature that standardization scaled, the factor that converts its squared weight to
   /// the units of the original data. Empty means 1 for all features. Only the reported objective
-  /// uses it, because training regularises all features equally.
+  /// uses it, because training regularizes all features equally.
   std::vector<double> penalty_factor{};
   double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
   /// The class weights of each output. Empty means that all weights are 1.
@@ -61,7 +61,7 @@ struct UpdateRule {
   /// it. Objectives that differ only by a factor therefore take the same steps. For classification
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
   double loss_scale = 1.0;
-  TargetScale target{};  ///< The normalisation of regression targets.
+  TargetScale target{};  ///< The normalization of regression targets.
   /// The number of updates that the initial sums of a warm start represent. It is added to t.
   double initial_updates = 0.0;
   /// The number of squared gradients that A contains at a warm start. It exceeds `initial_updates`

@@ -25,7 +25,7 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   }
   weights.w.resize(rule.preconditioner.size() * outputs);
   if (threshold > 0.0) weights.subgradient.resize(weights.w.size());
-  // A compile-time number of outputs lets the compiler vectorise the single-output case.
+  // A compile-time number of outputs lets the compiler vectorize the single-output case.
   const auto compute = [&, unit = rule.target.unit](auto width) {
     for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) {
       const auto preconditioner = static_cast<double>(rule.preconditioner[j]);

@@ -18,7 +18,7 @@ struct Weights {
   /// TargetScale::unit, which the Huber loss needs. `w` and `bias` are already multiplied by it.
   double unit = 1.0;
   /// For each weight, its gradient sum divided by the L1 threshold and clamped to [−1, 1]. It shows
-  /// how close a zero weight is to becoming nonzero. Empty without L1 regularisation.
+  /// how close a zero weight is to becoming nonzero. Empty without L1 regularization.
   std::vector<float> subgradient{};
 
   [[nodiscard]] std::uint32_t output_count() const {

@@ -39,7 +39,7 @@ void LocalModel::initialize() {
   std::ranges::fill(inverse_scale_.span(), 1.0F);
   for (std::uint32_t tile = 0; tile < layout_.tile_count(); ++tile) {
     const float* const preconditioner = tile_preconditioner(tile * kTileSize);
-    // Non-negative floats sort like their bit patterns, and the integer maximum vectorises.
+    // Non-negative floats sort like their bit patterns, and the integer maximum vectorizes.
     std::int32_t max_bits = 0;
     for (std::uint32_t i = 0; i < kTileSize; ++i) {
       max_bits = std::max(max_bits, std::bit_cast<std::int32_t>(preconditioner[i]));

@@ -113,7 +113,8 @@ class LocalModel {
   FactorTracker tracker_;
   bool has_unmerged_ = false;
   bool has_overflowed_ = false;
-  std::vector<float> repeated_rho_;  ///< The outputs' ρ, repeated so that each tile is a slice.
+  /// The outputs' ρ, repeated so that each tile is a slice.
+  std::vector<float> repeated_rho_;
   std::vector<float> tile_preconditioner_;  ///< The buffer of tile_preconditioner().
 };
 

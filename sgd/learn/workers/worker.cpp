@@ -58,7 +58,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
   params_.lambda = rule.lambda;
   params_.l1 = rule.l1;
-  // Only the ratios of the sample weights matter, so they are normalised to a mean of 1.
+  // Only the ratios of the sample weights matter, so they are normalized to a mean of 1.
   params_.inverse_mean_weight = static_cast<float>(1.0 / context.rows.labels().mean_weight());
   factors_.rho.resize(context.pending.layout().outputs());
 }
@@ -107,7 +107,7 @@ void Worker::run_rounds() {
 }
 
 // Windows are short early in a run, when each update changes the model a lot. Later they are long,
-// to amortise the exchange. The windows of all workers together cover at most a quarter of the
+// to amortize the exchange. The windows of all workers together cover at most a quarter of the
 // rows, because a worker's gradients are invisible to the others until its window ends.
 std::uint64_t Worker::window_size() const {
   const std::uint64_t updates =

@@ -8,6 +8,7 @@
 // * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
 // * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
 //   checkpoints. FinalRecord names the result of a run, and RunReport carries it.
+// * bootstrap_message.hpp: BootstrapMessage, the UDP message that announces a new run.
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
 //
 // Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
@@ -95,8 +96,10 @@ struct Heartbeat {
   bool has_leader_task = false;
   std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
   std::uint64_t updates = 0;      ///< The updates of all members in the sender's replica.
-  std::uint64_t last_seq = 0;  ///< The sequence number of the last delta that the sender published.
-  std::uint64_t rate = 0;  ///< The sender's updates per second over the last second; 0 if unknown.
+  /// The sequence number of the last delta that the sender published.
+  std::uint64_t last_seq = 0;
+  /// The sender's updates per second over the last second; 0 if unknown.
+  std::uint64_t rate = 0;
   /// The first epoch in which the sender owns a partition of the rows.
   std::uint64_t first_epoch = 0;
   /// The index in the history of the best model that the sender stores.
@@ -115,8 +118,9 @@ struct Heartbeat {
   std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().
   /// FinalRecord::id() of the sender's final record; 0 if it has none.
   std::uint64_t final_record_id = 0;
-  std::uint64_t history_size = 0;      ///< The number of rows in the sender's evaluation history.
-  std::uint64_t first_recent_row = 0;  ///< The index in the history of recent_rows[0].
+  /// The number of rows in the sender's evaluation history.
+  std::uint64_t history_size = 0;
+  std::uint64_t first_recent_row = 0;     ///< The index in the history of recent_rows[0].
   std::vector<HistoryPoint> recent_rows;  ///< The last few rows of the evaluation history.
   /// The deltas that the sender has received, for a subset of the origins; see
   /// Run::send_heartbeat_to().

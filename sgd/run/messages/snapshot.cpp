@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t kMaxUploadLinks = 32;
 constexpr std::size_t kMaxUploadLinkBytes = 2048;
 
-/// Returns true if the per-label arrays of `measures` have the sizes that the run's labels imply.
+/// Returns true if the per-label arrays of `metrics` have the sizes that the run's labels imply.
 bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
   if (spec.constants.labels.is_regression()) {
     return metrics.labels.empty() && metrics.unseen.empty() && metrics.confusion.empty();

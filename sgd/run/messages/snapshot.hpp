@@ -26,7 +26,7 @@ struct BestModel {
 };
 
 /// The evaluation of a run's final model. `test_rmse` and `test_r2` are not encoded, so members
-/// other than the leader find these values only in `measures`.
+/// other than the leader find these values only in `metrics`.
 using RunResult = EvaluationReport;
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final

@@ -97,7 +97,7 @@ class Evaluator {
 
   const RunSpec& spec_;
   double loss_scale_;
-  double next_milestone_ = 0;
+  double next_milestone_ = 0;  ///< In epochs; see next_milestone_epoch().
   Instant next_at_{};
   std::uint64_t next_updates_ = 0;
   /// Starts at the run id, so that a late report from another run matches no request.

@@ -49,7 +49,8 @@ struct Peer {
   /// The start of the current series of failed TCP requests.
   std::optional<Instant> failing_since;
   Instant retry_at{};  ///< Until this time, the peer's heartbeats cause no attempt to join its run.
-  RejectionCounts rejections{};  ///< The number of rejected messages from the peer, by reason.
+  /// The number of rejected messages from the peer, by reason.
+  RejectionCounts rejections{};
   /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
   /// The sequence number for which the peer awaits an Ack; 0 if there is none.

@@ -132,7 +132,7 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
 }
 
 void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out) {
-  // Tell a coordinator that was cut off or paused about its successor.
+  // Inform a coordinator that was cut off or paused of its successor.
   if (commit_.is_newer_than(commit)) return send_commit(std::array{from}, out);
   if (!commit.is_newer_than(newest())) return;
   coordinator_.source = from;

@@ -130,15 +130,17 @@ class Rounds {
   struct MemberReport {
     RoundReport report;
     Instant reported_at{};
-    Instant direct_report_at{};  ///< The last report that was not relayed.
+    /// The last report that was not relayed.
+    Instant direct_report_at{};
     bool is_late = false;  ///< True if the member missed the last round and has not reported since.
   };
 
   /// This member's latest contribution, and the state of its reporting.
   struct Contribution {
-    std::uint64_t round = 0;     ///< The last round that this member contributed to.
-    std::uint64_t last_seq = 0;  ///< The sequence number of the last delta of that round.
-    PeerId relay = 0;            ///< An additional recipient of the reports; 0 if there is none.
+    std::uint64_t round = 0;  ///< The last round that this member contributed to.
+    /// The sequence number of the last delta of that round.
+    std::uint64_t last_seq = 0;
+    PeerId relay = 0;        ///< An additional recipient of the reports; 0 if there is none.
     Instant committed_at{};  ///< The last time that a commit included all of this member's work.
     Instant next_report_at{};
   };

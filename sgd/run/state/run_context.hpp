@@ -62,9 +62,9 @@ struct LocalData {
   bool has_train = false;
   bool has_test = false;
   std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows.
-  /// The shape and feature statistics of the training rows.
+  /// The size, labels and feature statistics of the training rows.
   std::optional<RunConstants> constants{};
-  /// The constants after centring and scaling, if any column needs that. A new run uses them.
+  /// The constants after centring and scaling, if any feature needs that. A new run uses them.
   std::optional<RunConstants> standardized{};
   /// The number of nonzero values in the training rows, as a new run would train on them.
   std::uint64_t nonzeros = 0;
@@ -80,7 +80,7 @@ struct LocalData {
   std::string train_source{};
   std::string test_source{};
   std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
-  std::string names{};   ///< RunSpec::names for a run that this member creates.
+  std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
 
   /// Returns true if a BootstrapMessage is enough to start a run on this data. An initial model,
   /// merged statistics, a recipe and feature names are sent only in snapshots.
@@ -154,18 +154,19 @@ struct RunContext {
   /// The start of the run. It moves forward while no member has training rows, so that pauses do
   /// not count.
   Instant start;
-  /// True if the run has no room for another origin, so this member cannot train.
+  /// True if the run is too close to Replica::kMaxOrigins, so this member cannot train.
   bool is_over_origin_limit = false;
   std::optional<ResumeInfo> resumed{};  ///< Set if this member resumed the run from its checkpoint.
   std::optional<StopOrder> stop{};      ///< The earliest known stop order.
-  double stopped_at_s = 0;  ///< elapsed_s() at the time when this member learned of the stop.
+  /// elapsed_s() at the time when this member learned of the stop.
+  double stopped_at_s = 0;
   std::optional<FinalRecord> final_record{};
   std::optional<UploadLinks> links{};  ///< Set when the upload of the results has finished.
   TakeoverTimer takeover_timer{};
   PeerId bypassed_leader = 0;  ///< The last leader whose task this member took over.
 
   /// Returns this member's position in the order of succession for the leader. It considers the
-  /// members that hold the run's state and have sent a heartbeat since `heard_since`.
+  /// members that hold the run's state and have sent a heartbeat since `seen_since`.
   [[nodiscard]] LeaderRanking ranking(Instant seen_since = {}) const;
   /// Returns true if this member should do the leader task that is due, either as the leader or
   /// because the members ahead are inactive. Call it on every tick while the task is due. See

@@ -33,7 +33,8 @@ void code(Codec& codec, ChunkRequest& request);
 
 /// An immutable byte sequence that a Donor serves to other members. It need not be in memory.
 struct OfferedData {
-  std::uint64_t id = 0;  ///< Identifies the bytes. Equal ids must mean equal bytes on all members.
+  /// Identifies the bytes. Equal ids must mean equal bytes on all members.
+  std::uint64_t id = 0;
   std::uint64_t bytes = 0;  ///< The total size.
   /// Fills `out` with the bytes from `offset` on.
   std::function<void(std::uint64_t offset, std::span<std::byte> out)> read;
@@ -77,7 +78,8 @@ class Donor {
   struct Offer {
     RunId run = 0;
     OfferedData data;
-    std::optional<Instant> created_at;  ///< Absent for data from offer(), which never expires.
+    /// Absent for data from offer(), which never expires.
+    std::optional<Instant> created_at;
     std::set<PeerId> readers;  ///< The members that have started but not finished the download.
     Instant read_at{};
     bool is_new = false;  ///< True if it was serialized since the last drop_idle_snapshots().

@@ -116,7 +116,7 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
     const PeerId source = choose_repair_source(request, now);
     if (source == 0) continue;  // no live member has it
     if (request.retries >= kTriesBeforeSnapshot && !needs_snapshot_ && now >= next_snapshot_at_) {
-      // by the previous snapshot
+      // The previous snapshot has helped if it advanced the origin that was stalled then.
       const bool has_helped = run_.replica.cumulative_ack(stalled_origin_) > stalled_ack_;
       snapshot_backoff_ =
           has_helped ? kMinSnapshotBackoff
@@ -195,7 +195,7 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   Replica& replica = run_.replica;
   needs_snapshot_ = false;
   if (!run_.final_record && !state.final_record) {
-    // the missing deltas have arrived in the meantime
+    // The missing deltas may have arrived in the meantime.
     if (!replica.would_gain_deltas(state.replica)) return false;
     const bool should_yield =
         behind_since_ &&

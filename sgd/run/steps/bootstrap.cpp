@@ -78,8 +78,8 @@ bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instan
 
 // ── Settings ──
 
-// Settings that affected loading cannot change. The rows were built for one shape, and the columns
-// were centred for one combination of --bias and --l1.
+// Settings that affected loading cannot change. The rows were built for one schema, and the
+// features were centred for one combination of --bias and --l1.
 std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
   const auto find_role = [this](PeerId id) {
     const Peer* peer = local_.peers.find(id);

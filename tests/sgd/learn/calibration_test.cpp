@@ -19,7 +19,7 @@ Sigmoid fit(const std::vector<double>& scores, const std::vector<int>& positive)
   return fit_sigmoid(scores, {is_positive.get(), scores.size()});
 }
 
-/// Returns the loss that fit_sigmoid() minimises, computed directly from the definition.
+/// Returns the loss that fit_sigmoid() minimizes, computed directly from the definition.
 double compute_loss(const Sigmoid& sigmoid, const std::vector<double>& scores,
                     const std::vector<int>& positive) {
   double n_positive = 0;

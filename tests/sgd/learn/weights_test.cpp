@@ -28,7 +28,7 @@ BOOST_AUTO_TEST_CASE(weights_follow_from_the_sums_by_the_update_rule) {
   BOOST_TEST((weights.bias == std::vector{0.5}));
 }
 
-// Xiao 2010: regularised dual averaging keeps a weight at 0 while its sum is within t·λ₁.
+// Xiao 2010: regularized dual averaging keeps a weight at 0 while its sum is within t·λ₁.
 BOOST_AUTO_TEST_CASE(with_l1_sums_within_the_threshold_give_zero_weights) {
   UpdateRule rule{.lambda = 0.5, .preconditioner = {1.0F, 1.0F, 1.0F}, .l1 = 0.05};
   SharedSums sums({3, 1});

@@ -195,9 +195,9 @@ BOOST_AUTO_TEST_CASE(a_snapshot_that_took_long_to_serialize_is_reused) {
   const Instant start{1h};
   const Bytes first = send_request(1, start);
   donor.drop_idle_snapshots(start + 30s);
-  // this request waited during the serialization
+  // This request waited during the serialization.
   BOOST_TEST((send_request(2, start + 30s) == first));
-  // the first request has timed out and is retried
+  // The first request has timed out and is retried.
   BOOST_TEST((send_request(1, start + 35s) == first));
 }
 
