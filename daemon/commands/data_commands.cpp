@@ -118,24 +118,26 @@ void print_classes(const sgd::Recipe& recipe) {
 
 /// Prints the notes from fitting the recipe, and writes the recipe to `fit` unless that is null.
 /// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
-std::expected<void, std::string> write_recipe(const sgd::RecipeContext& raw, OutputFile* fit) {
-  for (const std::string& note : raw.notes) print_to(stderr, "{}\n", note);
-  if (raw.recipe &&
-      sgd::has_too_many_classes(raw.recipe->classes.size(), raw.recipe->document_count)) {
+std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_context,
+                                              OutputFile* fit) {
+  for (const std::string& note : recipe_context.notes) print_to(stderr, "{}\n", note);
+  if (recipe_context.recipe && sgd::has_too_many_classes(recipe_context.recipe->classes.size(),
+                                                         recipe_context.recipe->document_count)) {
     print_to(
         stderr,
         "most rows have a unique label; for regression, the labels must be plain numbers such as "
         "1234.50\n");
   }
   if (fit == nullptr) return {};
-  if (auto written = fit->write(sgd::format_recipe(*raw.recipe)); !written) return written;
-  print_classes(*raw.recipe);
+  if (auto written = fit->write(sgd::format_recipe(*recipe_context.recipe)); !written)
+    return written;
+  print_classes(*recipe_context.recipe);
   return {};
 }
 
 /// Writes a cache file. Builds it directly in the output file, since it may not fit in memory.
-int write_cache(const sgd::DataSource& source, const Options& options, sgd::RecipeContext& raw,
-                OutputFile* fit, OutputFile& output) {
+int write_cache(const sgd::DataSource& source, const Options& options,
+                sgd::RecipeContext& recipe_context, OutputFile* fit, OutputFile& output) {
   std::expected<sgd::TrainingSet, sgd::DataError> set;
   const auto file =
       source.kind == sgd::DataSource::Kind::kCache ? std::nullopt : output.descriptor();
@@ -146,7 +148,7 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
     // Leave the label kind open, so that the cache suits both classification and regression.
     set = sgd::load_training(source, options.learn.threads,
                              {.progress = display.progress(),
-                              .recipe_context = &raw,
+                              .recipe_context = &recipe_context,
                               .spill = *spill,
                               .kind = {},
                               .file = file});
@@ -159,7 +161,7 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
                             "them scaled; train on the text file instead",
                         kBadData);
   }
-  auto written = write_recipe(raw, fit);
+  auto written = write_recipe(recipe_context, fit);
   if (!written) return report_error("data", written.error(), kFailed);
   if (file) {
     sgd::complete_cache(*set, options.learn.threads, *file);
@@ -175,13 +177,13 @@ int write_cache(const sgd::DataSource& source, const Options& options, sgd::Reci
 }  // namespace
 
 int run_data(const Options& options) {
-  sgd::RecipeContext raw{.options = options.learn.raw};
+  sgd::RecipeContext recipe_context{.options = options.learn.recipe_options};
   std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());
     if (!recipe) return report_error("data", recipe.error().message(), kBadData);
     format = format.value_or(recipe->format);
-    raw.recipe = std::move(*recipe);
+    recipe_context.recipe = std::move(*recipe);
   }
   const auto source = sgd::parse_data_source(options.data, format, sgd::DataSplit::kTest);
   if (!source) return report_error("data", source.error(), kUsage);
@@ -192,17 +194,18 @@ int run_data(const Options& options) {
   const auto fit = OutputFile::open_optional(options.fit);
   if (!fit) return report_error("data", fit.error(), kFailed);
   if (options.output.extension() == ".hwd") {
-    return write_cache(*source, options, raw, fit->get(), **output);
+    return write_cache(*source, options, recipe_context, fit->get(), **output);
   }
   auto spill = has_output ? make_spill_policy(*source) : sgd::SpillPolicy{};
   if (!spill) return report_error("data", spill.error(), kFailed);
   const auto dataset = [&] {
     LoadDisplay display;
-    return sgd::load_data(*source, options.learn.threads,
-                          {display.progress(), &raw, *spill, /*has_entries=*/has_output});
+    return sgd::load_data(
+        *source, options.learn.threads,
+        {display.progress(), &recipe_context, *spill, /*has_entries=*/has_output});
   }();
   if (!dataset) return report_error("data", dataset.error().message(), kBadData);
-  if (const auto written = write_recipe(raw, fit->get()); !written) {
+  if (const auto written = write_recipe(recipe_context, fit->get()); !written) {
     return report_error("data", written.error(), kFailed);
   }
   if (!has_output) return print_info(*dataset, options.format == OutputFormat::kJson);

@@ -148,7 +148,7 @@ class LocalCluster {
   explicit LocalCluster(const Options& options)
       : options_(options),
         is_demo_(options.command == kDemoCommand),
-        is_raw_text_(options.learn.from == sgd::InputFormat::kText),
+        is_text_input_(options.learn.from == sgd::InputFormat::kText),
         nodes_(options.node_count) {}
 
   int run() {
@@ -199,26 +199,26 @@ class LocalCluster {
 
   /// Sets the defaults that depend on the number of nodes and on this machine.
   void apply_cluster_defaults() {
-    const auto is_given = [this](std::string_view option) {
-      return options_.given.contains(option);
+    const auto is_explicit = [this](std::string_view option) {
+      return options_.explicit_options.contains(option);
     };
     // Each run gets its own cluster name, so it never merges with another run on the same ports. A
     // checkpoint is tied to its cluster, so with --state the name must be the same on every start.
-    if (!is_given("cluster")) {
+    if (!is_explicit("cluster")) {
       std::error_code error;
       const auto first =
           std::filesystem::absolute(options_.state / "node-1", error).lexically_normal();
       options_.cluster = "local-" + (options_.state.empty() ? std::to_string(::getpid())
                                                             : sgd::hash_text(first.string()));
     }
-    if (!is_given("expect")) options_.expect = static_cast<unsigned>(nodes_.size());
-    cpus_ = is_given("threads") ? 0 : options_.learn.threads;
+    if (!is_explicit("expect")) options_.expect = static_cast<unsigned>(nodes_.size());
+    cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
     if (is_demo_) {
-      if (!is_given("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
+      if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
       const StopOptions& stop = options_.stop;
       if (!stop.epochs && !stop.updates && !stop.max_time && !stop.min_loss) {
         options_.stop.max_time = seconds(60);
-        options_.given["max-time"] = "hogwild demo";
+        options_.explicit_options["max-time"] = "hogwild demo";
       }
       options_.on_finish = OnFinish::kServe;
     }
@@ -403,7 +403,7 @@ class LocalCluster {
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
     print_to(stdout, "\nLook at it:     {} in a browser\n", url);
     print_to(stdout, "Ask a node:     {} {}/v1/status\n", curl, url);
-    if (is_raw_text_) {
+    if (is_text_input_) {
       print_to(stdout, "Classify text:  {} --data-binary 'a small bird that sings at night' {}\n",
                curl, shell_quote(url + "/v1/predict?from=text"));
     }
@@ -482,7 +482,7 @@ class LocalCluster {
 
   Options options_;
   bool is_demo_;
-  bool is_raw_text_;  ///< True if the model classifies lines of text.
+  bool is_text_input_;  ///< True if the model classifies lines of text.
   std::vector<NodeProcess> nodes_;
   unsigned cpus_ = 0;  ///< The CPUs to divide among the nodes; 0 if --threads was given.
   ChildProcesses children_;

@@ -73,7 +73,8 @@ class TerminalView {
   /// view prints. REQUIRES: the process is single-threaded, because this forks.
   explicit TerminalView(Options& options) {
     const LogOptions& log = options.log;
-    if (log.is_watched || !log.file.empty() || options.given.contains("log-format")) return;
+    if (log.is_watched || !log.file.empty() || options.explicit_options.contains("log-format"))
+      return;
     if (!terminal_size(STDOUT_FILENO) || !terminal_size(STDERR_FILENO)) return;
     const pid_t foreground = ::tcgetpgrp(STDOUT_FILENO);
     if (foreground > 0 && foreground != ::getpgrp()) {  // A background job must not draw.
@@ -131,7 +132,7 @@ class TerminalView {
   static void print_addresses(const NodeOptions& started) {
     print_to(stdout, "{}  {}   more nodes join with --join {}\n", started.name, started.http_url(),
              started.gossip.text());
-    if (!started.join.empty() || started.given.contains("gossip") ||
+    if (!started.join.empty() || started.explicit_options.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;
     }

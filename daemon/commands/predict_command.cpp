@@ -39,12 +39,12 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
                  {"unknown_labels", stats.unknown_labels},
                  {"measures", nullptr}});
   if (stats.labelled == 0) return;
-  const sgd::Metrics measures = std::move(stats.metrics).finish();
-  const std::uint64_t rows = measures.is_multilabel ? stats.rows : stats.labelled;
+  const sgd::Metrics metrics = std::move(stats.metrics).finish();
+  const std::uint64_t rows = metrics.is_multilabel ? stats.rows : stats.labelled;
   const double accuracy = static_cast<double>(stats.correct) / static_cast<double>(rows);
   print_to(stderr, "accuracy {:.4f}% ({}/{})", 100.0 * accuracy, stats.correct, rows);
-  if (measures.is_multilabel) {
-    const sgd::F1Scores f1 = sgd::compute_f1(measures.labels);
+  if (metrics.is_multilabel) {
+    const sgd::F1Scores f1 = sgd::compute_f1(metrics.labels);
     print_to(stderr, ", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
   }
   if (stats.unknown_labels > 0) {
@@ -52,19 +52,19 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
              stats.unknown_labels);
   }
   const std::vector<float> labels = predictor.ascending_labels();
-  print_to(stderr, "\n{}", format_metrics(measures, labels, classes));
+  print_to(stderr, "\n{}", format_metrics(metrics, labels, classes));
   report["labelled_rows"] = rows;
   report["accuracy"] = accuracy;
-  report["measures"] = http::to_json(make_metrics_report(measures, labels));
+  report["measures"] = http::to_json(make_metrics_report(metrics, labels));
 }
 
 /// Prints the regression metrics on standard error, and adds them to `report`.
 void report_regression_metrics(const sgd::RegressionAccumulator& stats,
                                boost::json::object& report) {
-  const sgd::Metrics measures{.rows = stats.rows(), .regression = stats.scores()};
-  print_to(stderr, "{}", format_metrics(measures, {}));
-  report["labelled_rows"] = measures.rows;
-  report["measures"] = http::to_json(make_metrics_report(measures, {}));
+  const sgd::Metrics metrics{.rows = stats.rows(), .regression = stats.scores()};
+  print_to(stderr, "{}", format_metrics(metrics, {}));
+  report["labelled_rows"] = metrics.rows;
+  report["measures"] = http::to_json(make_metrics_report(metrics, {}));
 }
 
 sgd::PredictionFormat select_prediction_format(const Options& options) {
@@ -79,8 +79,8 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
 }
 
 /// Predicts all rows of `source`. Streams svmlight files, and loads other sources first.
-PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw, bool is_table,
-                         const sgd::Predictor& predictor, unsigned threads,
+PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& recipe_context,
+                         bool is_table, const sgd::Predictor& predictor, unsigned threads,
                          const sgd::ByteSink& write) {
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     sgd::PredictionStats sum;
@@ -94,10 +94,11 @@ PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& raw,
   }
   auto spill = make_spill_policy(source);
   if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
-  const auto dataset = sgd::load_data(source, threads, {.recipe_context = &raw, .spill = *spill});
+  const auto dataset =
+      sgd::load_data(source, threads, {.recipe_context = &recipe_context, .spill = *spill});
   if (!dataset) return to_prediction_failure(dataset.error());
   if (!is_table) return predictor.predict(*dataset, threads, write);
-  sgd::PredictionTable table(predictor, *raw.recipe, *raw.text);
+  sgd::PredictionTable table(predictor, *recipe_context.recipe, *recipe_context.text);
   return predictor.predict(*dataset, threads,
                            [&](std::string_view lines) { return write(table.join(lines)); });
 }
@@ -115,22 +116,22 @@ bool should_write_table(const Options& options, const sgd::DataSource& data,
 int run_predict(const Options& options) {
   const auto model = sgd::load_model(options.model.string());
   if (!model) return report_error("predict", model.error().message(), kBadData);
-  sgd::RecipeContext raw;
+  sgd::RecipeContext recipe_context;
   if (!model->recipe.empty()) {
     auto recipe = sgd::parse_recipe(model->recipe, options.model.string());
     if (!recipe) return report_error("predict", recipe.error().message(), kBadData);
-    raw.recipe = std::move(*recipe);
+    recipe_context.recipe = std::move(*recipe);
   }
-  const std::string& label = options.learn.raw.label_column;
+  const std::string& label = options.learn.recipe_options.label_column;
   if (!label.empty()) {
-    if (!raw.recipe || raw.recipe->format != sgd::InputFormat::kCsv) {
+    if (!recipe_context.recipe || recipe_context.recipe->format != sgd::InputFormat::kCsv) {
       return report_error("predict", "--label: the model was not trained on CSV", kUsage);
     }
-    raw.recipe->label_column = label;
+    recipe_context.recipe->label_column = label;
   }
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
-  const bool is_piped_table =
-      options.data == "-" && raw.recipe && raw.recipe->format == sgd::InputFormat::kCsv;
+  const bool is_piped_table = options.data == "-" && recipe_context.recipe &&
+                              recipe_context.recipe->format == sgd::InputFormat::kCsv;
   const auto source = sgd::parse_data_source(
       options.data,
       is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
@@ -145,10 +146,10 @@ int run_predict(const Options& options) {
   if (!report) return report_error("predict", report.error(), kFailed);
   std::vector<std::string> classes;
   bool is_table = false;
-  if (source->format && raw.recipe) {
-    classes = raw.recipe->classes;
-    is_table = should_write_table(options, *source, *model, *raw.recipe);
-    raw.text.emplace();
+  if (source->format && recipe_context.recipe) {
+    classes = recipe_context.recipe->classes;
+    is_table = should_write_table(options, *source, *model, *recipe_context.recipe);
+    recipe_context.text.emplace();
   } else if (source->format) {
     return report_error("predict",
                         options.model.string() +
@@ -165,20 +166,23 @@ int run_predict(const Options& options) {
   if (is_table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
-  auto stats = predict(*source, raw, is_table, predictor, options.learn.threads, write);
+  auto stats = predict(*source, recipe_context, is_table, predictor, options.learn.threads, write);
   if (!stats) {
-    const bool may_be_raw = stats.error().is_data_error && !source->format && raw.recipe;
+    const bool may_be_csv_or_text =
+        stats.error().is_data_error && !source->format && recipe_context.recipe;
     return report_error(
         "predict",
-        stats.error().message +
-            (may_be_raw ? "; for a table add --from csv, for lines of text --from text" : ""),
+        stats.error().message + (may_be_csv_or_text
+                                     ? "; for a table add --from csv, for lines of text --from text"
+                                     : ""),
         stats.error().is_data_error ? kBadData : kFailed);
   }
   if (const auto written = (*output)->commit(); !written) {
     return report_error("predict", written.error(), kFailed);
   }
-  if (raw.text) {
-    for (const auto& warning : sgd::find_unknown_categories(*model, *raw.recipe, *raw.text)) {
+  if (recipe_context.text) {
+    for (const auto& warning :
+         sgd::find_unknown_categories(*model, *recipe_context.recipe, *recipe_context.text)) {
       print_to(stderr, "{}\n", warning);
     }
   }

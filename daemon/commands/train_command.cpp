@@ -88,9 +88,9 @@ StageResult load_data(TrainJob& job) {
   job.initial = std::move(*initial);
   NodeOptions completed = job.options;
   completed.learn = learn;
-  const sgd::RunSettings& settings = job.info.settings =
+  const sgd::RunSettings& settings = job.spec.settings =
       make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
-  job.given = find_explicit_settings(completed, settings);
+  job.explicit_settings = find_explicit_settings(completed, settings);
   LoadDisplay display;
   auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
@@ -100,7 +100,7 @@ StageResult load_data(TrainJob& job) {
 }
 
 /// Validates the loaded data against the options, and derives the run's constants and limits.
-StageResult describe_run(TrainJob& job) {
+StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
   if (!data.feature_warning.text.empty()) {
@@ -115,13 +115,13 @@ StageResult describe_run(TrainJob& job) {
   if (const auto valid = validate_calibration_rows(job.learn, train.rows.row_count()); !valid) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
-  job.info.constants = compute_run_constants(data);
+  job.spec.constants = compute_run_constants(data);
   train.mean_square = std::vector<double>();  // Free this memory for training.
-  job.info.recipe = std::move(data.recipe);
-  job.info.feature_names = std::move(train.names);
-  sgd::RunSettings& settings = job.info.settings;
+  job.spec.recipe = std::move(data.recipe);
+  job.spec.feature_names = std::move(train.names);
+  sgd::RunSettings& settings = job.spec.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  settings.apply_defaults(job.given, job.info.extrapolate_nonzeros(nonzeros),
+  settings.apply_defaults(job.explicit_settings, job.spec.extrapolate_nonzeros(nonzeros),
                           train.rows.output_count());
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
@@ -151,7 +151,7 @@ StageResult search_lambda(TrainJob& job) {
     return data_failure(kFailed, valid.error() + "; expected fewer --threads");
   }
   const auto results =
-      run_grid_search(job.data, job.info, sgd::get_kernels(job.learn.instructions), plan);
+      run_grid_search(job.data, job.spec, sgd::get_kernels(job.learn.instructions), plan);
   const GridSearchResult* const best = find_best_result(results);
   if (job.progress_format == ProgressFormat::kText) {
     print_to(
@@ -163,7 +163,7 @@ StageResult search_lambda(TrainJob& job) {
     return data_failure(
         kFailed, job.learn.train + ": no lambda gave a finite loss; scale down the feature values");
   }
-  job.info.settings.lambda = best->lambda;
+  job.spec.settings.lambda = best->lambda;
   job.search = search_results_to_json(results, best, plan.folds);
   return {};
 }
@@ -172,8 +172,8 @@ StageResult search_lambda(TrainJob& job) {
 
 /// Trains until a limit is reached. With early stopping, returns the best weights by test loss.
 DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
-  const std::uint64_t rows = job.info.trained_rows();
-  const std::uint64_t patience = job.data.test ? job.info.settings.early_stopping : 0;
+  const std::uint64_t rows = job.spec.trained_rows();
+  const std::uint64_t patience = job.data.test ? job.spec.settings.early_stopping : 0;
   TrainingOutcome trained;
   std::vector<sgd::HistoryPoint> history;
   sgd::EarlyStoppingState improvement;
@@ -216,7 +216,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
 /// Evaluates the final weights on the training rows, and checks them for divergence.
 void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule,
                           TrainingOutcome& trained) {
-  const std::uint64_t rows = job.info.trained_rows();
+  const std::uint64_t rows = job.spec.trained_rows();
   const auto evaluate = [&](std::uint64_t count) {
     return sgd::evaluate(trained.weights, job.data.train->rows, {0, count}, rule.loss,
                          job.learn.threads, rule.class_weight);
@@ -226,7 +226,7 @@ void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule,
     const FinalModel model{.weights = trained.weights,
                            .updates = trained.progress.updates,
                            .loss = {trained.train_evaluation.mean_loss, rows}};
-    trained.has_diverged = has_diverged(model, job.info, rule, &job.data, job.learn.threads);
+    trained.has_diverged = has_diverged(model, job.spec, rule, &job.data, job.learn.threads);
   };
   // If the metrics are not reported, a sample suffices, unless it suggests divergence.
   constexpr std::uint64_t kSampleRows = 10'000;
@@ -245,14 +245,14 @@ DataResult<TrainingOutcome> train(TrainJob& job) {
   const sgd::TrainingRows& rows = job.data.train->rows;
   std::optional<sgd::SumsSnapshot> start;
   if (job.data.initial) {
-    job.info.prior_preconditioner = job.data.initial->preconditioner;
-    start = sgd::make_initial_sums(*job.data.initial, job.info.rule());
+    job.spec.prior_preconditioner = job.data.initial->preconditioner;
+    start = sgd::make_initial_sums(*job.data.initial, job.spec.rule());
     if (!start)
       return data_failure(kBadData, "--init: its weights are too large to continue training");
   }
   job.limits.is_interrupted = Interruption::begin_training();
-  LocalTrainer trainer(rows, calibration_rows(job.info), job.info.rule(), job.limits,
-                       job.info.settings.seed, sgd::get_kernels(learn.instructions),
+  LocalTrainer trainer(rows, calibration_rows(job.spec), job.spec.rule(), job.limits,
+                       job.spec.settings.seed, sgd::get_kernels(learn.instructions),
                        choose_worker_count(rows, learn.threads), learn.pin,
                        start ? &*start : nullptr);
   auto trained = train_and_evaluate(job, trainer);
@@ -266,20 +266,20 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::TrainingSet& train = *job.data.train;
   const sgd::Weights& weights = trained.weights;
   sgd::Sigmoids sigmoids;
-  if (const sgd::RowSpan rows = calibration_rows(job.info); rows.count() > 0) {
+  if (const sgd::RowSpan rows = calibration_rows(job.spec); rows.count() > 0) {
     sigmoids = sgd::fit_sigmoids(weights, train.rows, rows);
   }
   TrainResult result;
   if (trained.test && trained.test->regression) {
-    result.measures = {.rows = trained.test->rows, .regression = *trained.test->regression};
+    result.metrics = {.rows = trained.test->rows, .regression = *trained.test->regression};
   } else if (trained.test) {
-    result.measures = sgd::compute_metrics(
+    result.metrics = sgd::compute_metrics(
         weights, *job.data.test,
         sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()), job.learn.threads);
   }
   result.model =
-      to_linear_model(weights, job.info, sigmoids, &train.feature_index, job.learn.threads);
-  result.notes = make_feature_info(result.model, job.info);
+      to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
+  result.feature_info = make_feature_info(result.model, job.spec);
   return result;
 }
 
@@ -292,7 +292,7 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   };
   if (model) check(write_model(*model, result.model, job.learn.threads));
   const bool is_continued = model && job.initial && code == kDone;
-  if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.notes)));
+  if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.feature_info)));
   if (report)
     check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
   if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
@@ -325,7 +325,7 @@ int run_train(const Options& options) {
     return report_error("train", failure.message, failure.exit_code);
   };
   TrainJob job{options};
-  for (const auto stage : {open_outputs, load_data, describe_run, search_lambda}) {
+  for (const auto stage : {open_outputs, load_data, prepare_run, search_lambda}) {
     if (const StageResult done = stage(job); !done) return fail(done.error());
   }
   print_start(job);

@@ -29,14 +29,14 @@ struct TrainJob {
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
   std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   TrainingData data{};
-  sgd::RunSpec info{};
-  sgd::SettingValues given{};  ///< The settings that the user set explicitly.
+  sgd::RunSpec spec{};
+  sgd::SettingValues explicit_settings{};  ///< The settings that the user set explicitly.
   LocalLimits limits{};
   boost::json::value search{};  ///< The lambda search results for the report, or null.
 
   /// Converts a number of updates (rows processed) to passes over the training rows.
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
-    return static_cast<double>(updates) / static_cast<double>(info.trained_rows());
+    return static_cast<double>(updates) / static_cast<double>(spec.trained_rows());
   }
 };
 
@@ -60,8 +60,8 @@ struct TrainingOutcome {
 /// The exported model of `hogwild train`, with its feature names and test metrics.
 struct TrainResult {
   sgd::LinearModel model;
-  sgd::FeatureInfo notes;
-  sgd::Metrics measures;  ///< The metrics on the test rows, if any.
+  sgd::FeatureInfo feature_info;
+  sgd::Metrics metrics;  ///< The metrics on the test rows, if any.
 };
 
 /// Prints a summary of the data and settings before training, if the progress format is text.

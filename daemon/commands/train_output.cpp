@@ -38,9 +38,9 @@ void print_start(const TrainJob& job) {
   const sgd::TrainingSet& train = *job.data.train;
   print_to(stdout, "{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}\n",
            train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
-           job.data.load_s, job.info.settings.seed,
+           job.data.load_s, job.spec.settings.seed,
            format_count(choose_worker_count(train.rows, job.learn.threads), "thread"));
-  if (const auto rows = calibration_rows(job.info).count(); rows > 0) {
+  if (const auto rows = calibration_rows(job.spec).count(); rows > 0) {
     print_to(stdout, "{} rows are used to calibrate the probabilities\n", rows);
   }
   if (train.labels.output_count() > 1) {
@@ -52,13 +52,13 @@ void print_start(const TrainJob& job) {
              job.data.unknown_test_labels);
   }
   if (!job.initial) return;
-  const auto prior_rows = job.info.settings.init_rows();
+  const auto prior_rows = job.spec.settings.init_rows();
   print_to(stdout, "starts from {}, {} nonzero weights{}\n", job.initial->path,
            job.initial->model.nonzero_weights(),
            prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
   // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
   constexpr std::uint64_t kFewRows = 100'000;
-  if (prior_rows && job.info.rows_learned() < kFewRows && !job.learn.forget) {
+  if (prior_rows && job.spec.rows_learned() < kFewRows && !job.learn.forget) {
     print_to(stdout, "with so few rows, training on all files at once gives a better model\n");
   }
 }
@@ -121,13 +121,14 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
              train_evaluation.regression ? "the error" : "the accuracy");
   }
   const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
-  const std::string advice = sgd::diagnose_model(losses, result.measures, search);
+  const std::string advice = sgd::diagnose_model(losses, result.metrics, search);
   if (!advice.empty() && !diverged) print_to(stdout, "{}\n", advice);
   const auto& labels = job.data.train->labels.labels;
-  if (test) print_to(stdout, "{}", format_metrics(result.measures, labels, result.notes.classes));
+  if (test)
+    print_to(stdout, "{}", format_metrics(result.metrics, labels, result.feature_info.classes));
   print_to(stdout, "{}",
-           sgd::format_feature_importance(sgd::rank_features(result.model, result.notes),
-                                          result.measures.relative_error()));
+           sgd::format_feature_importance(sgd::rank_features(result.model, result.feature_info),
+                                          result.metrics.relative_error()));
 }
 
 boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
@@ -140,16 +141,16 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"train", learn.train},
       {"test", learn.test},
       {"loss", sgd::to_string(learn.loss)},
-      {"lambda", job.info.settings.lambda},
+      {"lambda", job.spec.settings.lambda},
       {"l1", learn.l1},
       {"class_weight", learn.class_weight.to_string()},
       {"init", learn.init.string()},
       {"bias", learn.bias},
-      {"seed", std::to_string(job.info.settings.seed)},
+      {"seed", std::to_string(job.spec.settings.seed)},
       {"threads", learn.threads},
       {"instructions", sgd::to_string(learn.instructions)},
       {"rows", train.rows.row_count()},
-      {"calibration_rows", calibration_rows(job.info).count()},
+      {"calibration_rows", calibration_rows(job.spec).count()},
       {"features", train.rows.feature_count()},
       {"labels", train.labels.labels.size()},
       {"multilabel", train.labels.is_multilabel},
@@ -166,7 +167,7 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"diverged", trained.has_diverged},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},
-      {"measures", http::to_json(make_metrics_report(result.measures, train.labels.labels))},
+      {"measures", http::to_json(make_metrics_report(result.metrics, train.labels.labels))},
   };
   if (trained.train_evaluation.regression)
     report["train_rmse"] = trained.train_evaluation.regression->rmse;

@@ -13,7 +13,7 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   settings.lambda = learn.lambda.front();
   settings.l1 = learn.l1;
   settings.class_weight = learn.class_weight;
-  settings.schema = learn.shape;
+  settings.schema = learn.schema;
   settings.init = init_fingerprint;
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;
@@ -41,7 +41,7 @@ sgd::SettingValues find_explicit_settings(const NodeOptions& options,
   for (const auto& [name, value] : settings.items()) {
     // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
     const bool is_role = name == "mode" && options.mode == NodeMode::kIdle;
-    if (options.given.contains(name) && !is_role) values[name] = value;
+    if (options.explicit_options.contains(name) && !is_role) values[name] = value;
   }
   return values;
 }

@@ -72,10 +72,10 @@ class StatsCollector : public sgd::RowSink {
   /// Reads `segment`, adds it to the statistics and returns its summary. Fails at the first
   /// malformed line.
   sgd::Result<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
-    notes_.emplace();
+    metadata_.emplace();
     nonzeros_ = 0;
     if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
-    const sgd::Dataset label_rows = std::move(*notes_).finish(segment.file);
+    const sgd::Dataset label_rows = std::move(*metadata_).finish(segment.file);
     if (!label_rows.label.empty()) {
       if (auto added = add_labels(label_rows, segment); !added)
         return std::unexpected(added.error());
@@ -90,7 +90,7 @@ class StatsCollector : public sgd::RowSink {
   }
 
   void take(sgd::Dataset batch, std::uint64_t first_row) override {
-    notes_->add(batch, first_row);
+    metadata_->add(batch, first_row);
     nonzeros_ += batch.rows.nonzero_count();
     for (std::size_t i = 0; i < batch.rows.nonzero_count(); ++i) {
       const auto value = static_cast<double>(batch.rows.all_values()[i]);
@@ -185,7 +185,7 @@ class StatsCollector : public sgd::RowSink {
 
   sgd::LabelKind kind_;
   // State for the current segment.
-  std::optional<sgd::MetadataCollector> notes_;
+  std::optional<sgd::MetadataCollector> metadata_;
   std::uint64_t nonzeros_ = 0;
   // Totals over all segments.
   boost::unordered_flat_map<std::uint32_t, Sums> features_;
@@ -353,7 +353,7 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   for (std::size_t i = 1; i < collectors.size(); ++i) collectors[0]->merge(*collectors[i]);
   if (auto done = collectors[0]->summarize(*scaling, summary); !done) return bad_data(done.error());
   if (summary.labels.size() > sgd::kMaxOutputs ||
-      (!summary.is_multilabel && learn.shape.labels.empty() &&
+      (!summary.is_multilabel && learn.schema.labels.empty() &&
        sgd::has_too_many_classes(summary.labels.size(), summary.rows))) {
     return too_many_classes(learn.train, summary.labels.size(), summary.rows);
   }

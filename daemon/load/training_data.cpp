@@ -52,40 +52,44 @@ struct OpenedSource {
 /// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
 /// training and testing, so they will be skipped.
 DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit split,
-                                   sgd::LoadProgress* progress, sgd::RecipeContext& raw) {
+                                   sgd::LoadProgress* progress,
+                                   sgd::RecipeContext& recipe_context) {
   const bool is_train = split == sgd::DataSplit::kTrain;
   const auto source =
       sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
   if (!source) return data_failure(kUsage, source.error());
-  raw.needs_labels = true;
-  if (!raw.recipe && !learn.recipe_text.empty()) {
+  recipe_context.needs_labels = true;
+  if (!recipe_context.recipe && !learn.recipe_text.empty()) {
     auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
     if (!recipe) return bad_data(recipe.error());
-    raw.recipe = std::move(*recipe);
+    recipe_context.recipe = std::move(*recipe);
   }
   auto spill = make_spill_policy(*source);
   if (!spill) return data_failure(kFailed, spill.error());
   spill->on_corruption = exit_on_read_error;
-  return OpenedSource{
-      *source,
-      {.progress = progress, .recipe_context = &raw, .spill = *spill, .kind = learn.label_kind()}};
+  return OpenedSource{*source,
+                      {.progress = progress,
+                       .recipe_context = &recipe_context,
+                       .spill = *spill,
+                       .kind = learn.label_kind()}};
 }
 
 DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
                                                sgd::LoadProgress* progress,
-                                               sgd::RecipeContext& raw) {
-  const auto test = open_data(learn, sgd::DataSplit::kTest, progress, raw);
+                                               sgd::RecipeContext& recipe_context) {
+  const auto test = open_data(learn, sgd::DataSplit::kTest, progress, recipe_context);
   if (!test) return std::unexpected(test.error());
   auto rows = sgd::load_data(test->source, learn.threads, test->options);
   if (!rows) return test->failure(rows.error());
   // Check this here, because later stages know only the numbers of the classes, not their names.
-  if (test->source.kind == sgd::DataSource::Kind::kCsvOrText && raw.recipe->classes.size() == 2) {
+  if (test->source.kind == sgd::DataSource::Kind::kCsvOrText &&
+      recipe_context.recipe->classes.size() == 2) {
     const auto row =
         static_cast<std::uint64_t>(std::ranges::find(rows->label, 3.0F) - rows->label.begin());
     if (row < rows->row_count()) {
       return bad_data({learn.test, rows->lines.line_number(row), 1,
                        fmt::format("a third class; expected {}, the classes of the training data",
-                                   fmt::join(raw.recipe->classes, " or "))});
+                                   fmt::join(recipe_context.recipe->classes, " or "))});
     }
   }
   return std::move(*rows);
@@ -218,13 +222,14 @@ void exit_on_read_error(const sgd::DataError& error) {
   ::_exit(kBadData);
 }
 
-DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingSet& train,
                               const LearnOptions& learn) {
   const std::uint64_t features = train.rows.feature_count();
   const std::uint64_t outputs = train.labels.output_count();
-  const auto valid = validate_memory(
-      fmt::format("training on {} with {} features and {} threads", what, features, learn.threads),
-      sgd::estimate_learner_bytes(features, outputs, learn.threads), available_memory_bytes());
+  const auto valid = validate_memory(fmt::format("training on {} with {} features and {} threads",
+                                                 data_name, features, learn.threads),
+                                     sgd::estimate_learner_bytes(features, outputs, learn.threads),
+                                     available_memory_bytes());
   if (valid) return {};
   return data_failure(kFailed, valid.error() + "; use fewer threads or features");
 }
@@ -251,15 +256,15 @@ std::unexpected<DataFailure> too_many_classes(const std::string& data, std::uint
 }
 
 DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext raw;
-  return read_test_with_recipe(learn, progress, raw);
+  sgd::RecipeContext recipe_context;
+  return read_test_with_recipe(learn, progress, recipe_context);
 }
 
 DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext raw{.options = learn.raw};
-  raw.options->needs_labels = true;
-  raw.options->is_regression = sgd::is_regression(learn.loss);
-  const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, raw);
+  sgd::RecipeContext recipe_context{.options = learn.recipe_options};
+  recipe_context.options->needs_labels = true;
+  recipe_context.options->is_regression = sgd::is_regression(learn.loss);
+  const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
   if (!train) return std::unexpected(train.error());
   InputData input{.recipe = learn.recipe_text};
   if (const auto fraction = learn.holdout_fraction()) {
@@ -272,13 +277,14 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     input.train = std::move(*set);
   }
   if (!input.test && !learn.test.empty()) {
-    raw.options.reset();  // the recipe is never fitted to test data
-    auto test = read_test_with_recipe(learn, progress, raw);
+    recipe_context.options.reset();  // the recipe is never fitted to test data
+    auto test = read_test_with_recipe(learn, progress, recipe_context);
     if (!test) return std::unexpected(test.error());
     input.test = std::move(*test);
   }
-  if (input.recipe.empty() && raw.recipe) input.recipe = sgd::format_recipe(*raw.recipe);
-  input.notes.assign(raw.notes.begin(), raw.notes.end());
+  if (input.recipe.empty() && recipe_context.recipe)
+    input.recipe = sgd::format_recipe(*recipe_context.recipe);
+  input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
   return input;
 }
 
@@ -291,7 +297,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                     .recipe = std::move(input->recipe),
                     .notes = std::move(input->notes)};
   sgd::TrainingSet& train = *data.train;
-  if (auto declared = sgd::apply_schema(learn.shape, train); !declared) {
+  if (auto declared = sgd::apply_schema(learn.schema, train); !declared) {
     return data_failure(kBadData, learn.train + " has " + declared.error());
   }
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
@@ -301,7 +307,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                                                  sgd::parse_class_names(data.recipe));
   if (!valid) return data_failure(kUsage, valid.error());
   const std::size_t labels = train.labels.labels.size();
-  if (!train.labels.is_multilabel && learn.shape.labels.empty() &&
+  if (!train.labels.is_multilabel && learn.schema.labels.empty() &&
       sgd::has_too_many_classes(labels, train.rows.row_count())) {
     return too_many_classes(learn.train, labels, train.rows.row_count());
   }
@@ -319,7 +325,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
 DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress) {
   auto data = load_training_data(learn, progress);
-  if (!data || !learn.shape.labels.empty() || data->train->labels.is_regression()) return data;
+  if (!data || !learn.schema.labels.empty() || data->train->labels.is_regression()) return data;
   const std::vector<float> labels = sgd::find_present_labels(*data->train);
   if (labels.size() > 1) return data;
   return data_failure(

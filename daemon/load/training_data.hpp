@@ -63,7 +63,8 @@ using DataResult = std::expected<T, DataFailure>;
 void exit_on_read_error(const sgd::DataError& error);
 /// Checks that the available memory is enough to train on `train` with the threads in `learn`.
 /// Fails with exit code 1 otherwise. `what` names the data in the error message.
-[[nodiscard]] DataResult<void> check_memory(const std::string& what, const sgd::TrainingSet& train,
+[[nodiscard]] DataResult<void> check_memory(const std::string& data_name,
+                                            const sgd::TrainingSet& train,
                                             const LearnOptions& learn);
 
 /// The data of --train and --test as read from their sources. The test rows still have their

@@ -35,12 +35,12 @@ std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path,
 }
 
 std::string format_labels(const std::vector<float>& labels) {
-  constexpr std::size_t kMaxShown = 8;
+  constexpr std::size_t kMaxListedLabels = 8;
   std::string text;
-  for (std::size_t i = 0; i < std::min(kMaxShown, labels.size()); ++i) {
+  for (std::size_t i = 0; i < std::min(kMaxListedLabels, labels.size()); ++i) {
     text += (i > 0 ? ", " : "") + sgd::format_label(labels[i]);
   }
-  return text + (labels.size() > kMaxShown ? ", …" : "");
+  return text + (labels.size() > kMaxListedLabels ? ", …" : "");
 }
 
 /// Maps the outputs of a run to the outputs of the --init model.
@@ -269,13 +269,17 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
   const auto recipe = sgd::parse_recipe(text, "recipe");
   if (!recipe) return {};  // the error is reported when the rows are read
   if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
-  const sgd::RecipeOptions& raw = learn.raw;
+  const sgd::RecipeOptions& recipe_options = learn.recipe_options;
   const sgd::RecipeOptions unset;
-  if (!raw.label_column.empty() && raw.label_column != recipe->label_column) return "--label";
-  if (raw.hash_bits != unset.hash_bits && raw.hash_bits != recipe->hash_bits) return "--hash";
-  if (raw.ngrams != unset.ngrams && raw.ngrams != recipe->ngrams) return "--ngrams";
-  if (raw.weight != unset.weight && raw.weight != recipe->weight) return "--weight";
-  for (const auto& [name, kind] : raw.columns) {
+  if (!recipe_options.label_column.empty() && recipe_options.label_column != recipe->label_column)
+    return "--label";
+  if (recipe_options.hash_bits != unset.hash_bits && recipe_options.hash_bits != recipe->hash_bits)
+    return "--hash";
+  if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
+    return "--ngrams";
+  if (recipe_options.weight != unset.weight && recipe_options.weight != recipe->weight)
+    return "--weight";
+  for (const auto& [name, kind] : recipe_options.columns) {
     const auto column = std::ranges::find(recipe->columns, name, &sgd::RecipeColumn::name);
     const bool is_known = column != recipe->columns.end();
     if (kind != (is_known ? column->kind : sgd::ColumnKind::kIgnored)) return "--columns";
@@ -301,7 +305,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
                             ? "it predicts numbers; use --loss squared or --loss huber"
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
-  if (!learn.is_loss_given && model->loss && !model->is_regression()) learn.loss = *model->loss;
+  if (!learn.is_loss_explicit && model->loss && !model->is_regression()) learn.loss = *model->loss;
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (!model->recipe.empty()) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
@@ -311,9 +315,9 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
     }
     learn.recipe_text = model->recipe;
   }
-  if (learn.shape.labels.empty()) {
-    learn.shape.labels = model->labels;
-    std::ranges::sort(learn.shape.labels);
+  if (learn.schema.labels.empty()) {
+    learn.schema.labels = model->labels;
+    std::ranges::sort(learn.schema.labels);
   }
   learn.extra_features.clear();
   std::ranges::set_union(model->feature, model->state.feature,

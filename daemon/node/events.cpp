@@ -193,14 +193,14 @@ void Node::on_run_event(sgd::RunEvent& event) {
 }
 
 void Node::on_run_joined() {
-  const sgd::RunSpec& info = *context_.run().spec();
-  context_.rule = std::make_shared<const sgd::UpdateRule>(info.rule());
+  const sgd::RunSpec& spec = *context_.run().spec();
+  context_.rule = std::make_shared<const sgd::UpdateRule>(spec.rule());
   context_.log.event(LogLevel::kMembership, "run_joined",
-                     {{"run", sgd::hex(info.id)},
-                      {"rows", info.constants.rows},
-                      {"features", info.constants.preconditioner.size()},
+                     {{"run", sgd::hex(spec.id)},
+                      {"rows", spec.constants.rows},
+                      {"features", spec.constants.preconditioner.size()},
                       {"updates", context_.run().replica()->sums().updates()},
-                      {"seed", info.settings.seed}});
+                      {"seed", spec.settings.seed}});
   if (context_.options.mode == NodeMode::kIdle) return;
   if (const auto opened = results_.open(); !opened) {
     context_.log.warning("out_unusable",
@@ -213,14 +213,14 @@ void Node::on_run_joined() {
 void Node::evaluate(sgd::EvaluationRequest request) {
   const auto& run = *context_.run().joined();
   context_.run_in_background(
-      [request = std::move(request), info = run.spec, rule = context_.rule,
+      [request = std::move(request), spec = run.spec, rule = context_.rule,
        data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
        all_threads = context_.options.learn.threads] {
         // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
-        auto report = evaluate_state(request, info, *rule, data.get(), threads);
+        auto report = evaluate_state(request, spec, *rule, data.get(), threads);
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
       [this](const auto& result) {

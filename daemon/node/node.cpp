@@ -83,7 +83,7 @@ void Node::open_ports() {
   // that is meant to listen there may start a moment later.
   const auto is_own_seed = [&](const HostPort& seed) {
     return seed.is_loopback() && seed.port == options.gossip.port &&
-           !options.given.contains("gossip") && options.learn.train.empty() &&
+           !options.explicit_options.contains("gossip") && options.learn.train.empty() &&
            options.mode != NodeMode::kIdle;
   };
   for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
@@ -94,11 +94,11 @@ void Node::open_ports() {
       backend_->listen();
       break;
     } catch (const PortInUse& failure) {
-      if (attempts_left == 1 || options.given.contains(failure.option)) throw;
+      if (attempts_left == 1 || options.explicit_options.contains(failure.option)) throw;
     }
     for (const auto& [option, address] :
          {std::pair("gossip", &options.gossip), std::pair("http", &options.http)}) {
-      if (!options.given.contains(option)) address->port += 2;
+      if (!options.explicit_options.contains(option)) address->port += 2;
     }
   }
   if (requested_http_port != 0 && requested_http_port != options.http.port) {

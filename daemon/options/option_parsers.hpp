@@ -284,7 +284,7 @@ inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view te
 /// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
-  std::vector<float>& labels = values.learn.shape.labels;
+  std::vector<float>& labels = values.learn.schema.labels;
   if (auto numbers = sgd::DeclaredSchema::parse_labels(text); numbers && !numbers->empty()) {
     labels = std::move(*numbers);
     return {};
@@ -302,7 +302,7 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
   }
   labels.resize(names.size());
   std::iota(labels.begin(), labels.end(), 1.0F);
-  values.learn.raw.classes = std::move(names);
+  values.learn.recipe_options.classes = std::move(names);
   return {};
 }
 

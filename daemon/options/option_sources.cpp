@@ -17,10 +17,10 @@ namespace hogwild::daemon {
 namespace {
 
 /// Appends `text` to the values. For a repeatable option, splits it at commas first.
-void add_value(std::string_view text, RawOption& given) {
-  const bool is_list = given.option->target.repeatable;
+void add_value(std::string_view text, RawOption& raw) {
+  const bool is_list = raw.option->target.repeatable;
   do {
-    given.values.emplace_back(is_list ? http::take_until(text, ',') : text);
+    raw.values.emplace_back(is_list ? http::take_until(text, ',') : text);
   } while (is_list && !text.empty());
 }
 
@@ -42,14 +42,14 @@ std::optional<std::string> toml_to_string(const toml::node& node) {
 }
 
 /// Appends a TOML value to the values. Returns false if the option cannot take its type.
-bool add_toml_value(const toml::node& node, RawOption& given) {
-  if (const auto* list = node.as_array(); list != nullptr && given.option->target.repeatable) {
+bool add_toml_value(const toml::node& node, RawOption& raw) {
+  if (const auto* list = node.as_array(); list != nullptr && raw.option->target.repeatable) {
     return std::all_of(list->begin(), list->end(), [&](const toml::node& element) {
-      return !element.is_array() && add_toml_value(element, given);
+      return !element.is_array() && add_toml_value(element, raw);
     });
   }
   const auto text = toml_to_string(node);
-  if (text) add_value(*text, given);
+  if (text) add_value(*text, raw);
   return text.has_value();
 }
 
@@ -100,11 +100,11 @@ struct OptionCollector {
         has_unknown_flag = true;
         continue;
       }
-      RawOption& given = options.try_emplace(option->name, RawOption{option, flag}).first->second;
+      RawOption& raw = options.try_emplace(option->name, RawOption{option, flag}).first->second;
       if (!value.empty() || (!has_equals && option->is_switch())) {
-        add_value(has_equals ? value : "true", given);
+        add_value(has_equals ? value : "true", raw);
       } else if (!has_equals && next != arguments.end() && !next->starts_with("--")) {
-        add_value(*next++, given);
+        add_value(*next++, raw);
       } else {
         errors.add("{}: its value is missing", flag);
       }
@@ -112,13 +112,13 @@ struct OptionCollector {
   }
 
   void reject_repeated_options() {
-    for (auto& [name, given] : options) {
-      if (given.values.size() < 2 || given.option->target.repeatable) continue;
-      errors.add("{}: given {} times, expected once{}", given.source, given.values.size(),
-                 given.option->value.kind == ValueKind::kData
+    for (auto& [name, raw] : options) {
+      if (raw.values.size() < 2 || raw.option->target.repeatable) continue;
+      errors.add("{}: given {} times, expected once{}", raw.source, raw.values.size(),
+                 raw.option->value.kind == ValueKind::kData
                      ? "; to read several files: cat FILE... | hogwild ... --train -"
                      : "");
-      given.values.resize(1);
+      raw.values.resize(1);
     }
   }
 
@@ -134,7 +134,7 @@ struct OptionCollector {
   /// --probabilities exclude each other, so setting either one blocks both.
   [[nodiscard]] std::set<std::string_view> overriding_options() const {
     std::set<std::string_view> overridden;
-    for (const auto& [name, given] : options) overridden.insert(name);
+    for (const auto& [name, raw] : options) overridden.insert(name);
     if (options.contains("scores") || options.contains("probabilities")) {
       overridden.insert("scores");
       overridden.insert("probabilities");
@@ -185,22 +185,22 @@ struct OptionCollector {
     for (const auto& [name, node] : table) {
       const auto source =
           fmt::format("{} in {}:{}", sanitize_for_message(name), path, node.source().begin.line);
-      RawOption given{find(name, source), source};
-      if (given.option == nullptr) continue;
+      RawOption raw{find(name, source), source};
+      if (raw.option == nullptr) continue;
       if (name == "config") {
         errors.add("{}: a configuration file cannot include another one", source);
-      } else if (!add_toml_value(node, given)) {
+      } else if (!add_toml_value(node, raw)) {
         errors.add("{}: expected one value, as on the command line", source);
-      } else if (!overridden.contains(given.option->name)) {
-        options.emplace(given.option->name, given);
+      } else if (!overridden.contains(raw.option->name)) {
+        options.emplace(raw.option->name, raw);
       }
     }
   }
 
   /// Returns the options sorted by name, then the positionals. Reports missing or extra ones.
   std::vector<RawOption> finish() {
-    std::vector<RawOption> given;
-    for (const auto& [name, each] : options) given.push_back(each);
+    std::vector<RawOption> raw_options;
+    for (const auto& [name, each] : options) raw_options.push_back(each);
     auto expected = command.positionals;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
@@ -208,14 +208,15 @@ struct OptionCollector {
                       sanitize_for_message(positional));
         continue;
       }
-      given.push_back({&expected[0], std::string(expected[0].value.placeholder), {positional}});
+      raw_options.push_back(
+          {&expected[0], std::string(expected[0].value.placeholder), {positional}});
       if (!expected[0].target.repeatable) expected = expected.subspan(1);
     }
     for (const OptionSpec& positional : expected) {
       errors.add_if(positional.is_required_by(command.command) && !has_unknown_flag,
                     "{} is missing: {}", positional.value.placeholder, positional.help);
     }
-    return given;
+    return raw_options;
   }
 };
 

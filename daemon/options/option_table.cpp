@@ -52,11 +52,11 @@ constexpr OptionSpec kOptions[] = {
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
      "CSV column to predict. It may contain numbers or class names.",
-     hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::label_column>()},
+     hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
      "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
      "sample weight of each row).",
-     hidden_target<parse_column_kind, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::columns>()},
+     hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::columns>()},
     {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "
      "test data and new data.",
@@ -68,18 +68,18 @@ constexpr OptionSpec kOptions[] = {
     {"hash", "BITS", kRecipeFitting, "18", {},
      "Hash words and categories into 2^BITS features. More bits mean fewer collisions, but larger "
      "models.",
-     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::hash_bits>(), ValueRange{1, 24}},
+     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
-     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::ngrams>(), ValueRange{1, 5}},
+     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::ngrams>(), ValueRange{1, 5}},
     {"weight", "SCHEME", kRecipeFitting, "tf-idf", {},
      "Term weighting for text. tf-idf: rare words weigh more. counts: term frequency. binary: 1 if "
      "present. Each text is then normalized to unit length.",
-     {set_option<parse_value<sgd::TermWeight>, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::weight>,
+     {set_option<parse_value<sgd::TermWeight>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::weight>,
       sgd::kTermWeightNames}},
     {"delimiter", "C", kRecipeFitting, {}, "detected from the first line: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
-     hidden_target<parse_delimiter, &Options::learn, &LearnOptions::raw, &sgd::RecipeOptions::delimiter>()},
+     hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::delimiter>()},
     // Learning.
     {"loss", "LOSS", kLearning, "hinge", {},
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
@@ -119,7 +119,7 @@ constexpr OptionSpec kOptions[] = {
     {"features", "D", kLearning, {}, "from the training data",
      "Number of features. Set it if later data may have features that the training data does not, "
      "or to get models of equal size. A larger feature id is an error.",
-     member_target<&Options::learn, &LearnOptions::shape, &sgd::DeclaredSchema::features>(),
+     member_target<&Options::learn, &LearnOptions::schema, &sgd::DeclaredSchema::features>(),
      ValueRange{1, sgd::DeclaredSchema::kMaxFeatures}},
     {"labels", "A,B[,...]", kLearning, {}, "from the training data",
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "

@@ -114,12 +114,13 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
 }
 
 /// Checks that no output overwrites an input or another output, and that no pipe is read twice.
-void validate_files(const std::vector<RawOption>& given, Command command, UsageErrors& errors) {
+void validate_files(const std::vector<RawOption>& raw_options, Command command,
+                    UsageErrors& errors) {
   const auto is_in = [](std::string_view word, std::initializer_list<std::string_view> words) {
     return std::ranges::count(words, word) > 0;
   };
   std::vector<FileArgument> earlier;
-  for (const auto& [option, source, values] : given) {
+  for (const auto& [option, source, values] : raw_options) {
     const ValueKind kind = option->value.kind;
     const bool is_path =
         kind == ValueKind::kData || kind == ValueKind::kFile || kind == ValueKind::kOutputFile;
@@ -182,13 +183,13 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
                                      {"class-weight", !learn.class_weight.empty()},
-                                     {"labels", !learn.shape.labels.empty()}}) {
+                                     {"labels", !learn.schema.labels.empty()}}) {
     errors.add_if(is_set && sgd::is_regression(learn.loss),
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",
                   name, sgd::to_string(learn.loss));
   }
-  errors.add_if(!learn.raw.classes.empty() && !is_csv_or_text(learn.train, learn),
+  errors.add_if(!learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
                 "--labels: class names need CSV or text input; use numbers such as -1,1");
   errors.add_if(learn.holdout_fraction() && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
@@ -286,14 +287,14 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
-  options.learn.is_loss_given = options.given.contains("loss");
+  options.learn.is_loss_explicit = options.explicit_options.contains("loss");
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())
       options.learn.test = "synth:rcv1";
     if (options.learn.train.empty()) options.learn.train = "synth:rcv1";
   }
-  if (is_exposed(options) && !options.given.contains("gossip")) {
+  if (is_exposed(options) && !options.explicit_options.contains("gossip")) {
     options.gossip.host = "127.0.0.1";
     options.notices.emplace_back(
         "only nodes on this machine can join (127.0.0.1); --key-file allows others");
@@ -309,7 +310,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
                                                   std::span<const std::string> environment,
                                                   unsigned cpus) {
   UsageErrors errors;
-  const std::vector<RawOption> given = collect_options(command, arguments, environment, errors);
+  const std::vector<RawOption> raw_options =
+      collect_options(command, arguments, environment, errors);
   Options options;
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
@@ -317,26 +319,26 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
     if (!option.default_value.empty())
       option.target.set(option, option.default_value, options).value();
   }
-  for (const auto& [option, source, values] : given) {
+  for (const auto& [option, source, values] : raw_options) {
     for (const std::string& text : values) {
       const NodeMode mode_before = options.mode;
       // An invalid value leaves the default in place, which must not cause further errors.
       if (const auto set = option->target.set(*option, text, options); !set) {
         errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
       } else if (!option->name.empty()) {
-        options.given[std::string(option->name)] = source;
+        options.explicit_options[std::string(option->name)] = source;
       } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
         errors.add("'{}' and --mode differ; expected one mode", text);
       }
     }
   }
   for (const OptionSpec& option : option_table()) {
-    const bool is_given = std::ranges::count(given, &option, &RawOption::option) > 0;
-    errors.add_if(option.is_required_by(command.command) && !is_given, "--{} {} is missing: {}",
+    const bool is_explicit = std::ranges::count(raw_options, &option, &RawOption::option) > 0;
+    errors.add_if(option.is_required_by(command.command) && !is_explicit, "--{} {} is missing: {}",
                   option.name, option.value.placeholder,
                   option.help.substr(0, option.help.find_first_of(":;.")));
   }
-  validate_files(given, command.command, errors);
+  validate_files(raw_options, command.command, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);
   if (errors.empty()) return options;

@@ -70,7 +70,7 @@ enum Command : CommandMask {
 
 /// Maps each option that the user set (`lambda`) to the place where it was set: `--lambda`,
 /// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
-using GivenOptions = std::map<std::string, std::string, std::less<>>;
+using ExplicitOptions = std::map<std::string, std::string, std::less<>>;
 
 /// Fault injection for tests (--fault): the probabilities, in [0, 1), that an incoming datagram is
 /// dropped, duplicated or reordered, and the seed of the random generator.
@@ -100,15 +100,15 @@ struct LearnOptions {
   /// The input format (--from), which overrides detection by file extension.
   std::optional<sgd::InputFormat> from{};
   /// The options for fitting a recipe, which turns CSV or text input into features.
-  sgd::RecipeOptions raw{};
+  sgd::RecipeOptions recipe_options{};
   sgd::Loss loss = sgd::Loss::kHinge;
-  bool is_loss_given = false;  ///< True if the user set --loss.
+  bool is_loss_explicit = false;  ///< True if the user set --loss.
   /// The L2 regularization strength. Never empty after parsing; `train` searches several values.
   std::vector<double> lambda{};
   double l1 = 0;  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
-  sgd::DeclaredSchema shape{};  ///< The values of --features and --labels.
-  std::filesystem::path init;   ///< The model to warm-start from; may be empty.
+  sgd::DeclaredSchema schema{};  ///< The values of --features and --labels.
+  std::filesystem::path init;    ///< The model to warm-start from; may be empty.
   /// The maximum number of training rows that the `init` model counts as (--forget).
   std::optional<std::uint64_t> forget{};
   /// True if the model file also stores the gradient sums, so that --init can continue from them.
@@ -188,10 +188,10 @@ struct NodeOptions {
   bool metrics_per_peer = false;
   FaultSpec fault;
   /// The options that the user set explicitly. Only these must match a run that the node joins.
-  GivenOptions given;
+  ExplicitOptions explicit_options;
   /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
   [[nodiscard]] std::string option_source(std::string_view option) const {
-    return given.contains(option) ? given.find(option)->second : "";
+    return explicit_options.contains(option) ? explicit_options.find(option)->second : "";
   }
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;

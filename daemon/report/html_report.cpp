@@ -97,7 +97,7 @@ std::string render_card(std::string_view name, std::string_view value, std::stri
 /// Renders the cards at the top of the page: model quality, speed and node count.
 std::string render_summary_cards(const NodeReport& report, const StatsRows& test) {
   const ReportedResult& result = report.result;
-  const auto measures = result.measures.value_or(MetricsReport());
+  const auto metrics = result.measures.value_or(MetricsReport());
   // A node that left early has no final result, so its last evaluation is shown instead.
   const bool left_early = !result.elapsed_seconds && !test.empty();
   std::string text = "<div class=\"tiles\">\n";
@@ -105,18 +105,18 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
     text +=
         render_card(format_display("Test {}", http::primary_metric_name(report.setting("loss"))),
                     "-", http::kNoTestData);
-  } else if (measures.rmse) {
-    text += render_card("Test RMSE", to_display(measures.rmse),
+  } else if (metrics.rmse) {
+    text += render_card("Test RMSE", to_display(metrics.rmse),
                         format_display("always predicting the mean: {}; MAE of the model: {}",
-                                       measures.mean_rmse, measures.mae));
+                                       metrics.mean_rmse, metrics.mae));
   } else if (left_early) {
     text += render_card("Test accuracy", format_percent(test.back()[kAccuracy]),
                         "at the last evaluation");
   } else {
     text += render_card("Test accuracy", format_percent(result.test_accuracy),
-                        measures.majority_accuracy ? "always predicting the largest class: " +
-                                                         format_percent(measures.majority_accuracy)
-                                                   : "");
+                        metrics.majority_accuracy ? "always predicting the largest class: " +
+                                                        format_percent(metrics.majority_accuracy)
+                                                  : "");
   }
   std::string saved;
   if (result.best_row && *result.best_row < test.size() && report.run && report.run->rows > 0) {
@@ -124,8 +124,8 @@ std::string render_summary_cards(const NodeReport& report, const StatsRows& test
     saved = "the saved model, from epoch " + format_fixed(epoch, 1);
   }
   text +=
-      measures.rmse
-          ? render_card("Explained variance", format_percent(measures.r2), saved)
+      metrics.rmse
+          ? render_card("Explained variance", format_percent(metrics.r2), saved)
           : render_card("Test loss",
                         format_fixed(left_early ? test.back()[kLoss] : result.test_loss, 5), saved);
   const double updates = result.updates ? static_cast<double>(*result.updates) : NAN;
@@ -234,17 +234,17 @@ std::string render_key_values(std::string_view title, const json::value& object)
 }
 
 /// Renders the test metrics of each label, and the confusion matrix.
-std::string render_label_metrics(const MetricsReport& measures) {
-  if (!measures.labels || measures.labels->empty()) return {};
-  const std::vector<LabelReport>& labels = *measures.labels;
+std::string render_label_metrics(const MetricsReport& metrics) {
+  if (!metrics.labels || metrics.labels->empty()) return {};
+  const std::vector<LabelReport>& labels = *metrics.labels;
   const std::string text = "<h2>Test metrics by label</h2>\n" + render_struct_table(labels);
-  if (!measures.confusion || measures.confusion->size() != labels.size()) return text;
+  if (!metrics.confusion || metrics.confusion->size() != labels.size()) return text;
   std::string head = render_header_cell("col", "true \\ predicted");
   std::vector<std::string> rows;
   for (std::size_t i = 0; i < labels.size(); ++i) {
     head += render_header_cell("col", to_display(labels[i].label));
     rows.push_back(render_header_cell("row", to_display(labels[i].label)));
-    for (const std::uint64_t count : (*measures.confusion)[i])
+    for (const std::uint64_t count : (*metrics.confusion)[i])
       rows.back() += render_cell(to_display(count));
   }
   return text + render_table(head, rows);

@@ -124,7 +124,7 @@ sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, un
 
 std::vector<std::string> write_result_files(const NodeOptions& options,
                                             const sgd::LinearModel& model,
-                                            const sgd::FeatureInfo& notes,
+                                            const sgd::FeatureInfo& feature_info,
                                             const std::vector<sgd::HistoryPoint>& history) {
   std::vector<std::string> errors;
   const auto check = [&](const sgd::WriteResult& written) {
@@ -140,7 +140,7 @@ std::vector<std::string> write_result_files(const NodeOptions& options,
     save_model(options.out / "model.liblinear");
   }
   if (!options.model.empty()) save_model(options.model);
-  const std::string weights = sgd::to_weights_csv(model, notes);
+  const std::string weights = sgd::to_weights_csv(model, feature_info);
   check(write_file(options.out / "weights.csv", weights));
   if (!options.weights.empty()) check(write_file(options.weights, weights));
   check(write_file(options.out / "val_stats.csv", format_val_stats_csv(history)));

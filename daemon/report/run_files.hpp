@@ -63,7 +63,7 @@ using ReportGenerator = std::function<std::string(const http::UploadOutcome&)>;
 /// they are set. Skips model.liblinear if the model is too large for that format.
 /// Continues after a failure, and returns one error message per file that could not be written.
 [[nodiscard]] std::vector<std::string> write_result_files(
-    const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureInfo& notes,
+    const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureInfo& feature_info,
     const std::vector<sgd::HistoryPoint>& history);
 
 /// The reason why a directory could not be created or locked.

@@ -53,19 +53,19 @@ void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
   result.elapsed_seconds = final_result.elapsed_s;
   result.stop_reason = record.stop.reason;
   if (!record.history.empty()) result.best_row = record.model_row();
-  result.advice = final_advice(run, record);
+  result.advice = diagnose_final_model(run, record);
   result.diverged = final_result.has_diverged;
 }
 
 ReportedResult make_result(const sgd::Run& run) {
-  const sgd::RunSpec& info = *run.spec();
+  const sgd::RunSpec& spec = *run.spec();
   const sgd::Replica& replica = *run.replica();
   ReportedResult result;
   result.state_digest = sgd::hex(replica.digest());
   result.updates = replica.sums().updates();
-  result.epochs = static_cast<double>(*result.updates) / static_cast<double>(info.trained_rows());
-  if (info.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
-  if (run.final_record()) add_final_record(info, *run.final_record(), result);
+  result.epochs = static_cast<double>(*result.updates) / static_cast<double>(spec.trained_rows());
+  if (spec.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
+  if (run.final_record()) add_final_record(spec, *run.final_record(), result);
   result.sampling = to_sampling_info(replica);
   result.partial = !run.unreached().empty();
   return result;
@@ -73,7 +73,8 @@ ReportedResult make_result(const sgd::Run& run) {
 
 }  // namespace
 
-std::optional<std::string> final_advice(const sgd::RunSpec& run, const sgd::FinalRecord& record) {
+std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
+                                                const sgd::FinalRecord& record) {
   if (record.result.has_diverged) return std::string(sgd::kDivergedWarning);
   if (record.rows_missing > 0) {
     return fmt::format(
@@ -125,9 +126,9 @@ NodeReport make_node_report(const sgd::Run& run) {
   NodeReport report;
   report.version = version();
   if (run.spec() == nullptr) return report;
-  const sgd::RunSpec& info = *run.spec();
-  const sgd::RunConstants& constants = info.constants;
-  report.run = {sgd::hex(info.id),
+  const sgd::RunSpec& spec = *run.spec();
+  const sgd::RunConstants& constants = spec.constants;
+  report.run = {sgd::hex(spec.id),
                 constants.rows,
                 constants.preconditioner.size(),
                 constants.labels.labels.size(),
@@ -142,9 +143,9 @@ NodeReport make_node_report(const sgd::Run& run) {
     report.run->resumed_updates = resumed->updates;
   }
   // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
-  sgd::RunSettings settings = info.settings;
+  sgd::RunSettings settings = spec.settings;
   settings.class_weight =
-      settings.class_weight.with_numeric_labels(sgd::parse_class_names(info.recipe));
+      settings.class_weight.with_numeric_labels(sgd::parse_class_names(spec.recipe));
   report.settings = settings_to_json(settings);
   report.result = make_result(run);
   return report;

@@ -31,8 +31,8 @@ namespace hogwild::daemon {
 
 /// Returns a warning about the final model of a run, such as divergence, missing rows or a poor
 /// fit, with a suggested remedy. Returns std::nullopt if there is no problem.
-[[nodiscard]] std::optional<std::string> final_advice(const sgd::RunSpec& run,
-                                                      const sgd::FinalRecord& record);
+[[nodiscard]] std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
+                                                              const sgd::FinalRecord& record);
 
 /// Returns how many blocks of rows the finished epochs missed or repeated. Returns std::nullopt if
 /// the run does not count blocks, as with --shard.

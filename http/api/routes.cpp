@@ -361,12 +361,12 @@ std::optional<Response> check_authorization(const Request& request, std::string_
         403,
         "this node has no token, so it accepts no changes; start it with --http-token-file FILE");
   }
-  std::string_view given = request["Authorization"];
-  const bool is_bearer = ascii_iequal(take_until(given, ' '), "bearer");
-  given = trim_ascii(given);
+  std::string_view credential = request["Authorization"];
+  const bool is_bearer = ascii_iequal(take_until(credential, ' '), "bearer");
+  credential = trim_ascii(credential);
   // Compare in constant time, so that the response time reveals nothing about the token.
-  if (is_bearer && given.size() == access.token->size() &&
-      CRYPTO_memcmp(given.data(), access.token->data(), given.size()) == 0) {
+  if (is_bearer && credential.size() == access.token->size() &&
+      CRYPTO_memcmp(credential.data(), access.token->data(), credential.size()) == 0) {
     return std::nullopt;
   }
   return make_error_response(401, is_bearer

@@ -8,7 +8,7 @@
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(metrics)
+BOOST_AUTO_TEST_SUITE(prometheus)
 
 BOOST_AUTO_TEST_CASE(metrics_are_written_in_the_prometheus_text_format) {
   Histogram histogram{{0.001, 0.01}};

@@ -131,7 +131,7 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
   return text;
 }
 
-// To update the golden file, run this test with HOGWILD_ANSWERS=tests/http/responses.inc.
+// To update the golden file, run this test with HOGWILD_UPDATE_GOLDEN=tests/http/responses.inc.
 BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   FakeBackend fresh;
   FakeBackend sync;
@@ -140,7 +140,7 @@ BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
   fill_with_edge_cases(odd);
   const std::string text = render_all_responses("new", fresh) + render_all_responses("sync", sync) +
                            render_all_responses("odd", odd);
-  if (const char* const file = std::getenv("HOGWILD_ANSWERS")) {
+  if (const char* const file = std::getenv("HOGWILD_UPDATE_GOLDEN")) {
     std::ofstream(file) << "R\"~(" << text << ")~\"\n";
     return;
   }

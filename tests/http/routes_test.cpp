@@ -43,7 +43,7 @@ struct Node : FakeBackend {
     Response response(200, "text/event-stream", {});
     if (auto* immediate = std::get_if<Response>(&result)) response = *immediate;
     if (auto* deferred = std::get_if<DeferredResponse>(&result))
-      (*deferred)([&](Response given) { response = given; });
+      (*deferred)([&](Response delivered) { response = delivered; });
     std::string out = fmt::format("{} {}\n", response.result_int(), pattern);
     for (const auto& field : response) {
       out.append(field.name_string()).append(": ").append(field.value()) += '\n';
@@ -94,7 +94,7 @@ const std::string kJson = "Content-Type: application/json\n";
 const std::string kCsv = "Content-Type: text/csv; charset=utf-8\n";
 const std::string kProblem = "Content-Type: application/problem+json\n";
 
-BOOST_FIXTURE_TEST_SUITE(router, Node)
+BOOST_FIXTURE_TEST_SUITE(routes, Node)
 
 BOOST_AUTO_TEST_CASE(each_path_has_one_method_and_get_also_allows_head) {
   for (const Texts& paths : {kTables, kOtherPaths, kFilePaths}) {

@@ -5,7 +5,7 @@
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(events)
+BOOST_AUTO_TEST_SUITE(sse)
 
 // An id from an earlier process, or a malformed id, must not skip or repeat any event.
 BOOST_AUTO_TEST_CASE(unknown_event_id_resumes_at_the_next_event) {

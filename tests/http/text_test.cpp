@@ -10,7 +10,7 @@
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(texts)
+BOOST_AUTO_TEST_SUITE(text)
 
 using namespace std::chrono;
 

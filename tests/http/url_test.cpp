@@ -8,7 +8,7 @@
 namespace hogwild::http {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(urls)
+BOOST_AUTO_TEST_SUITE(url)
 
 BOOST_AUTO_TEST_CASE(host_and_port_round_trip) {
   for (const std::string text : {"127.0.0.1:7420", "0.0.0.0:0", "node-1.pods.svc:65535", "a_b:1",

@@ -227,8 +227,8 @@ BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
   std::size_t bad = 0;
   for (const std::size_t joiner : joiners) {
     BOOST_TEST(cluster.trained_updates(joiner) > 0U);
-    BOOST_TEST(cluster.node(joiner).report_corrupt_data <= 3U);
-    bad += cluster.node(joiner).report_corrupt_data;
+    BOOST_TEST(cluster.node(joiner).corrupt_downloads <= 3U);
+    bad += cluster.node(joiner).corrupt_downloads;
   }
   BOOST_TEST(bad > 0U);
 }

@@ -27,8 +27,8 @@ std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& opt
 }
 
 /// Returns the summary of a share of split text. Segments grow in size; the first may be empty.
-std::shared_ptr<const sgd::DataSummary> make_scan_summary(const SimOptions& options,
-                                                          sgd::StatsAssignment share) {
+std::shared_ptr<const sgd::DataSummary> make_split_summary(const SimOptions& options,
+                                                           sgd::StatsAssignment share) {
   sgd::DataSummary summary{.fingerprint = share.index, .test_fingerprint = 78, .assignment = share};
   const std::uint64_t count = options.text_segments;
   const auto first_row = [&](std::uint64_t i) { return options.rows * i * i / count / count; };
@@ -101,7 +101,7 @@ sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
                       .has_test = index_ < options_.nodes_with_test_data,
                       .test_fingerprint = 78};
   if (options_.is_sharded) data.summary = make_shard_summary(options_, index_);
-  if (share.count > 0) data.summary = make_scan_summary(options_, share);
+  if (share.count > 0) data.summary = make_split_summary(options_, share);
   if (options_.text_segments > 0) {
     data.text_id = 79;
     return data;
@@ -140,7 +140,7 @@ void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
     if (downloaded[i] == data_byte(i)) continue;
     require(options_.bad_donors > 0, "data fetched wrongly");
-    ++report_corrupt_data;
+    ++corrupt_downloads;
     core.run().report_corrupt_data(sgd::DataSplit::kTrain, now);
     return offer_or_fetch_data(now);
   }
@@ -210,13 +210,13 @@ Duration SimNode::flush_interval() const { return core.run().broadcast_interval(
 void SimNode::feed(Instant now) {
   sgd::RowQueue& queue = session_->queue;
   session_->control.wants_rows = false;
-  const sgd::FeedResult supply = core.run().feed(queue, now);
-  is_throttled_ = supply == sgd::FeedResult::kBlocked;
+  const sgd::FeedResult result = core.run().feed(queue, now);
+  is_throttled_ = result == sgd::FeedResult::kBlocked;
   next_feed_ =
-      supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
+      result == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t half_empty = queue.popped() + (queue.pushed() - queue.popped()) / 2;
   session_->control.refill_at =
-      supply == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
+      result == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
 }
 
 void SimNode::update_worker_control(Instant now) {

@@ -121,7 +121,7 @@ class SimNode {
   std::vector<std::uint32_t> row_counts;  ///< How often the worker trained on each row.
   std::uint64_t max_applied_updates = 0;  ///< The replica's peak during synchronous training.
   Bytes downloaded;
-  std::size_t report_corrupt_data = 0;  ///< How often the downloaded data were corrupt.
+  std::size_t corrupt_downloads = 0;    ///< How often the downloaded data were corrupt.
   std::vector<std::string> violations;  ///< Descriptions of the invariants that were broken.
 
  private:

@@ -22,15 +22,15 @@ class SimSession {
  public:
   /// `sums`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
   /// turn of the network thread.
-  SimSession(const sgd::RunSpec& info, const sgd::SharedSums& sums, const sgd::TrainingRows* rows,
+  SimSession(const sgd::RunSpec& spec, const sgd::SharedSums& sums, const sgd::TrainingRows* rows,
              std::mt19937_64& random, const std::function<void()>& wake)
-      : pending(info.layout()),
+      : pending(spec.layout()),
         control{.wake = wake},
         barrier(1, wake),
-        is_sync_(info.settings.is_sync()),
+        is_sync_(spec.settings.is_sync()),
         random_(random) {
     if (rows == nullptr) return;
-    rule_ = info.rule();
+    rule_ = spec.rule();
     // The portable kernels give the same bits on every processor.
     learner_.emplace(sgd::WorkerContext{*rows, rule_, sums, pending, queue, control,
                                         sgd::kPortableKernels, 1, is_sync_ ? &barrier : nullptr},
@@ -112,7 +112,7 @@ class SimSession {
     for (std::uint32_t i = 0; i < rows / 4; ++i) {
       const auto index = static_cast<std::uint32_t>(random_() % pending.layout().features());
       const auto stripe = index / sgd::PendingDelta::kStripeSize;
-      const auto claim = pending.try_lock_stripe(stripe);
+      const auto lock = pending.try_lock_stripe(stripe);
       pending.unsent(stripe)[index - pending.stripe_begin(stripe)] +=
           static_cast<std::int32_t>(random_() % 41) - 20;
       ++pending.versions(stripe)[(index - pending.stripe_begin(stripe)) / sgd::kTileSize];

@@ -7,7 +7,7 @@
 
 namespace hogwild::sim {
 
-BOOST_AUTO_TEST_SUITE(ending)
+BOOST_AUTO_TEST_SUITE(termination)
 
 // Near the limit, each member releases only its share of the remaining rows. At the higher speed,
 // the run's creator could finish before it learns of the other initial members.

@@ -120,7 +120,7 @@ http::Config NodeBackend::config() const {
 http::ReportStatus NodeBackend::report() const {
   http::ReportStatus report;
   report.complete = results_.has_all_files();
-  for (const sgd::FeatureImportance& effect : results_.effects()) {
+  for (const sgd::FeatureImportance& effect : results_.importances()) {
     report.effects.push_back({effect.name, effect.label, effect.effect});
   }
   report.upload = results_.upload_status();
@@ -138,9 +138,9 @@ http::ReportStatus NodeBackend::report() const {
 std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
   const sgd::Run& run = context_.run();
   if (run.spec() != nullptr && context_.rule) {
-    return [snapshot = run.model_snapshot(), info = *run.spec(), rule = context_.rule,
+    return [snapshot = run.model_snapshot(), spec = *run.spec(), rule = context_.rule,
             sigmoids = final_sigmoids(run)] {
-      return to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
+      return to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
     };
   }
   if (loader_.initial_model() == nullptr) return nullptr;
@@ -157,7 +157,7 @@ void NodeBackend::export_model(http::ModelFormat format,
   const sgd::RunSpec* run = context_.run().spec();
   boost::asio::post(
       context_.background,
-      [build = std::move(build), info = run != nullptr ? *run : sgd::RunSpec(), format,
+      [build = std::move(build), spec = run != nullptr ? *run : sgd::RunSpec(), format,
        token = export_jobs_, completion = std::move(completion)]() mutable {
         const sgd::LinearModel model = build();
         using enum http::ModelFormat;
@@ -168,7 +168,7 @@ void NodeBackend::export_model(http::ModelFormat format,
         std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
                             : format == kBinary
                                 ? sgd::to_binary(model)
-                                : sgd::to_weights_csv(model, make_feature_info(model, info));
+                                : sgd::to_weights_csv(model, make_feature_info(model, spec));
         // The token lives as long as the response body, so slow clients cannot make models pile up
         // in memory.
         const auto held =

@@ -36,25 +36,25 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
                    static_cast<double>(set.row_count()));
 }
 
-void fill_result_metrics(const sgd::Metrics& measures, const sgd::RunSpec& run,
+void fill_result_metrics(const sgd::Metrics& metrics, const sgd::RunSpec& run,
                          http::ResultInfo& result) {
-  if (measures.rows == 0) return;
-  if (measures.is_regression()) {
-    result.rmse = if_finite(measures.regression.rmse);
-    result.mae = if_finite(measures.regression.mae);
-    result.r2 = if_finite(measures.regression.r2);
-    result.mean_rmse = if_finite(measures.regression.mean_rmse);
+  if (metrics.rows == 0) return;
+  if (metrics.is_regression()) {
+    result.rmse = if_finite(metrics.regression.rmse);
+    result.mae = if_finite(metrics.regression.mae);
+    result.r2 = if_finite(metrics.regression.r2);
+    result.mean_rmse = if_finite(metrics.regression.mean_rmse);
     return;
   }
-  result.log_loss = if_finite(measures.log_loss);
-  if (measures.is_multilabel) return;
-  result.majority_accuracy = measures.majority_accuracy();
-  result.balanced_accuracy = measures.balanced_accuracy();
-  if (!measures.is_binary()) return;
-  result.f1 = sgd::compute_f1(measures.labels[1]);
+  result.log_loss = if_finite(metrics.log_loss);
+  if (metrics.is_multilabel) return;
+  result.majority_accuracy = metrics.majority_accuracy();
+  result.balanced_accuracy = metrics.balanced_accuracy();
+  if (!metrics.is_binary()) return;
+  result.f1 = sgd::compute_f1(metrics.labels[1]);
   result.positive =
       sgd::format_label(run.constants.labels.positive(), sgd::parse_class_names(run.recipe));
-  result.roc_auc = if_finite(measures.roc_auc);
+  result.roc_auc = if_finite(metrics.roc_auc);
 }
 
 /// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
@@ -214,14 +214,14 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
 // REQUIRES: the node has joined a run.
 http::RunOverview NodeBackend::run_overview() const {
   const sgd::Run& run = context_.run();
-  const sgd::RunSpec& info = *run.spec();
+  const sgd::RunSpec& spec = *run.spec();
   http::RunOverview overview;
-  overview.id = hex(info.id);
-  overview.loss = std::string(sgd::to_string(info.settings.loss));
-  overview.lambda = info.settings.lambda;
-  overview.features = info.constants.preconditioner.size();
-  overview.rows = info.constants.rows;
-  overview.seed = std::to_string(info.settings.seed);
+  overview.id = hex(spec.id);
+  overview.loss = std::string(sgd::to_string(spec.settings.loss));
+  overview.lambda = spec.settings.lambda;
+  overview.features = spec.constants.preconditioner.size();
+  overview.rows = spec.constants.rows;
+  overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = run.joined()->rows_missing();
   if (const auto& resumed = run.joined()->resumed) {
     overview.resumed_from = overview.id;
@@ -280,7 +280,7 @@ http::NodeStatus NodeBackend::status() const {
     if (run.final_record()) {
       status.result->objective = if_finite(run.final_record()->result.objective);
       fill_result_metrics(run.final_record()->result.metrics, *run.spec(), *status.result);
-      status.result->advice = final_advice(*run.spec(), *run.final_record());
+      status.result->advice = diagnose_final_model(*run.spec(), *run.final_record());
       status.result->diverged = run.final_record()->result.has_diverged;
     }
   }

@@ -32,15 +32,15 @@ bool Checkpointer::save() {
   const std::uint64_t updates = run.replica()->sums().updates();
   const std::pair saved(run.spec()->id, run.replica()->digest());
   if (saved == last_saved_) return false;
-  if (!info_ || info_->id != run.spec()->id) {
-    info_ = std::make_shared<const sgd::RunSpec>(*run.spec());
+  if (!spec_ || spec_->id != run.spec()->id) {
+    spec_ = std::make_shared<const sgd::RunSpec>(*run.spec());
   }
   is_saving_ = true;
   context_.run_in_background(
-      [info = info_, state = run.state(NodeContext::Clock::now()),
+      [spec = spec_, state = run.state(NodeContext::Clock::now()),
        path = checkpoint_path(context_.options.state), cluster = context_.options.cluster] {
         const Instant started_at = NodeContext::Clock::now();
-        auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*info, state));
+        auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*spec, state));
         return std::pair(std::move(bytes),
                          sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },

@@ -40,7 +40,7 @@ class Checkpointer {
   NodeContext& context_;
   http::CheckpointInfo counters_;
   Instant written_at_{};
-  std::shared_ptr<const sgd::RunSpec> info_;           ///< Shared with the background job.
+  std::shared_ptr<const sgd::RunSpec> spec_;           ///< Shared with the background job.
   std::pair<sgd::RunId, std::uint64_t> last_saved_{};  ///< The run id and the state digest.
   bool is_saving_ = false;
   bool is_removing_ = false;

@@ -28,14 +28,13 @@ std::string_view split_name(sgd::DataSplit split) {
 }
 
 /// Adds a note that explains why this node had to read all rows despite --split.
-void note_split_fallback(const LearnOptions& learn, const std::string& obstacle,
-                         TrainingData& data) {
+void note_split_fallback(const LearnOptions& learn, const std::string& reason, TrainingData& data) {
   if (learn.holdout_fraction()) {
     data.notes.emplace_back(
         "--split: each node reads all rows to hold out a test set; name a file in --test to avoid "
         "this");
   } else if (!sgd::is_cache_file(learn.train)) {
-    data.notes.push_back("--split: each node reads all rows, because " + obstacle +
+    data.notes.push_back("--split: each node reads all rows, because " + reason +
                          "; train on a cache to avoid this, see hogwild data convert");
   }
 }
@@ -186,8 +185,8 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
   context_.call_run(&sgd::Run::on_data_loaded, std::move(data));
   offer_data();
   // Two separate runs may have merged while the shard was being laid out for one of them.
-  const sgd::RunSpec* info = context_.run().spec();
-  if (info != nullptr && info->is_built_from_summaries()) lay_out_shard(*info);
+  const sgd::RunSpec* spec = context_.run().spec();
+  if (spec != nullptr && spec->is_built_from_summaries()) lay_out_shard(*spec);
   run_statistics_pass();  // This node's share may have changed during the load.
 }
 
@@ -233,14 +232,14 @@ void DataLoader::on_run_joined() {
 }
 
 void DataLoader::fetch_missing_data() {
-  const sgd::RunSpec& info = *context_.run().spec();
-  if (info.is_built_from_summaries()) return lay_out_shard(info);
+  const sgd::RunSpec& spec = *context_.run().spec();
+  if (spec.is_built_from_summaries()) return lay_out_shard(spec);
   if (data_ || is_loading() || !context_.options.learn.train.empty()) return;
-  run_learn_options_ = merged_learn_options(info);
-  run_learn_options_.train = info.settings.train_source;
+  run_learn_options_ = merged_learn_options(spec);
+  run_learn_options_.train = spec.settings.train_source;
   downloads_ = {};
   if (run_learn_options_.train.empty()) start_download(sgd::DataSplit::kTrain);
-  if (run_learn_options_.test.empty() && info.constants.test_fingerprint != 0) {
+  if (run_learn_options_.test.empty() && spec.constants.test_fingerprint != 0) {
     start_download(sgd::DataSplit::kTest);
   }
   load_downloads();
@@ -251,44 +250,44 @@ bool DataLoader::is_fetching() const {
                              [](const auto& split) { return split && split->path.empty(); });
 }
 
-LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& info) const {
+LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   LearnOptions learn = context_.options.learn;
-  if (learn.test.empty()) learn.test = info.settings.test_source;
-  learn.shape = info.settings.schema;
-  learn.recipe_text = info.recipe;
+  if (learn.test.empty()) learn.test = spec.settings.test_source;
+  learn.schema = spec.settings.schema;
+  learn.recipe_text = spec.recipe;
   return learn;
 }
 
 // Each member keeps its own rows and never sends them. A member without training rows only
 // replicates the state, and can evaluate it if it has test data.
-void DataLoader::lay_out_shard(const sgd::RunSpec& info) {
-  if (is_loading() || laid_out_for_run_ == info.id) return;
+void DataLoader::lay_out_shard(const sgd::RunSpec& spec) {
+  if (is_loading() || laid_out_for_run_ == spec.id) return;
   if (data_ && !data_->segments.empty()) {
-    laid_out_for_run_ = info.id;
+    laid_out_for_run_ = spec.id;
     const auto members =
-        std::max<std::size_t>(context_.run().peers().size() + 1, info.settings.expect);
-    if (const auto reason = diagnose_split(info.constants.segments, members); !reason.empty()) {
+        std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
+    if (const auto reason = diagnose_split(spec.constants.segments, members); !reason.empty()) {
       context_.log.warning(
           "shares_unlike",
           {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
     }
-    return start_loading([listed = data_, learn = merged_learn_options(info),
-                          constants = info.constants, members](sgd::LoadProgress* progress) {
+    return start_loading([listed = data_, learn = merged_learn_options(spec),
+                          constants = spec.constants, members](sgd::LoadProgress* progress) {
       return open_text_segments(*listed, learn, constants, members, progress);
     });
   }
   if (!data_ || !data_->train) {
-    run_learn_options_ = merged_learn_options(info);
+    run_learn_options_ = merged_learn_options(spec);
     if (data_ || run_learn_options_.test.empty() || !context_.options.learn.train.empty()) return;
-    laid_out_for_run_ = info.id;
+    laid_out_for_run_ = spec.id;
     return start_loading(
-        [learn = run_learn_options_, constants = info.constants](sgd::LoadProgress* progress) {
+        [learn = run_learn_options_, constants = spec.constants](sgd::LoadProgress* progress) {
           return load_test_data(learn, constants, progress);
         });
   }
-  laid_out_for_run_ = info.id;
-  start_loading([shard = data_, learn = merged_learn_options(info),
-                 constants = info.constants](sgd::LoadProgress* progress) {
+  laid_out_for_run_ = spec.id;
+  start_loading([shard = data_, learn = merged_learn_options(spec),
+                 constants = spec.constants](sgd::LoadProgress* progress) {
     return prepare_shard(*shard, learn, constants, progress);
   });
 }
@@ -348,8 +347,8 @@ void DataLoader::load_downloads() {
     (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
   }
   start_loading([fetched, learn = run_learn_options_,
-                 info = *context_.run().spec()](sgd::LoadProgress* progress) {
-    return load_fetched_data(fetched, learn, info, progress);
+                 spec = *context_.run().spec()](sgd::LoadProgress* progress) {
+    return load_fetched_data(fetched, learn, spec, progress);
   });
 }
 
@@ -386,15 +385,15 @@ std::shared_ptr<const TrainingData> DataLoader::run_data() const {
 
 // Synthetic data are not offered, because every node can generate them.
 void DataLoader::offer_data() {
-  const sgd::RunSpec* info = context_.run().spec();
-  if (info == nullptr || !data_ || offered_for_run_ == info->id || info->is_built_from_summaries())
+  const sgd::RunSpec* spec = context_.run().spec();
+  if (spec == nullptr || !data_ || offered_for_run_ == spec->id || spec->is_built_from_summaries())
     return;
-  offered_for_run_ = info->id;
-  const bool is_train_needed = info->settings.train_source.empty();
-  const bool is_test_needed = info->settings.test_source.empty();
+  offered_for_run_ = spec->id;
+  const bool is_train_needed = spec->settings.train_source.empty();
+  const bool is_test_needed = spec->settings.test_source.empty();
   if (!is_train_needed && !is_test_needed) return;
   context_.run_in_background(
-      [data = data_, constants = info->constants, is_train_needed, is_test_needed] {
+      [data = data_, constants = spec->constants, is_train_needed, is_test_needed] {
         std::array<std::optional<sgd::OfferedData>, 2> offers;
         for (const sgd::DataSplit split : kSplits) {
           const bool is_needed = split == sgd::DataSplit::kTrain ? is_train_needed : is_test_needed;
@@ -404,7 +403,7 @@ void DataLoader::offer_data() {
         }
         return offers;
       },
-      [this, run = info->id](auto offers) {
+      [this, run = spec->id](auto offers) {
         if (context_.run().spec() == nullptr || context_.run().spec()->id != run) return;
         for (const sgd::DataSplit split : kSplits) {
           auto& offer = offers[static_cast<std::size_t>(split)];

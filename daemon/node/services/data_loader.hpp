@@ -65,10 +65,10 @@ class DataLoader {
   void reject_data(const SensitiveText& reason, int exit_code);
   [[nodiscard]] sgd::LocalData to_local_data(const TrainingData& loaded);
   /// Returns the user's options, completed with the settings of the run.
-  [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& info) const;
+  [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& spec) const;
   void fetch_missing_data();
   /// Renumbers the local rows to the run's feature order (--shard, or --split on text).
-  void lay_out_shard(const sgd::RunSpec& info);
+  void lay_out_shard(const sgd::RunSpec& spec);
   void start_download(sgd::DataSplit split);
   void load_downloads();
   /// Discards invalid downloads and fetches them again. Returns false if a retry cannot help.

@@ -125,21 +125,21 @@ void RunResults::export_model() {
   }
   is_exporting_ = true;
   context_.run_in_background(
-      [snapshot = run.model_snapshot(), info = *run.spec(), history = run.history(),
+      [snapshot = run.model_snapshot(), spec = *run.spec(), history = run.history(),
        rule = context_.rule, sigmoids = run.final_record()->result.sigmoids,
        options = context_.options] {
         const sgd::LinearModel model =
-            to_linear_model(sgd::compute_weights(snapshot, *rule), info, sigmoids);
-        const sgd::FeatureInfo notes = make_feature_info(model, info);
-        const auto errors = write_result_files(options, model, notes, history);
-        return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, notes));
+            to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
+        const sgd::FeatureInfo feature_info = make_feature_info(model, spec);
+        const auto errors = write_result_files(options, model, feature_info, history);
+        return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, feature_info));
       },
       [this](const auto& exported) {
-        const auto& [errors, nonzero_weights, effects] = exported;
+        const auto& [errors, nonzero_weights, importances] = exported;
         is_exporting_ = false;
         is_exported_ = true;
         nonzero_weights_ = nonzero_weights;
-        effects_ = effects;
+        importances_ = importances;
         if (errors.empty()) return checkpointer_.discard();
         for (const auto& error : errors) context_.log.warning("export_failed", {{"reason", error}});
         context_.exit_code = kFailed;
@@ -287,9 +287,9 @@ void RunResults::print_result() {
   const sgd::Run& run = context_.run();
   const sgd::FinalRecord& record = *run.final_record();
   const auto rows = static_cast<double>(run.spec()->trained_rows());
-  const sgd::Metrics& measures = record.result.metrics;
+  const sgd::Metrics& metrics = record.result.metrics;
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
-  const double rmse = measures.rows > 0 ? measures.regression.rmse : sgd::kUnknown;
+  const double rmse = metrics.rows > 0 ? metrics.regression.rmse : sgd::kUnknown;
   const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
   context_.log.event(LogLevel::kMinimal, "result",
                      {{metric_name, is_regression ? rmse : record.result.test_accuracy},
@@ -309,21 +309,21 @@ void RunResults::print_result() {
   }
   if (has_diverged_ && !context_.options.log.has_viewer) {  // A viewer prints it with the result.
     context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
-  } else if (const auto advice = final_advice(*run.spec(), record)) {
+  } else if (const auto advice = diagnose_final_model(*run.spec(), record)) {
     context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
   }
-  if (measures.is_regression()) {
+  if (metrics.is_regression()) {
     context_.log.event(LogLevel::kMinimal, "result_measures",
-                       {{"mae", measures.regression.mae},
-                        {"r2", measures.regression.r2},
-                        {"mean_rmse", measures.regression.mean_rmse}});
-  } else if (measures.rows > 0 && !measures.is_multilabel) {
-    std::vector<LogField> fields{{"majority_accuracy", measures.majority_accuracy()},
-                                 {"balanced_accuracy", measures.balanced_accuracy()},
-                                 {"macro_f1", measures.macro_f1()}};
+                       {{"mae", metrics.regression.mae},
+                        {"r2", metrics.regression.r2},
+                        {"mean_rmse", metrics.regression.mean_rmse}});
+  } else if (metrics.rows > 0 && !metrics.is_multilabel) {
+    std::vector<LogField> fields{{"majority_accuracy", metrics.majority_accuracy()},
+                                 {"balanced_accuracy", metrics.balanced_accuracy()},
+                                 {"macro_f1", metrics.macro_f1()}};
     // These two metrics are not defined for every model.
-    if (std::isfinite(measures.roc_auc)) fields.push_back({"roc_auc", measures.roc_auc});
-    if (std::isfinite(measures.log_loss)) fields.push_back({"log_loss", measures.log_loss});
+    if (std::isfinite(metrics.roc_auc)) fields.push_back({"roc_auc", metrics.roc_auc});
+    if (std::isfinite(metrics.log_loss)) fields.push_back({"log_loss", metrics.log_loss});
     context_.log.event(LogLevel::kMinimal, "result_measures", fields);
   }
   if (run.spec()->constants.labels.is_multilabel) {

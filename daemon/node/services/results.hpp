@@ -56,7 +56,9 @@ class RunResults {
   /// Returns true if the run has ended with a diverged model.
   [[nodiscard]] bool has_diverged() const { return has_diverged_; }
   /// Returns the model's most important features. Empty until the model is exported.
-  [[nodiscard]] const std::vector<sgd::FeatureImportance>& effects() const { return effects_; }
+  [[nodiscard]] const std::vector<sgd::FeatureImportance>& importances() const {
+    return importances_;
+  }
   /// Returns the state of the upload, or std::nullopt without --upload or before the export.
   [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
   /// Returns the error message of each file whose upload failed, keyed by file name.
@@ -90,7 +92,7 @@ class RunResults {
   std::map<std::string, std::string> upload_errors_;
   std::string upload_failure_;  ///< Empty unless this node's upload has failed.
   std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
-  std::vector<sgd::FeatureImportance> effects_;
+  std::vector<sgd::FeatureImportance> importances_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
   bool is_exporting_ = false;
   bool is_exported_ = false;

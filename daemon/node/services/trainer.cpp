@@ -99,12 +99,12 @@ Instant Trainer::next_deadline() const {
 // times between two flushes. Under a rate limit, a timer refills the queue instead.
 void Trainer::feed(Instant now) {
   session_->control.wants_rows.store(false, std::memory_order_relaxed);
-  const sgd::FeedResult supply = context_.run().feed(session_->queue, now);
-  is_throttled_ = supply == sgd::FeedResult::kBlocked;
+  const sgd::FeedResult result = context_.run().feed(session_->queue, now);
+  is_throttled_ = result == sgd::FeedResult::kBlocked;
   next_feed_ =
-      supply == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
+      result == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
   const std::uint64_t popped = session_->queue.popped();
-  session_->control.refill_at.store(supply == sgd::FeedResult::kFull
+  session_->control.refill_at.store(result == sgd::FeedResult::kFull
                                         ? popped + (session_->queue.pushed() - popped) / 2
                                         : sgd::WorkerControl::kNever,
                                     std::memory_order_relaxed);
@@ -128,9 +128,9 @@ void Trainer::step_round(Instant now) {
 }
 
 void Trainer::flush(Instant now) {
-  const sgd::RunSpec* info = context_.run().spec();
-  if (info == nullptr) return;
-  const sgd::Interval& interval = info->settings.broadcast_interval;
+  const sgd::RunSpec* spec = context_.run().spec();
+  if (spec == nullptr) return;
+  const sgd::Interval& interval = spec->settings.broadcast_interval;
   next_flush_ = now + context_.run().broadcast_interval();
   const bool is_due = !interval.in_updates || pending_updates() >= interval.amount || is_throttled_;
   const bool should_publish = is_due && can_publish();

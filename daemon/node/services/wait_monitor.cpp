@@ -91,9 +91,10 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   std::string loading_peer;
   bool has_run = false;
   for (const auto& [id, peer] : run.peers()) {
-    const bool is_scanning =
+    const bool is_computing_statistics =
         peer.heartbeat.text_id != 0 && peer.heartbeat.summarized_share.count == 0;
-    if (!peer.heartbeat.is_loaded || is_scanning) loading_peer = context_.core->member_name(id);
+    if (!peer.heartbeat.is_loaded || is_computing_statistics)
+      loading_peer = context_.core->member_name(id);
     has_run = has_run || peer.heartbeat.run != 0;
   }
   if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};

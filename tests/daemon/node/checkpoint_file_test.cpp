@@ -16,18 +16,18 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
   BOOST_TEST(write_checkpoint(path / "below", "c", content).error().contains("checkpoint/below"));
   const CheckpointFile written = read_checkpoint(path).value().value();
   BOOST_TEST((written.cluster == "clöuster" && written.content == content));
-  const std::string whole = read_file_to_string(path);
+  const std::string original = read_file_to_string(path);
   const auto is_refused = [&](const std::string& text) {
     write_string_to_file(path, text);
     const auto read = read_checkpoint(path);
     return !read && read.error().starts_with(path.string()) && read.error().contains("remove it");
   };
-  for (std::size_t at = 0; at < whole.size(); ++at) {
-    std::string changed = whole;
+  for (std::size_t at = 0; at < original.size(); ++at) {
+    std::string changed = original;
     changed[at] = static_cast<char>(changed[at] ^ 0x10);
-    BOOST_TEST((is_refused(changed) && is_refused(whole.substr(0, at))), at);
+    BOOST_TEST((is_refused(changed) && is_refused(original.substr(0, at))), at);
   }
-  write_string_to_file(path, "hwckpt1\n" + whole.substr(8));
+  write_string_to_file(path, "hwckpt1\n" + original.substr(8));
   BOOST_TEST(read_checkpoint(path).error().contains("another version"));
 }
 

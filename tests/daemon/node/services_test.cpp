@@ -17,7 +17,7 @@
 
 namespace hogwild::daemon {
 
-BOOST_AUTO_TEST_SUITE(node_services)
+BOOST_AUTO_TEST_SUITE(services)
 
 namespace {
 

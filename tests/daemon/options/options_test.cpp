@@ -125,7 +125,8 @@ BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
     BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value),
                name);
   }
-  BOOST_TEST((options.upload.empty() && !options.fault.is_enabled() && options.given.empty()));
+  BOOST_TEST(
+      (options.upload.empty() && !options.fault.is_enabled() && options.explicit_options.empty()));
 }
 
 BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
@@ -164,7 +165,8 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
     BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.l1 == 1e-5));
     BOOST_TEST((learn.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
     BOOST_TEST(learn.class_weight.to_string() == "-1=2,1=0.5");
-    BOOST_TEST((learn.shape.features == 70 && learn.shape.labels == std::vector<float>{-1, 1, 2}));
+    BOOST_TEST(
+        (learn.schema.features == 70 && learn.schema.labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.holdout_fraction().value() == 0.005);
   }
   BOOST_TEST(
@@ -177,23 +179,26 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
 
 BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
   auto got = parse_or_fail("train a.csv --label y --model m --report r --cv 5");
-  BOOST_TEST((got.learn.raw.label_column == "y" && got.model == "m" && got.report == "r" &&
-              got.folds == 5));
+  BOOST_TEST((got.learn.recipe_options.label_column == "y" && got.model == "m" &&
+              got.report == "r" && got.folds == 5));
   got = parse_or_fail("predict --model m - --output o --scores");
   BOOST_TEST((got.model == "m" && got.data == "-" && got.output == "o" && got.scores));
   got = parse_or_fail("data info --json -- --odd");
   BOOST_TEST((got.command == kDataInfoCommand && got.data == "--odd" &&
               got.format == OutputFormat::kJson));
   BOOST_TEST(parse_or_fail("data synth synth:rcv1?n=10").output.empty());
-  BOOST_TEST(parse_or_fail("data convert --hash 9 in.csv out.svm").learn.raw.hash_bits == 9U);
+  BOOST_TEST(parse_or_fail("data convert --hash 9 in.csv out.svm").learn.recipe_options.hash_bits ==
+             9U);
   got = parse_or_fail(
       "data convert --from csv --columns a=b=text,c=ignored --columns d=numeric --delimiter tab - "
       "y.svm.gz");
   BOOST_TEST((got.data == "-" && got.output == "y.svm.gz"));
-  BOOST_TEST((got.learn.from == sgd::InputFormat::kCsv && got.learn.raw.delimiter == '\t'));
+  BOOST_TEST(
+      (got.learn.from == sgd::InputFormat::kCsv && got.learn.recipe_options.delimiter == '\t'));
   using enum sgd::ColumnKind;
-  BOOST_TEST((got.learn.raw.columns ==
-              decltype(got.learn.raw.columns){{"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
+  BOOST_TEST(
+      (got.learn.recipe_options.columns == decltype(got.learn.recipe_options.columns){
+                                               {"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
   got = parse_or_fail("report out --upload https://x/ --ca-file ca");
   BOOST_TEST((got.out == "out" && got.upload == "https://x" && got.ca_file == "ca"));
 }
@@ -244,7 +249,7 @@ BOOST_AUTO_TEST_CASE(flags_override_the_environment_which_overrides_the_config_f
       if (!option.belongs_to(command.command) || option.name == "config") continue;
       const std::string name(option.name);
       write("c.toml", name + " = \"file\"\n");
-      const auto given = [&](Strings flags, const Strings& environment) -> std::string {
+      const auto resolve_option = [&](Strings flags, const Strings& environment) -> std::string {
         UsageErrors missing;
         flags.push_back("--config=c.toml");
         const auto all = collect_options(command, flags, environment, missing);
@@ -253,18 +258,20 @@ BOOST_AUTO_TEST_CASE(flags_override_the_environment_which_overrides_the_config_f
         return found == all.end() ? "" : found->source + ' ' + found->values.at(0);
       };
       const std::string key = environment_variable_name(name);
-      BOOST_TEST(given({"--" + name + "=true"}, {key + "=false"}) == "--" + name + " true");
-      BOOST_TEST(given({}, {key + "=false"}) == key + " false");
+      BOOST_TEST(resolve_option({"--" + name + "=true"}, {key + "=false"}) ==
+                 "--" + name + " true");
+      BOOST_TEST(resolve_option({}, {key + "=false"}) == key + " false");
       const std::string from_file = name + " in c.toml:1 file";
-      BOOST_TEST(given({}, {}) == from_file);
-      BOOST_TEST(given({}, {key + "="}) == from_file);  // An empty variable is not set.
+      BOOST_TEST(resolve_option({}, {}) == from_file);
+      BOOST_TEST(resolve_option({}, {key + "="}) == from_file);  // An empty variable is not set.
     }
   }
 }
 
 BOOST_AUTO_TEST_CASE(options_record_their_sources) {
   const Options options = parse_or_fail("HOGWILD_EPOCHS=9 HOGWILD_BIAS=true node --bias=false");
-  BOOST_TEST((options.given == GivenOptions{{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
+  BOOST_TEST((options.explicit_options ==
+              ExplicitOptions{{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
   BOOST_TEST(!options.learn.bias);
 }
 

@@ -7,7 +7,7 @@
 namespace hogwild::daemon {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(reports)
+BOOST_AUTO_TEST_SUITE(report)
 
 namespace json = boost::json;
 

@@ -8,7 +8,7 @@
 namespace hogwild::daemon {
 namespace {
 
-BOOST_AUTO_TEST_SUITE(svg_charts)
+BOOST_AUTO_TEST_SUITE(svg_chart)
 
 BOOST_AUTO_TEST_CASE(ticks_are_round_and_within_the_axis) {
   BOOST_TEST(compute_axis_ticks(0, 1, 5) == (std::vector<double>{0, 0.2, 0.4, 0.6, 0.8, 1}),

@@ -5,7 +5,7 @@
 
 namespace hogwild::daemon {
 
-BOOST_AUTO_TEST_SUITE(lambda_search)
+BOOST_AUTO_TEST_SUITE(grid_search)
 
 BOOST_AUTO_TEST_CASE(the_smallest_loss_wins_and_a_tie_goes_to_the_largest_lambda) {
   // Returns the chosen lambda, or 0 if there is none.
