@@ -31,8 +31,7 @@ bool ConnectionLimiter::reserve_bytes(ClientSlot& slot, std::size_t bytes, std::
   return true;
 }
 
-bool ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) {
-  if (max_streams == 0) return false;
+void ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) {
   std::size_t streams = 0;
   ClientSlot* oldest = nullptr;
   for (ClientSlot* const each : slots_) {
@@ -42,7 +41,6 @@ bool ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) 
   }
   if (oldest != nullptr && streams >= max_streams) oldest->close();
   slot.stream_start = ++logical_time_;
-  return true;
 }
 
 ClientSlot* ConnectionLimiter::find_least_active(std::size_t min_bytes) const {

@@ -58,8 +58,8 @@ class ConnectionLimiter {
   /// the total is at most `max_bytes`. Returns false if it cannot free enough.
   [[nodiscard]] bool reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes);
   /// Registers `slot` as an event stream. If `max_streams` streams are already open, closes the
-  /// oldest. Returns false only if `max_streams` is 0.
-  [[nodiscard]] bool start_stream(ClientSlot& slot, std::size_t max_streams);
+  /// oldest. REQUIRES: max_streams > 0.
+  void start_stream(ClientSlot& slot, std::size_t max_streams);
 
  private:
   /// Returns the least recently active evictable client that buffers at least `min_bytes`, or null.

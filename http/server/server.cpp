@@ -247,9 +247,12 @@ class Server::Session {
       RouteResult routed = route_request(request, server_->access, *server_->backend);
       if (auto* const deferred = std::get_if<DeferredResponse>(&routed.result)) {
         routed.result = co_await wait_for(std::move(*deferred));
-      } else if (std::holds_alternative<EventStream>(routed.result) &&
-                 !server_->limiter.start_stream(slot_, options().max_streams)) {
-        routed.result = make_error_response(503, "event streams are disabled on this node");
+      } else if (std::holds_alternative<EventStream>(routed.result)) {
+        if (options().max_streams == 0) {
+          routed.result = make_error_response(503, "event streams are disabled on this node");
+        } else if (request.method() != beast::http::verb::head) {  // HEAD must not evict a stream.
+          server_->limiter.start_stream(slot_, options().max_streams);
+        }
       }
       co_return routed;
     } catch (const std::exception& failure) {
