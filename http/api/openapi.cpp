@@ -72,7 +72,9 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"balanced_accuracy", "The mean of the recalls of all classes."},
     {"blocks", "The number of blocks of rows per epoch."},
     {"change",
-     "The last change that this node saw: joined, suspect, refuted, failed, returned or left."},
+     "The last change that this node saw: joined, suspect, refuted, failed, returned or left. In a "
+     "member event it can also be changed (new metadata or address) or reaped (removed from the "
+     "member list)."},
     {"checkpoint", "The saved state of the run; null without --state."},
     {"complete", "True if all output files of the run have been written."},
     {"contributors", "The number of members whose work the last round included."},
@@ -92,7 +94,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"served_model", "The file name of the model in --init, if wait_reason is run."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
     {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
-    {"lambda", "With several values, the best one so far."},
+    {"lambda", "The L2 regularization strength."},
     {"log_loss", "The log loss on the test data; null if the model has no probabilities."},
     {"mae", "The mean absolute error on the test data; null except for regression."},
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},
@@ -250,6 +252,7 @@ std::string make_openapi_document(std::span<const Route> routes) {
   schemas["member"] = make_schema<MemberStatus>();
   schemas["coordinator"] = make_schema<LeaderEvent>();
   schemas["evaluation"] = make_schema<HistoryRow>();
+  schemas["uploading"] = make_schema<FinishedEvent>();
   schemas["finished"] = make_schema<FinishedEvent>();
   json::object paths;
   for (const Route& route : routes) {

@@ -116,6 +116,21 @@ BOOST_AUTO_TEST_CASE(each_path_has_one_method_and_get_also_allows_head) {
             {"Policy: same-origin"});
 }
 
+BOOST_AUTO_TEST_CASE(openapi_document_describes_each_event_and_each_member_change) {
+  const std::string response = send_request("GET /v1/openapi.json");
+  const boost::json::value document = boost::json::parse(response.substr(response.find("\n\n")));
+  const boost::json::object& schemas = document.at("components").at("schemas").as_object();
+  for (const char* event : {"member", "coordinator", "evaluation", "uploading", "finished"}) {
+    BOOST_TEST(schemas.contains(event), event);
+  }
+  const std::string description(
+      schemas.at("member").at("properties").at("change").at("description").as_string());
+  for (const char* change :
+       {"joined", "suspect", "refuted", "failed", "returned", "left", "changed", "reaped"}) {
+    BOOST_TEST(description.contains(change), change);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(unknown_path_is_404_whatever_the_method) {
   for (const std::string method : {"GET ", "HEAD ", "POST ", "DELETE "}) {
     check_all(404, method,
