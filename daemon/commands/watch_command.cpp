@@ -59,7 +59,7 @@ void print_quality(const http::NodeStatus& status, const http::ResultInfo& resul
              objective);
   }
   if (result.balanced_accuracy) {
-    print_to(stdout, "measures   balanced accuracy {}{}\n",
+    print_to(stdout, "metrics    balanced accuracy {}{}\n",
              format_percent(result.balanced_accuracy),
              result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : "");
     print_to(stdout, "baseline   {} by always predicting the largest class\n",
@@ -311,8 +311,8 @@ class RunWatcher {
                                      : "left",
              format_count(static_cast<std::uint64_t>(live), "node"),
              is_live     ? "now"
-             : live == 1 ? "goes on"
-                         : "go on");
+             : live == 1 ? "continues"
+                         : "continue");
   }
 
   /// Prints the result once, and the outcome of the upload as soon as that is known.

@@ -102,9 +102,9 @@ void Node::open_ports() {
     }
   }
   if (requested_http_port != 0 && requested_http_port != options.http.port) {
-    options.notices.push_back(
-        fmt::format("the usual ports are in use; this node uses {} for other nodes and {} for HTTP",
-                    options.gossip.port, options.http.port));
+    options.notices.push_back(fmt::format(
+        "the default ports are in use; this node uses {} for other nodes and {} for HTTP",
+        options.gossip.port, options.http.port));
   }
 }
 

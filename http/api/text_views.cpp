@@ -156,7 +156,7 @@ void add_training(SummaryBuilder& summary, const RunOverview& run, const Trainin
     summary.add_row("sampling",
                     {format_display("{} epochs of {} blocks", sampling->epochs, sampling->blocks),
                      format_display("{} missed", sampling->missed_blocks),
-                     format_display("{} trained again", sampling->repeated_blocks)});
+                     format_display("{} repeated", sampling->repeated_blocks)});
   }
   if (training.waiting_ratio > 0.2) {
     summary.add_row("limit",

@@ -261,7 +261,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
 }
 
 http::ApiResult<void> NodeBackend::request_leave() {
-  context_.leave(kDone, "asked to");
+  context_.leave(kDone, "requested");
   return {};
 }
 

@@ -50,9 +50,9 @@ std::string WaitMonitor::describe_join_failure() const {
     return describe_refusal(refused_by.back().reason, refused_by.back().version);
   }
   if (!seeds_.lookup_error().empty()) return seeds_.lookup_error();
-  if (context_.options.join.front().port != kDefaultHttpPort) return "no answer";
+  if (context_.options.join.front().port != kDefaultHttpPort) return "no response";
   return fmt::format(
-      "no answer; this is the default HTTP port, but --join needs the gossip port, usually {}",
+      "no response; this is the default HTTP port, but --join needs the gossip port, usually {}",
       kDefaultGossipPort);
 }
 
@@ -100,7 +100,7 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};
   if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + " to load its data"};
   if (others_have_data || (loader_.loaded() && !options.learn.train.empty()))
-    return WaitStatus{Reason::kPeers, "the others to begin"};
+    return WaitStatus{Reason::kPeers, "the other nodes to start"};
   if (loader_.initial_model() != nullptr) {
     return WaitStatus{.reason = Reason::kRun,
                       .text = "a run; predictions come from " + options.learn.init.string(),

@@ -215,7 +215,7 @@ class Local(SwarmTest):
         demo.await_text(ROW)
         killed = demo.await_text(r"Kill a node: +kill -9 (\d+)").group(1)
         subprocess.run(["kill", "-9", killed], check=True)
-        demo.await_text("node-3 died; 2 nodes go on")
+        demo.await_text("node-3 died; 2 nodes continue")
         demo.await_text("Serving the result; Ctrl-C ends it")
         self.assertIn("identical on all 2 nodes", demo.screen)
         hogwild("status", address)
@@ -235,7 +235,7 @@ class Watch(SwarmTest):
         nodes[0].signal(SIGKILL)
         rest, errors = watch.communicate(timeout=60)
         self.assertEqual(watch.returncode, 0, errors)
-        self.assertIn("node-1 died; 2 nodes go on", rest)
+        self.assertIn("node-1 died; 2 nodes continue", rest)
         self.assertIn(f"digest     {nodes[1].digest()}, model identical on all 2 nodes", rest)
         updates = [int(row.split()[2]) for row in rest.splitlines() if re.search(ROW, row)]
         self.assertEqual(updates, sorted(set(updates)))
