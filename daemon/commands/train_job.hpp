@@ -11,8 +11,8 @@
 #include "daemon/training/local_trainer.hpp"
 #include "sgd/model/feature_importance.hpp"
 
-/// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
-/// (train_output.cpp).
+// The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
+// (train_output.cpp).
 namespace hogwild::daemon {
 
 /// The format in which `hogwild train` prints its progress on standard output.
@@ -29,7 +29,7 @@ struct TrainJob {
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
   std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   TrainingData data{};
-  sgd::RunSpec spec{};
+  sgd::RunSpec spec{};                     ///< The settings and the constants of the run.
   sgd::SettingValues explicit_settings{};  ///< The settings that the user set explicitly.
   LocalLimits limits{};
   boost::json::value search{};  ///< The lambda search results for the report, or null.

@@ -30,6 +30,7 @@ enum class RefusalReason : std::uint8_t {
   kReplayed = 9,       ///< The message is a duplicate, or too old for the replay window.
   kOtherProcess = 10,  ///< The message is for another process, such as a predecessor.
 };
+/// The number of RefusalReason values.
 inline constexpr std::size_t kRefusalReasonCount = 11;
 
 /// Returns the label of the reason in metrics and logs, such as "truncated" or "other_key".

@@ -161,7 +161,7 @@ void NodeCore::on_tcp_response(
 
 void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out) {
   ++traffic_.refused_total[static_cast<std::size_t>(reason)];
-  // Normal after a restart at the same address.
+  // Messages for a predecessor are normal after a restart at the same address.
   if (reason == RefusalReason::kOtherProcess) return;
   report_refusal({.reason = reason, .from = from}, now, out);
 }

@@ -32,8 +32,8 @@ namespace {
 
 /// The scaling and centring that is applied to the rows of the text for training.
 struct TextScaling {
-  std::int32_t exponent = 0;  ///< see sgd::RunConstants::scale_exponent
-  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< keyed by feature id
+  std::int32_t exponent = 0;  ///< See sgd::RunConstants::scale_exponent.
+  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< Keyed by feature id.
   bool can_rescale_features = false;
 };
 
@@ -161,7 +161,7 @@ class StatsCollector : public sgd::RowSink {
 
   void add_feature(std::uint32_t feature, const TextScaling& scaling,
                    sgd::DataSummary& summary) const {
-    constexpr double kMaxScaledRms = 8;  // a scaled row has a norm of about 1
+    constexpr double kMaxScaledRms = 8;  // A scaled row has a norm of about 1.
     const Sums& sums = features_.at(feature);
     const auto known = scaling.scalings.find(feature);
     sgd::FeatureScaling entry =
@@ -226,9 +226,9 @@ std::vector<std::size_t> shuffled_order(std::size_t rows) {
 struct SegmentReader {
   std::vector<sgd::TextSegment> segments;
   std::vector<sgd::SegmentSummary> summaries;
-  sgd::TrainingSet layout;  ///< has no rows; defines feature order, labels and scale
+  sgd::TrainingSet layout;  ///< Has no rows; defines feature order, labels and scale.
   sgd::Standardization standardization;
-  sgd::SpillPolicy spill;  ///< the memory limit for one thread
+  sgd::SpillPolicy spill;  ///< The memory limit for one thread.
 
   sgd::Result<sgd::TrainingRows> operator()(std::size_t index,
                                             const sgd::CancelCheck& is_cancelled) const {
@@ -386,8 +386,8 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
                        .layout = make_empty_set(constants),
                        .standardization = make_standardization(constants),
                        .spill = make_spill_policy()};
-  reader.spill.memory_bytes /=
-      4 * learn.threads;  // the model and the other segments need memory, too
+  // The model and the other segments need memory, too.
+  reader.spill.memory_bytes /= 4 * learn.threads;
   const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
                                         reader.layout.feature_index.size());
   data->train = {.rows = {no_rows_error, rows, nonzeros, std::move(reader), exit_on_read_error},

@@ -202,7 +202,7 @@ void apply_standardization(sgd::Standardization standardization, const sgd::RunS
   if (data.test)
     sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
   sgd::SpillPolicy spill = standardization_spill_policy();
-  if (settings.is_split) spill.memory_bytes = 0;  // only this node's segments will be read
+  if (settings.is_split) spill.memory_bytes = 0;  // Only this node's segments will be read.
   sgd::standardize(*data.train, standardization, threads, spill);
   data.standardization = std::move(standardization);
 }
@@ -277,7 +277,7 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     input.train = std::move(*set);
   }
   if (!input.test && !learn.test.empty()) {
-    recipe_context.options.reset();  // the recipe is never fitted to test data
+    recipe_context.options.reset();  // The recipe is never fitted to test data.
     auto test = read_test_with_recipe(learn, progress, recipe_context);
     if (!test) return std::unexpected(test.error());
     input.test = std::move(*test);
@@ -376,7 +376,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
     auto standardized = standardize_copy(data, spec.settings, learn.threads);
     if (standardized)
       data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
-    data.feature_warning = {};  // the members that loaded the files have logged it
+    data.feature_warning = {};  // The members that loaded the files have logged it.
   }
   if (done && !fetched.train_cache.empty()) {
     sgd::RunConstants local = compute_run_constants(data.standardized ? *data.standardized : data);

@@ -12,6 +12,8 @@
 //   4. prepare_warm_start()     converts the --init model to the feature order of these rows
 //   5. compute_run_constants()  derives the sgd::RunConstants with which a run is created
 //
+// make_run_settings() (run_settings.hpp) converts the same options to the settings of that run.
+//
 // A node that joins an existing run must convert its rows to that run's constants instead:
 //
 //   load_fetched_data()  for data that were downloaded from other members
@@ -62,7 +64,7 @@ using DataResult = std::expected<T, DataFailure>;
 /// that are read lazily during training, where no caller could handle the error.
 void exit_on_read_error(const sgd::DataError& error);
 /// Checks that the available memory is enough to train on `train` with the threads in `learn`.
-/// Fails with exit code 1 otherwise. `what` names the data in the error message.
+/// Fails with exit code 1 otherwise. `data_name` names the data in the error message.
 [[nodiscard]] DataResult<void> check_memory(const std::string& data_name,
                                             const sgd::TrainingSet& train,
                                             const LearnOptions& learn);
@@ -72,8 +74,8 @@ void exit_on_read_error(const sgd::DataError& error);
 struct InputData {
   sgd::TrainingSet train{};
   std::optional<sgd::Dataset> test{};
-  std::string recipe{};                ///< the serialized recipe of CSV or text input, or empty
-  std::vector<SensitiveText> notes{};  ///< lines that explain choices made in fitting the recipe
+  std::string recipe{};                ///< The serialized recipe of CSV or text input, or empty.
+  std::vector<SensitiveText> notes{};  ///< Lines that explain choices made in fitting the recipe.
 };
 
 /// Reads the training and test data named in `learn`, in any supported format. If --test is a
@@ -100,15 +102,15 @@ struct TrainingData {
   std::shared_ptr<const TrainingData> standardized{};
   /// A warning about features or an --init model that may spoil training, or empty.
   SensitiveText feature_warning{};
-  std::uint64_t test_fingerprint = 0;      ///< a hash of the test data, or 0 if there are none
-  std::uint64_t unknown_test_entries = 0;  ///< test values of features that no training row has
-  std::uint64_t unknown_test_labels = 0;   ///< test labels that no training row has
-  std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty
-  double load_s = 0;          ///< the wall time spent on loading
-  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< from --init; null means zero weights
-  std::string recipe{};                                  ///< see InputData::recipe
-  std::vector<SensitiveText> notes{};                    ///< see InputData::notes
-  std::vector<sgd::TextSegment> segments{};              ///< the segments of text with --split
+  std::uint64_t test_fingerprint = 0;      ///< A hash of the test data, or 0 if there are none.
+  std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
+  std::uint64_t unknown_test_labels = 0;   ///< Test labels that no training row has.
+  std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty.
+  double load_s = 0;          ///< The wall time spent on loading.
+  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< From --init; null means zero weights.
+  std::string recipe{};                                  ///< See InputData::recipe.
+  std::vector<SensitiveText> notes{};                    ///< See InputData::notes.
+  std::vector<sgd::TextSegment> segments{};              ///< The segments of text with --split.
   /// The statistics of this node's shard or assigned segments. Null if it has all the data.
   std::shared_ptr<const sgd::DataSummary> summary{};
 };
@@ -155,8 +157,8 @@ void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, Tr
 
 /// The paths of the cache files that a node downloaded from other members of a run.
 struct FetchedData {
-  std::string train_cache;  ///< if empty, the local --train data are used
-  std::string test_cache;   ///< if empty, the local --test data are used, if any
+  std::string train_cache;  ///< If empty, the local --train data are used.
+  std::string test_cache;   ///< If empty, the local --test data are used, if any.
 };
 
 /// Loads the data of a run from the downloaded caches in `fetched`, and from the sources in `learn`
@@ -169,7 +171,7 @@ struct FetchedData {
 
 /// Converts this node's private shard `local` to the feature order, scale and label encoding of a
 /// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels
-/// that the run lacks. Otherwise fails like load_training_data().
+/// that the run does not have. Otherwise fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
                                                      const LearnOptions& learn,
                                                      const sgd::RunConstants& constants,

@@ -47,7 +47,7 @@ std::string format_labels(const std::vector<float>& labels) {
 struct OutputMap {
   /// The model's output for each output of the run. Empty if their labels differ.
   std::vector<std::size_t> source;
-  double sign = 1;  ///< −1 if a binary model has its classes the other way round
+  double sign = 1;  ///< −1 if a binary model has its classes the other way round.
 
   OutputMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
     if (model.is_multilabel != labels.is_multilabel ||
@@ -97,8 +97,8 @@ struct GradientStats {
   Eigen::ArrayXd absolute_sum, square_sum;
   /// The net pull up or down that remains after the scores have moved that way by kHarmlessShift.
   Eigen::ArrayXd upward, downward;
-  Eigen::ArrayXd predicted;      ///< the fraction of rows for which each output is predicted
-  std::vector<double> mean_row;  ///< the mean value of each feature
+  Eigen::ArrayXd predicted;      ///< The fraction of rows for which each output is predicted.
+  std::vector<double> mean_row;  ///< The mean value of each feature.
 };
 
 /// Returns −∂ℓ/∂s of each output under the one-vs-rest loss, with all margins raised by `shift`.
@@ -197,16 +197,16 @@ double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weig
                       kNoiseStddevs * std::sqrt(stats.square_sum[output]);
   if (!(pull > 0)) return 0;
   const double one_sidedness = pull / stats.absolute_sum[output];
-  // Prior rows resist a shift only near the decision boundary. They do not resist a class that they
-  // lack.
+  // Prior rows resist a shift only near the decision boundary. They do not resist a class that
+  // does not occur in them.
   const double fraction = stats.predicted[output];
   const double curvature =
       kCurvature * std::min(1.0, std::min(fraction, 1 - fraction) / kMinClassFraction);
   double compliance = rule.has_bias ? 1 / sgd::kMaxBiasDamping : 0;
-  double limit = 0x1p26;  // leaves headroom for A and the sums to grow
+  double limit = 0x1p26;  // Leaves headroom for A and the sums to grow.
   for (std::size_t j = 0; j < stats.mean_row.size(); ++j) {
     const double w = std::abs(weights.w[j * weights.output_count() + output]);
-    if (w == 0) continue;  // the prior rows do not have this feature
+    if (w == 0) continue;  // The prior rows do not have this feature.
     const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
     compliance += stats.mean_row[j] * stats.mean_row[j] / preconditioner;
     limit = std::min(limit, sgd::SharedSums::kMaxSum / 8 * sgd::kSumUnit / (w * preconditioner));
@@ -267,7 +267,7 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
 /// empty string if there is none.
 std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(text, "recipe");
-  if (!recipe) return {};  // the error is reported when the rows are read
+  if (!recipe) return {};  // The error is reported when the rows are read.
   if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
   const sgd::RecipeOptions& recipe_options = learn.recipe_options;
   const sgd::RecipeOptions unset;

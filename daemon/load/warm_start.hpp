@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 /// The model given with --init, from which training continues (a warm start).
 struct WarmStartModel {
   std::string path;
-  sgd::LinearModel model;  ///< in the feature ids and units of the input data
+  sgd::LinearModel model;  ///< In the feature ids and units of the input data.
   /// The value for RunSettings::init: `FINGERPRINT:ROWS`, or `FINGERPRINT` if the model's row count
   /// is unknown. The text and binary formats of a model have the same fingerprint.
   std::string id;

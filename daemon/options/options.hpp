@@ -121,7 +121,7 @@ struct LearnOptions {
   std::filesystem::path recipe{};
   /// The serialized recipe, once it has been loaded from `recipe` or from the `init` model.
   std::string recipe_text{};
-  bool exits_with_parent = false;
+  bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;
   sgd::InstructionSet instructions = sgd::best_instruction_set();
@@ -132,8 +132,8 @@ struct LearnOptions {
 struct StopOptions {
   std::optional<double> epochs;
   std::optional<std::uint64_t> updates;
-  std::optional<Duration> max_time;  ///< The target for the validation loss.
-  std::optional<double> min_loss;
+  std::optional<Duration> max_time;
+  std::optional<double> min_loss;  ///< The target for the validation loss.
   /// The number of epochs without improvement before training stops; 0 disables early stopping.
   /// If unset, it is 3, or 0 if another limit is set.
   std::optional<std::uint64_t> early_stopping;
@@ -141,6 +141,7 @@ struct StopOptions {
 
 /// How a node trains (--mode): without waiting for its peers, in synchronous rounds, or not at all.
 enum class NodeMode { kAsync, kSync, kIdle };
+/// The action of a node when its run ends (--on-finish): exit, or keep serving HTTP requests.
 enum class OnFinish { kExit, kServe };
 
 /// The configuration of a node. Most members hold the flag of the same name; see option_table.cpp.
@@ -155,7 +156,7 @@ struct NodeOptions {
   std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
   std::string cluster;
   std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
-  bool insecure = false;
+  bool insecure = false;           ///< True to let other machines join without a key.
   NodeMode mode = NodeMode::kAsync;
   sgd::Interval loss_interval;
   sgd::Interval broadcast_interval;
@@ -213,14 +214,14 @@ struct Options : NodeOptions {
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
   std::filesystem::path fit;     ///< The file to write the fitted recipe to; may be empty.
   unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
-  bool scores = false;
+  bool scores = false;           ///< True if `predict` also prints the scores.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
   bool is_tls = false;          ///< True if the endpoints use HTTPS.
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
   // local, demo
-  unsigned node_count = 4;
+  unsigned node_count = 4;  ///< The number of nodes to start.
   // keygen: the key file for each step of a key rotation. At most one may be set.
   std::filesystem::path add_to;
   std::filesystem::path promote_in;

@@ -50,7 +50,7 @@ Description: swarm of daemons that trains linear models on sparse data
  Start it on some machines, point each at any other, and they train a support
  vector machine or a logistic regression together. Nobody is in charge: nodes
  join, leave and are killed at any moment, and when the run ends every node
- holds the same model, bit for bit. Each answers HTTP.
+ holds the same model, bit for bit. Each node serves an HTTP API.
 CONTROL
 
 (cd "$root" && find . -type f ! -path './DEBIAN/*' -printf '%P\n' | sort | xargs md5sum) >"$root/DEBIAN/md5sums"

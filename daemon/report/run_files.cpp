@@ -134,7 +134,7 @@ std::vector<std::string> write_result_files(const NodeOptions& options,
     const auto file = OutputFile::open(path);
     check(file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error()));
   };
-  // Recreates --out if needed.
+  // This file comes first, because write_file() recreates --out if it was removed.
   check(write_file(options.out / "model.bin", sgd::to_binary(model)));
   if (sgd::validate_liblinear_size(model.feature_count, model.output_count())) {
     save_model(options.out / "model.liblinear");

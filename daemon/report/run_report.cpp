@@ -24,7 +24,7 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   if (text.empty()) return {};
   if (text == "true" || text == "false") return text == "true";
   const json::string_view string = text;
-  // They only look numeric.
+  // Seeds and hashes may look like numbers, but must stay strings.
   if (name == "seed" || name == "init" || name == "recipe") return string;
   if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end())
     return {};

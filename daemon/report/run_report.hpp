@@ -4,7 +4,7 @@
 // values, and use no sockets or threads.
 //
 //   run_report       NodeReport, the content of report.json
-//   make_metrics_report  test metrics as JSON and as text tables
+//   metrics_report   test metrics as JSON and as text tables
 //   html_report      report.html, a self-contained page
 //   svg_chart        the line charts of that page
 //   run_files        the output directory: locking, models, CSV statistics, and the upload list
@@ -85,6 +85,7 @@ BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                       (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
                        row_scale, resumed_from, resumed_updates))
 
+/// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
 struct ReportedResult {
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
   std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
@@ -98,7 +99,8 @@ struct ReportedResult {
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
   std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
-  std::optional<std::string> advice;      ///< A warning about the model; see final_advice().
+  /// A warning about the model; see diagnose_final_model().
+  std::optional<std::string> advice;
   bool diverged = false;
   std::optional<http::SamplingInfo> sampling;
   bool partial = false;                ///< True if some members did not confirm the final state.
@@ -141,6 +143,7 @@ struct NodeReport {
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::to_display(http::get_member(settings, name));
   }
+  /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
     return (run && run->test_fingerprint) || result.measures;
   }

@@ -126,7 +126,7 @@ std::string render_events(const std::vector<ChartEvent>& events, const Axis& x) 
         "<line x1=\"{2:.1f}\" x2=\"{2:.1f}\" y1=\"{3}\" y2=\"{4}\"/>",
         event.is_failure ? " bad" : "", escape_html(event.text), position, kMarginTop,
         kHeight - kMarginBottom);
-    // With the larger phone font.
+    // Estimate the label's width for the larger font that the page uses on phones.
     const double width = 9.5 * static_cast<double>(event.text.size());
     const double start = std::min(position + 4, kWidth - kMarginRight - width);
     const auto line = std::ranges::find_if(free_from, [&](double from) { return start >= from; });

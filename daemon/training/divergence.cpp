@@ -16,8 +16,8 @@ constexpr double kMaxObjectiveRatio = 2;
 constexpr std::uint64_t kMinShortRunUpdates = 1'000;
 constexpr std::uint64_t kMaxShortRunUpdates = 100'000;
 
-/// An objective below this, in units of Rule::loss_scale, is rounding noise. That matters if all
-/// labels are equal, because the zero model is then exact.
+/// An objective below this, in units of UpdateRule::loss_scale, is rounding noise. That matters if
+/// all labels are equal, because the zero model is then exact.
 constexpr double kNegligibleObjective = 1e-6;
 
 /// The loss on an unrepresentative subset of the rows is weighted by at least this fraction.
@@ -54,7 +54,7 @@ bool is_short_run(std::uint64_t updates, const sgd::RunSpec& spec) {
 /// Returns true if the `local_rows` of this process are all rows of the run, or a fair sample.
 bool are_representative(std::uint64_t local_rows, const sgd::RunSpec& spec) {
   if (local_rows >= spec.trained_rows()) return true;
-  if (spec.constants.segments.empty()) return false;  // not text with --split
+  if (spec.constants.segments.empty()) return false;  // Not text with --split.
   const std::uint64_t members = (spec.trained_rows() + local_rows - 1) / local_rows;
   return diagnose_split(spec.constants.segments, members).empty();
 }
@@ -99,7 +99,7 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
   if (!data->initial) return true;
 
   sgd::Weights start = data->initial->weights;
-  start.unit = rule.target.unit;  // the width of the Huber loss depends on it
+  start.unit = rule.target.unit;  // The width of the Huber loss depends on it.
   const double start_objective = sgd::training_penalty(start, rule) +
                                  measure_training_loss(start, spec, rule, rows, threads).mean;
   return objective > kMaxObjectiveRatio * start_objective;

@@ -7,14 +7,14 @@
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/rule/weights.hpp"
 
-/// The check that keeps `train` and nodes from reporting a diverged model as a success.
-/// See docs/results.md, "A diverged model".
+// The check that keeps `train` and nodes from reporting a diverged model as a success.
+// See docs/results.md, "A diverged model".
 namespace hogwild::daemon {
 
 /// The mean loss of a model on the training rows that this process holds.
 struct TrainingLoss {
   double mean = sgd::kUnknown;
-  std::uint64_t rows = 0;  ///< the rows measured; with --shard or --split only a subset, maybe 0
+  std::uint64_t rows = 0;  ///< The rows measured; with --shard or --split only a subset, maybe 0.
 };
 
 /// Returns the mean loss of `weights` on the training rows, in one pass over them. Skips rows that
@@ -27,7 +27,7 @@ struct TrainingLoss {
 /// The model at the end of a run, with the facts that has_diverged() needs about it.
 struct FinalModel {
   const sgd::Weights& weights;
-  std::uint64_t updates = 0;  ///< the updates it was trained with, on all nodes together
+  std::uint64_t updates = 0;  ///< The updates it was trained with, on all nodes together.
   TrainingLoss loss{};
 };
 

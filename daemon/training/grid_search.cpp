@@ -34,7 +34,7 @@ struct FoldScores {
 
   std::vector<double> values;
   double mean;
-  double stddev;  ///< the sample standard deviation; NaN for a single fold
+  double stddev;  ///< The sample standard deviation; NaN for a single fold.
 };
 
 /// All metrics for one lambda.
@@ -61,7 +61,7 @@ std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sg
                                               const sgd::Kernels& kernels,
                                               const GridSearchPlan& plan) {
   const sgd::TrainingRows& rows = data.train->rows;
-  const unsigned models = std::max(1U, plan.folds);  // per lambda
+  const unsigned models = std::max(1U, plan.folds);  // Per lambda.
   std::vector<GridSearchResult> results;
   for (const double lambda : plan.lambdas) {
     results.push_back({lambda, std::vector<sgd::Evaluation>(models)});

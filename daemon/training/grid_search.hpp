@@ -12,12 +12,12 @@ namespace hogwild::daemon {
 
 /// The configuration of a grid search over the L2 strength lambda.
 struct GridSearchPlan {
-  std::vector<double> lambdas;  ///< the values to try; at least one
+  std::vector<double> lambdas;  ///< The values to try; at least one.
   /// The number of cross-validation folds. If it is 0, each model is trained on all training rows
   /// and scored on the test rows.
   unsigned folds = 0;
-  LocalLimits limits;    ///< when to stop training each model
-  unsigned threads = 1;  ///< the number of models to train in parallel
+  LocalLimits limits;    ///< When to stop training each model.
+  unsigned threads = 1;  ///< The number of models to train in parallel.
 };
 
 /// The validation scores for one value of lambda in a grid search.

@@ -76,7 +76,7 @@ void LocalTrainer::fill_queue(std::uint64_t epoch) {
     push(range);
     pushed_updates_ += range.count;
   }
-  static_cast<void>(sampler_.take_finished(0));  // lets the sampler forget these blocks
+  static_cast<void>(sampler_.take_finished(0));  // Lets the sampler forget these blocks.
 }
 
 void LocalTrainer::push(sgd::RowRange range) {
@@ -159,7 +159,7 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
   }
   progress.has_overflowed = control_.has_overflowed.load();
   progress.is_done = is_done();
-  if (progress.is_done) pool_.reset();  // frees the workers' memory for the model export
+  if (progress.is_done) pool_.reset();  // Frees the workers' memory for the model export.
   return progress;
 }
 

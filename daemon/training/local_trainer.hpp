@@ -29,22 +29,22 @@ namespace hogwild::daemon {
 /// The stopping limits for training on one machine. Training ends at the first limit that is
 /// reached. A limit of 0 is disabled.
 struct LocalLimits {
-  double epochs = 0;          ///< passes over the training rows; may be fractional
-  std::uint64_t updates = 0;  ///< rows trained on, counting repeats
-  double max_time_s = 0;      ///< training time, excluding evaluations
+  double epochs = 0;          ///< Passes over the training rows; may be fractional.
+  std::uint64_t updates = 0;  ///< Rows trained on, counting repeats.
+  double max_time_s = 0;      ///< Training time, excluding evaluations.
   /// If not null, training ends soon after this flag becomes true.
   const std::atomic<bool>* is_interrupted = nullptr;
 };
 
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
-  double train_s = 0;          ///< total training time, excluding evaluations
-  std::uint64_t updates = 0;   ///< total rows trained on
-  std::uint64_t nonzeros = 0;  ///< total nonzero values in those rows
+  double train_s = 0;          ///< Total training time, excluding evaluations.
+  std::uint64_t updates = 0;   ///< Total rows trained on.
+  std::uint64_t nonzeros = 0;  ///< Total nonzero values in those rows.
   /// The mean loss of the rows in the last call, each measured just before its update.
   double train_loss = 0;
-  bool is_done = false;         ///< true if training has ended, for any reason
-  bool has_overflowed = false;  ///< true if training ended because the sums overflowed
+  bool is_done = false;         ///< True if training has ended, for any reason.
+  bool has_overflowed = false;  ///< True if training ended because the sums overflowed.
 };
 
 /// Trains a model on one machine, with the same worker threads as a node but without a cluster.
@@ -84,7 +84,7 @@ class LocalTrainer {
   void push(sgd::RowRange range);
 
   sgd::RowSpan excluded_;
-  std::uint64_t row_count_;  ///< rows per epoch
+  std::uint64_t row_count_;  ///< Rows per epoch.
   bool is_small_;
   sgd::UpdateRule rule_;
   LocalLimits limits_;
@@ -96,7 +96,7 @@ class LocalTrainer {
   sgd::WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
   double train_s_ = 0;
-  std::optional<WorkerPool> pool_;  ///< empty once training is done
+  std::optional<WorkerPool> pool_;  ///< Empty once training is done.
 };
 
 }  // namespace hogwild::daemon

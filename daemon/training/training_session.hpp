@@ -31,12 +31,12 @@ class TrainingSession {
   /// The capacity of `queue`, in row ranges.
   static constexpr std::size_t kQueueCapacity = 1024;
 
-  sgd::PendingDelta pending;   ///< gradients that the workers have not yet published
-  sgd::RowQueue queue;         ///< row ranges that wait for a worker
-  sgd::WorkerControl control;  ///< settings and signals for the workers
-  std::unique_ptr<sgd::RoundBarrier> barrier;  ///< replaces `queue` in sync mode; otherwise null
+  sgd::PendingDelta pending;   ///< Gradients that the workers have not yet published.
+  sgd::RowQueue queue;         ///< Row ranges that wait for a worker.
+  sgd::WorkerControl control;  ///< Settings and signals for the workers.
+  std::unique_ptr<sgd::RoundBarrier> barrier;  ///< Replaces `queue` in sync mode; otherwise null.
   bool is_stopping = false;
-  WorkerPool pool;  ///< declared last, so that its threads are joined first
+  WorkerPool pool;  ///< Declared last, so that its threads are joined first.
 };
 
 }  // namespace hogwild::daemon

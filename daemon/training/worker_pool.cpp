@@ -8,7 +8,7 @@
 namespace hogwild::daemon {
 
 unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers) {
-  constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // multiplications per epoch
+  constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
   const std::uint64_t wanted = rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
   return static_cast<unsigned>(std::clamp<std::uint64_t>(wanted, 1, max_workers));
 }

@@ -129,9 +129,9 @@ BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator, evalua
 struct RunOverview {
   std::optional<std::string> id;
   std::optional<std::string> loss;  ///< The name of the loss function.
-  std::optional<double> lambda;     ///< With several values, the best one so far.
-  std::optional<std::uint64_t>
-      features;                       ///< The number of features that occur in the training rows.
+  std::optional<double> lambda;     ///< The L2 regularization strength.
+  /// The number of features that occur in the training rows.
+  std::optional<std::uint64_t> features;
   std::optional<std::uint64_t> rows;  ///< The number of training rows.
   std::optional<std::string> seed;
   /// With --shard, the number of training rows that are unavailable because their nodes are gone.

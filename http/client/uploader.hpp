@@ -52,8 +52,8 @@ struct UploadOptions {
   Time connect_timeout{5'000};     ///< The time allowed for the DNS lookup, and for each address.
   Time handshake_timeout{10'000};  ///< The time allowed for each of proxy tunnel and TLS handshake.
   Time write_timeout{20'000};      ///< The time allowed for sending each 64 KiB.
-  Time response_timeout{
-      30'000};            ///< The time allowed for the response after the last byte is sent.
+  /// The time allowed for the response after the last byte is sent.
+  Time response_timeout{30'000};
   Time min_backoff{200};  ///< The first delay before a retry. It doubles up to max_backoff.
   Time max_backoff{10'000};
   /// The time after which the upload is aborted if no attempt has made progress.

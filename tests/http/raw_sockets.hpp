@@ -165,8 +165,8 @@ class RawServer {
         } else {
           std::get<1>(script)(client);
         }
-      } catch (
-          const std::runtime_error&) {  // The client may disconnect; the test checks its result.
+      } catch (const std::runtime_error&) {
+        // The client may disconnect; the test checks its result.
       }
     }
   }

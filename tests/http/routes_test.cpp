@@ -63,9 +63,9 @@ struct Node : FakeBackend {
       BOOST_TEST(std::stoi(response) == status);
       for (const std::string& fragment : fragments)
         BOOST_TEST(response.contains(fragment), fragment);
+      // parse() throws if the JSON is invalid.
       if (response.contains("problem+json") && calls.empty())
-        boost::json::parse(
-            response.substr(response.find("\n\n")));  // Throws if the JSON is invalid.
+        boost::json::parse(response.substr(response.find("\n\n")));
       if (status >= 400 && status != 503 && outcome && predictions) BOOST_TEST(calls.empty());
     }
   }

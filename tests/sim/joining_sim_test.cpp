@@ -162,7 +162,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_whose_snapshot_times_out_creates_no_other_run) {
 
 // `sh tests/run.sh long` sets 3,072 MiB, which takes 16 GB of memory.
 BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
-  constexpr std::uint32_t kFeatures = 1U << 20U;  // 4 MiB per column
+  constexpr std::uint32_t kFeatures = 1U << 20U;  // 4 MiB per output
   const std::uint64_t mebibytes = read_env_integer("HOGWILD_STATE_MIB", 16);
   sgd::Snapshot saved;
   saved.spec.id = 5;

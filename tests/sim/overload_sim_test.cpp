@@ -226,7 +226,7 @@ BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluste
   const auto bytes_per_second = [](std::uint32_t nodes) {
     StartedCluster cluster({.epochs = 100'000, .expect = nodes});
     require_within(cluster, 10s, [&] { return cluster.applied_updates(1) > 50'000; });
-    // Stops the deltas.
+    // Halt the workers, so that only control traffic remains.
     for (const std::size_t node : cluster.up_nodes()) cluster.node(node).speed = 0;
     cluster.run_for(2s);
     const std::uint64_t before = cluster.core(1).traffic().sent_bytes_total;

@@ -45,11 +45,11 @@ struct SimOptions {
   std::size_t bad_donors = 0;  ///< This many of the first nodes serve corrupt data.
   bool is_encrypted = false;   ///< True if all nodes share a cluster key.
   bool is_sync = false;
-  std::uint64_t round_updates = 0;
-  std::uint64_t run_seed = 0;  ///< `--seed`
-  bool is_sharded = false;     ///< `--shard`; `rows` is then the size of each shard.
-  bool is_split = false;       ///< `--split`
-  bool is_regression = false;  ///< `--loss squared`
+  std::uint64_t round_updates = 0;  ///< The length of a round in updates, or 0 for timed rounds.
+  std::uint64_t run_seed = 0;       ///< `--seed`
+  bool is_sharded = false;          ///< `--shard`; `rows` is then the size of each shard.
+  bool is_split = false;            ///< `--split`
+  bool is_regression = false;       ///< `--loss squared`
   /// The segments of text under `--split`, or 0 for a cache file.
   std::uint32_t text_segments = 0;
   /// The flags that the user set, by name.
@@ -120,9 +120,9 @@ class SimNode {
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.
   std::vector<std::uint32_t> row_counts;  ///< How often the worker trained on each row.
   std::uint64_t max_applied_updates = 0;  ///< The replica's peak during synchronous training.
-  Bytes downloaded;
-  std::size_t corrupt_downloads = 0;    ///< How often the downloaded data were corrupt.
-  std::vector<std::string> violations;  ///< Descriptions of the invariants that were broken.
+  Bytes downloaded;                       ///< The training data received from donors so far.
+  std::size_t corrupt_downloads = 0;      ///< How often the downloaded data were corrupt.
+  std::vector<std::string> violations;    ///< Descriptions of the invariants that were broken.
 
  private:
   struct Progress {

@@ -4,10 +4,10 @@
 // formats the responses, and knows a node only through the http::Backend interface. NodeBackend
 // implements that interface on top of the node's context and services.
 //
-//   backend.cpp  the server's setup, the actions (stop, leave, join), model downloads, and events
-//   status.cpp   converts the core's state to the response types in http/api/types.hpp
-//   metrics.cpp  the Prometheus metrics
-//   predictions  POST /v1/predict (CachedModel)
+//   backend.cpp      the server's setup, the actions (stop, leave, join), downloads, and events
+//   status.cpp       converts the core's state to the response types in http/api/types.hpp
+//   metrics.cpp      the Prometheus metrics
+//   predictions.cpp  POST /v1/predict (CachedModel)
 //
 // Requests are handled on the network thread and must not block. To build a model, the backend
 // copies the state, and continues on the background thread. Node calls the publish_...() functions

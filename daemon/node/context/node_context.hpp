@@ -57,8 +57,8 @@ struct NodeContext {
   boost::asio::io_context io{1};   ///< The event loop of the network thread.
   std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
   NodeOutbox outbox;               ///< Messages and events that the core has queued.
-  std::shared_ptr<const sgd::UpdateRule>
-      rule;                 ///< The run's update rule; null before a run is joined.
+  /// The run's update rule. Null before a run is joined.
+  std::shared_ptr<const sgd::UpdateRule> rule;
   int exit_code = 0;        ///< The process's exit code, as known so far.
   bool has_failed = false;  ///< True after fail().
   bool is_leaving = false;  ///< True after leave().

@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kMagic = "hwckpt5\n";
 /// The prefix of the magic number in all versions of the format.
 constexpr std::string_view kMagicPrefix = "hwckpt";
-constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< an offset in bytes
+constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< An offset in bytes.
 constexpr std::size_t kHeaderBytes = 3 * sizeof(std::uint64_t);
 
 std::uint64_t read_word(std::string_view text, std::size_t at) {
@@ -42,7 +42,7 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
   text.resize(kHeaderBytes);
   text.append(cluster).append(reinterpret_cast<const char*>(content.data()), content.size());
   const auto put_word = [&text](std::size_t at, std::uint64_t word) {
-    std::memcpy(text.data() + at, &word, sizeof word);  // every supported machine is little-endian
+    std::memcpy(text.data() + at, &word, sizeof word);  // Every supported machine is little-endian.
   };
   put_word(kChecksumStart, cluster.size());
   put_word(kMagic.size(), compute_checksum(text));

@@ -21,8 +21,8 @@ namespace hogwild::daemon {
 ///     u64      length of the cluster's name, followed by the name
 ///     ...      content
 struct CheckpointFile {
-  std::string cluster;             ///< the name of the cluster that wrote the file
-  std::vector<std::byte> content;  ///< a snapshot, as encoded by sgd::encode_snapshot()
+  std::string cluster;             ///< The name of the cluster that wrote the file.
+  std::vector<std::byte> content;  ///< A snapshot, as encoded by sgd::encode_snapshot().
 };
 
 /// Returns the path of the checkpoint file within the --state directory.

@@ -30,10 +30,10 @@ class DataLoader {
   /// invalid, the node leaves. `settings` are the settings of a run that this node would create.
   void load(const sgd::RunSettings& settings);
   /// Starts the statistics pass over this node's share of the text files under --split, which
-  /// counts their rows and features. Does nothing if that share is already scanned or a load is in
+  /// counts their rows and features. Does nothing if that share is already counted or a load is in
   /// progress.
   void run_statistics_pass();
-  /// Starts to obtain the run's data that this node lacks, and offers its own data to peers.
+  /// Starts to obtain the run's data that this node is missing, and offers its own data to peers.
   void on_run_joined();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchResult chunk);
