@@ -1,6 +1,6 @@
 # Fuzz targets for everything that an unauthenticated peer can send. corpus/NAME holds the inputs that each starts from.
 fuzz_targets = {
-  'seal': [['fuzz_seal.cpp'], node_core_dep],
+  'encryption': [['fuzz_encryption.cpp'], node_core_dep],
   'node': [['fuzz_node.cpp', '../sim/sim_cluster.cpp', '../sim/sim_node.cpp'], node_core_dep],
   'http': [['fuzz_http.cpp'], http_dep],
 }

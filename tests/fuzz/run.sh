@@ -8,7 +8,7 @@ cd "$(dirname -- "$0")/../.."
 seconds=${1:-60}
 build=${BUILD:-build/fuzz}
 mkdir -p "$build"
-targets='fuzz_seal fuzz_http fuzz_node'
+targets='fuzz_encryption fuzz_http fuzz_node'
 case $seconds in *[!0-9]* | '') echo "tests/fuzz/run.sh: $seconds: expected a number of seconds" >&2 && exit 2 ;; esac
 
 if [ -z "${CXX:-}" ]; then
