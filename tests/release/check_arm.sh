@@ -48,7 +48,7 @@ fi
 compile "$arm_build" daemon/hogwild
 # Emulation takes 20 times as long.
 meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 \
-  membership sgd_data sgd_learn sgd_model sgd_replica node_core daemon_base
+  membership sgd_data sgd_learn sgd_model sgd_run node_core daemon_base
 
 cat >"$arm_build/hogwild" <<PROGRAM
 #!/bin/sh
