@@ -78,36 +78,38 @@ class Rows:
     def objective(self, w, loss, l2, l1, weights):
         margin = self.y * (self.x @ w)
         gap = np.maximum(0, 1 - margin)
-        each = {"hinge": gap, "squared-hinge": gap**2, "logistic": np.logaddexp(0, -margin)}[loss]
-        each = each * np.where(self.y > 0, weights[1], weights[-1])
-        return l2 / 2 * w @ w + l1 * np.abs(w).sum() + each.mean()
+        losses = {"hinge": gap, "squared-hinge": gap**2, "logistic": np.logaddexp(0, -margin)}[loss]
+        losses = losses * np.where(self.y > 0, weights[1], weights[-1])
+        return l2 / 2 * w @ w + l1 * np.abs(w).sum() + losses.mean()
 
 
-def epochs_of(args, rows):
+def count_epochs(args, rows):
     return math.ceil(args.updates / rows.x.shape[0])
 
 
 def read_model(path, features, positive):
     """The weights of a LIBLINEAR model, for scores of the positive class."""
     lines = Path(path).read_text().split("\n")
-    at = lines.index("w")
-    head = dict(line.split(" ", 1) for line in lines[:at])
-    w = np.array([float(line.split()[0]) for line in lines[at + 1 : at + 1 + int(head["nr_feature"])]])
+    weights_line = lines.index("w")
+    header = dict(line.split(" ", 1) for line in lines[:weights_line])
+    w = np.array(
+        [float(line.split()[0]) for line in lines[weights_line + 1 : weights_line + 1 + int(header["nr_feature"])]]
+    )
     w = np.concatenate([w, np.zeros(max(0, features - len(w)))])[:features]
-    return w if float(head["label"].split()[0]) == positive else -w
+    return w if float(header["label"].split()[0]) == positive else -w
 
 
-def timed(command, rows, model):
+def run_trainer(command, rows, model):
     """The weights of the model that a command writes, and its seconds."""
     begin = time.monotonic()
-    subprocess.run([str(word) for word in command], check=True, stdout=subprocess.DEVNULL)
-    took = time.monotonic() - begin
-    return read_model(model, rows.x.shape[1], rows.labels[1]), took
+    subprocess.run([str(argument) for argument in command], check=True, stdout=subprocess.DEVNULL)
+    seconds = time.monotonic() - begin
+    return read_model(model, rows.x.shape[1], rows.labels[1]), seconds
 
 
-def hogwild(args, rows, loss, l2, l1, class_weight, *more):
+def train_hogwild(args, rows, loss, l2, l1, class_weight, *extra):
     model, report = args.work / "hogwild.model", args.work / "report.json"
-    w, took = timed(
+    w, seconds = run_trainer(
         [
             args.hogwild,
             "train",
@@ -131,23 +133,23 @@ def hogwild(args, rows, loss, l2, l1, class_weight, *more):
             "--report",
             report,
             *(["--class-weight", class_weight] if class_weight else []),
-            *(more or ["--epochs", epochs_of(args, rows)]),
+            *(extra or ["--epochs", count_epochs(args, rows)]),
         ],
         rows,
         model,
     )
-    reported, ours = (
+    reported, computed = (
         json.loads(report.read_text())["objective"],
         rows.objective(w, loss, l2, l1, rows.class_weights(class_weight)),
     )
-    if not math.isclose(reported, ours, rel_tol=1e-4):
-        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {ours}")
-    return w, took
+    if not math.isclose(reported, computed, rel_tol=1e-4):
+        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {computed}")
+    return w, seconds
 
 
-def liblinear(args, rows, solver, l2, l1, weights):
+def train_liblinear(args, rows, solver, l2, l1, weights):
     model = args.work / "liblinear.model"
-    return timed(
+    return run_trainer(
         [
             LIBLINEAR,
             "-q",
@@ -169,7 +171,7 @@ def liblinear(args, rows, solver, l2, l1, weights):
     )
 
 
-def scikit(rows, loss, l2, l1, weights, epochs):
+def train_sklearn(rows, loss, l2, l1, weights, epochs):
     begin = time.monotonic()
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
@@ -201,7 +203,7 @@ def scikit(rows, loss, l2, l1, weights, epochs):
     return model.coef_[0], time.monotonic() - begin
 
 
-def plain(path, work):
+def decompress(path, work):
     """The file as every trainer can read it."""
     with open(path, "rb") as file:
         if file.read(2) != b"\x1f\x8b":
@@ -212,10 +214,10 @@ def plain(path, work):
     return out
 
 
-def table_of(args, rows, test):
+def compare_objectives(args, rows, test):
     print(
         f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
-        f"{epochs_of(args, rows)} epochs\n"
+        f"{count_epochs(args, rows)} epochs\n"
     )
     print(
         "| objective | hogwild | nnz % | LIBLINEAR | nnz % | scikit-learn | nnz % | test error %, ours and theirs | |"
@@ -226,50 +228,53 @@ def table_of(args, rows, test):
         if args.only not in name:
             continue
         weights = rows.class_weights(class_weight)
-        found = {"hogwild": hogwild(args, rows, loss, l2, l1, class_weight)}
+        models = {"hogwild": train_hogwild(args, rows, loss, l2, l1, class_weight)}
         if LIBLINEAR and solver is not None:
-            found["LIBLINEAR"] = liblinear(args, rows, solver, l2, l1, weights)
-        found["scikit-learn"] = scikit(rows, loss, l2, l1, weights, epochs_of(args, rows))
-        objective = {who: rows.objective(w, loss, l2, l1, weights) for who, (w, _) in found.items()}
+            models["LIBLINEAR"] = train_liblinear(args, rows, solver, l2, l1, weights)
+        models["scikit-learn"] = train_sklearn(rows, loss, l2, l1, weights, count_epochs(args, rows))
+        objective = {trainer: rows.objective(w, loss, l2, l1, weights) for trainer, (w, _) in models.items()}
         lowest = min(objective.values())
         cells = []
-        for who in ["hogwild", "LIBLINEAR", "scikit-learn"]:
-            if who not in found:
+        for trainer in ["hogwild", "LIBLINEAR", "scikit-learn"]:
+            if trainer not in models:
                 cells += ["–", "–"]
                 continue
-            w, took = found[who]
-            above = 100 * (objective[who] / lowest - 1)
+            w, seconds = models[trainer]
+            above = 100 * (objective[trainer] / lowest - 1)
             cells += [
-                f"{objective[who]:.5g}, " + (f"+{above:.2f} %" if above < 1000 else "diverges") + f", {took:.2f} s",
+                f"{objective[trainer]:.5g}, "
+                + (f"+{above:.2f} %" if above < 1000 else "diverges")
+                + f", {seconds:.2f} s",
                 f"{100 * np.count_nonzero(w) / rows.features_in_use:.0f}",
             ]
         errors = "–"
         if test is not None:
             errors = ", ".join(
                 f"{100 * np.mean(test.y * (test.x[:, : len(w)] @ w[: test.x.shape[1]]) <= 0):.2f}"
-                for w, _ in found.values()
+                for w, _ in models.values()
             )
-        is_near = objective["hogwild"] <= lowest * (1 + args.tolerance / 100)
-        failed += not is_near
-        print(f"| {name} | {' | '.join(cells)} | {errors} | {'ok' if is_near else 'FAR'} |", flush=True)
+        is_within_tolerance = objective["hogwild"] <= lowest * (1 + args.tolerance / 100)
+        failed += not is_within_tolerance
+        print(f"| {name} | {' | '.join(cells)} | {errors} | {'ok' if is_within_tolerance else 'FAR'} |", flush=True)
     return failed
 
 
-def warm_starts(args, rows):
+def compare_warm_starts(args, rows):
     l2, loss, weights = 1e-4, "hinge", rows.class_weights(None)
-    most = max(rows.x.shape[0], args.updates // 10)
+    max_updates = max(rows.x.shape[0], args.updates // 10)
     best, at_start = (
-        rows.objective(liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights)
+        rows.objective(train_liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights)
         for strength in (l2, 3 * l2)
     )
     start = ["--init", args.work / "liblinear.model"]  # the last one, of another lambda
     first, warm, cold = (
-        hogwild(args, rows, loss, l2, 0, None, "--updates", *more)[0] for more in ([1, *start], [most, *start], [most])
+        train_hogwild(args, rows, loss, l2, 0, None, "--updates", *extra)[0]
+        for extra in ([1, *start], [max_updates, *start], [max_updates])
     )
     percent = [100 * (rows.objective(w, loss, l2, 0, weights) / best - 1) for w in (first, warm, cold)]
     print(
         f"\nWarm start from LIBLINEAR's optimum at three times the lambda (hinge; {100 * (at_start / best - 1):+.2f} %): "
-        f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {most:,}; from zeros {percent[2]:+.2f} %."
+        f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {max_updates:,}; from zeros {percent[2]:+.2f} %."
     )
     return 0 if percent[1] <= percent[2] + 0.1 else 1
 
@@ -289,11 +294,11 @@ def main():
     failed = 0
     with tempfile.TemporaryDirectory() as directory:
         args.work = args.work or Path(directory)
-        for each in args.sets:
-            train, *test = each.split(",")
-            rows = Rows(plain(train, args.work))
-            failed += table_of(args, rows, Rows(plain(test[0], args.work)) if test else None)
-            failed += warm_starts(args, rows) if LIBLINEAR else 0
+        for paths in args.sets:
+            train, *test = paths.split(",")
+            rows = Rows(decompress(train, args.work))
+            failed += compare_objectives(args, rows, Rows(decompress(test[0], args.work)) if test else None)
+            failed += compare_warm_starts(args, rows) if LIBLINEAR else 0
     if failed:
         sys.exit(f"\n{failed} of ours are more than {args.tolerance:g} % above the lowest")
 

@@ -25,7 +25,7 @@ LOSSES = {
 }
 
 
-def by_program(X, y, days, strength, program, flags):
+def train_hogwild(X, y, days, l2, program, flags):
     with tempfile.TemporaryDirectory() as directory:
         start = []
         for number, day in enumerate(days):
@@ -37,7 +37,7 @@ def by_program(X, y, days, strength, program, flags):
                     program,
                     "train",
                     rows,
-                    f"--lambda={strength}",
+                    f"--lambda={l2}",
                     "--model",
                     model,
                     "--seed=1",
@@ -52,26 +52,33 @@ def by_program(X, y, days, strength, program, flags):
         return np.append(*read_model(model.read_bytes(), X.shape[1])[2:])
 
 
-def by_solver(X, y, days, strength, keeps_matrix):
+def train_exactly(X, y, days, l2, keeps_matrix):
     """L-BFGS on a hinge whose corner is rounded. Its second derivative counts as 1 near the corner."""
     X = sparse.hstack([X, np.ones((len(y), 1))]).tocsr()
-    penalty = np.append(np.full(X.shape[1] - 1, strength), 0)
-    w, near, old = np.zeros(X.shape[1]), X[:0], 0
+    penalty = np.append(np.full(X.shape[1] - 1, l2), 0)
+    w, margin_rows, old_count = np.zeros(X.shape[1]), X[:0], 0
     for day in days:
         rows = sparse.diags(y[day]) @ X[day]
-        unit = ((old + len(day)) * penalty + 0.05 * sparse.vstack([rows, near]).power(2).sum(axis=0).A1) ** -0.5
+        scale = (
+            (old_count + len(day)) * penalty + 0.05 * sparse.vstack([rows, margin_rows]).power(2).sum(axis=0).A1
+        ) ** -0.5
 
         def objective(z):
-            step, margin = z * unit, rows @ (w + z * unit)
+            step, margin = z * scale, rows @ (w + z * scale)
             slope = np.clip((1.05 - margin) / 0.1, 0, 1)
-            hold, pull = old * penalty * step + near.T @ (near @ step), len(day) * penalty * (w + step)
+            old_gradient, penalty_gradient = (
+                old_count * penalty * step + margin_rows.T @ (margin_rows @ step),
+                len(day) * penalty * (w + step),
+            )
             loss = np.where(margin < 0.95, 1 - margin, 0.05 * slope**2).sum()
-            return loss + (step @ hold + (w + step) @ pull) / 2, unit * (hold + pull - rows.T @ slope)
+            return loss + (step @ old_gradient + (w + step) @ penalty_gradient) / 2, scale * (
+                old_gradient + penalty_gradient - rows.T @ slope
+            )
 
-        w = w + unit * optimize.minimize(objective, 0 * w, jac=True, method="L-BFGS-B", tol=1e-6).x
-        old += len(day)
+        w = w + scale * optimize.minimize(objective, 0 * w, jac=True, method="L-BFGS-B", tol=1e-6).x
+        old_count += len(day)
         if keeps_matrix:
-            near = sparse.vstack([near, rows[np.abs(rows @ w - 1) < 0.5]])
+            margin_rows = sparse.vstack([margin_rows, rows[np.abs(rows @ w - 1) < 0.5]])
     return w
 
 
@@ -81,23 +88,23 @@ def main():
     parser.add_argument("loss", choices=LOSSES)
     parser.add_argument("files", nargs="+", help="svmlight text")
     parser.add_argument("--days", type=int, default=10)
-    parser.add_argument("--lambda", dest="strength", type=float, default=1e-4)
+    parser.add_argument("--lambda", dest="l2", type=float, default=1e-4)
     parser.add_argument("--solver", action="store_true")
     parser.add_argument("--one-class", action="store_true", help="the last day has only its positive rows")
     options, flags = parser.parse_known_args()
-    ways = {"hogwild": (by_program, options.hogwild, ["--loss", options.loss, *flags])}
+    trainers = {"hogwild": (train_hogwild, options.hogwild, ["--loss", options.loss, *flags])}
     if options.solver:
-        ways |= {"solver with sums": (by_solver, False), "solver with matrix": (by_solver, True)}
+        trainers |= {"solver with sums": (train_exactly, False), "solver with matrix": (train_exactly, True)}
     for path in options.files:
         X, y = load_svmlight_file(path)
         days = np.array_split(np.random.default_rng(0).permutation(len(y)), options.days)
         if options.one_class:
             days[-1] = days[-1][y[days[-1]] > 0]
-        every = np.concatenate(days)
-        for name, (train, *more) in ways.items():
-            models = (train(X, y, parts, options.strength, *more) for parts in ([every], days))
+        all_rows = np.concatenate(days)
+        for name, (train, *extra) in trainers.items():
+            models = (train(X, y, batches, options.l2, *extra) for batches in ([all_rows], days))
             once, daily = (
-                options.strength / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y)[every].mean()
+                options.l2 / 2 * w[:-1] @ w[:-1] + LOSSES[options.loss](X @ w[:-1] + w[-1], y)[all_rows].mean()
                 for w in models
             )
             print(f"{path}, {name}: {100 * (daily / once - 1):+.2f} %", flush=True)

@@ -20,9 +20,9 @@ import signal
 import tempfile
 import time
 
-from nodes import Failure, Node, Swarm, make_cache, results
+from nodes import Node, RunError, Swarm, make_cache, wait_for_results
 
-SLOW = "--threads", 1, "--log-level", 2  # and each held to a rate
+COMMON_FLAGS = "--threads", 1, "--log-level", 2  # and each held to a rate
 
 
 def wait_for_updates(node, updates):
@@ -31,133 +31,144 @@ def wait_for_updates(node, updates):
     return done
 
 
-def kill(swarm_of, directory):
+def measure_kill(start_swarm, directory):
     rate, updates = 5000, 160_000
-    with swarm_of(16, *SLOW, "--rate", rate, "--updates", updates) as nodes:
+    with start_swarm(16, *COMMON_FLAGS, "--rate", rate, "--updates", updates) as nodes:
         done = wait_for_updates(nodes[0], updates / 2)
         victims = random.sample(nodes, 8)
-        at = time.time()
+        kill_time = time.time()
         for node in victims:
             node.process.kill()
-        left = [node for node in nodes if node not in victims]
-        result = results(left, 120)[0]
-        took = min(node.said_at("stopping") for node in left) - at
-    capacity = (updates - done) / (8 * rate)
+        survivors = [node for node in nodes if node not in victims]
+        result = wait_for_results(survivors, 120)[0]
+        seconds = min(node.event_time("stopping") for node in survivors) - kill_time
+    ideal_seconds = (updates - done) / (8 * rate)
     total = result["elapsed_seconds"]
     print(
-        f"after the kill {took:.2f} s, the capacity's time {capacity:.2f} s: {took / capacity:.2f} times; "
-        f"the whole run {total / (total - took + capacity):.2f} times; objective {result['objective']:.5f}",
+        f"after the kill {seconds:.2f} s, the capacity's time {ideal_seconds:.2f} s: {seconds / ideal_seconds:.2f} times; "
+        f"the whole run {total / (total - seconds + ideal_seconds):.2f} times; objective {result['objective']:.5f}",
         flush=True,
     )
 
 
-def join(swarm_of, directory):
-    with swarm_of(4, *SLOW, "--rate", 5000, "--epochs", 50) as nodes:
+def measure_join(start_swarm, directory):
+    with start_swarm(4, *COMMON_FLAGS, "--rate", 5000, "--epochs", 50) as nodes:
         wait_for_updates(nodes[0], 40_000)
-        for what, flags in (("with the data", ["--train", directory / "train.hwd"]), ("without", [])):
+        for title, flags in (("with the data", ["--train", directory / "train.hwd"]), ("without", [])):
             late = Node(
                 nodes.hogwild,
                 directory,
-                what.replace(" ", "-"),
+                title.replace(" ", "-"),
                 "--join",
-                nodes[0].where,
-                *SLOW,
+                nodes[0].gossip,
+                *COMMON_FLAGS,
                 "--rate",
                 5000,
                 *flags,
             )
             nodes.append(late)
-            equal = None
+            caught_up = None
             while not (status := late.status())["training"]["node_updates_total"]:
-                if equal is None and status["run"]["id"] and status["replica"]["divergence"] == 0:
-                    equal = time.monotonic() - late.begun
-                if time.monotonic() - late.begun > 60:
-                    raise Failure("a late node does not train")
+                if caught_up is None and status["run"]["id"] and status["replica"]["divergence"] == 0:
+                    caught_up = time.monotonic() - late.start_time
+                if time.monotonic() - late.start_time > 60:
+                    raise RunError("a late node does not train")
                 time.sleep(0.005)
-            trains = time.monotonic() - late.begun
-            print(f"{what}: lacks nothing after {equal or trains:.2f} s, trains after {trains:.2f} s", flush=True)
+            trains = time.monotonic() - late.start_time
+            print(f"{title}: lacks nothing after {caught_up or trains:.2f} s, trains after {trains:.2f} s", flush=True)
 
 
-def end(swarm_of, directory):
+def measure_end(start_swarm, directory):
     for count in (4, 16):
-        with swarm_of(
-            count, *SLOW, "--rate", 10_000, "--updates", 100_000, "--fault", "drop=0.1,dup=0.05,reorder=0.1"
+        with start_swarm(
+            count, *COMMON_FLAGS, "--rate", 10_000, "--updates", 100_000, "--fault", "drop=0.1,dup=0.05,reorder=0.1"
         ) as nodes:
-            results(nodes, 120)
-            ordered = min(node.said_at("stopping") for node in nodes)
-            held = max(node.said_at("final_state_confirmed") for node in nodes)
-            written = max(node.said_at("result") for node in nodes)
+            wait_for_results(nodes, 120)
+            stop_time = min(node.event_time("stopping") for node in nodes)
+            confirmed = max(node.event_time("final_state_confirmed") for node in nodes)
+            written = max(node.event_time("result") for node in nodes)
         print(
-            f"{count} nodes: all hold the final state after {held - ordered:.2f} s, have written it after "
-            f"{written - ordered:.2f} s",
+            f"{count} nodes: all hold the final state after {confirmed - stop_time:.2f} s, have written it after "
+            f"{written - stop_time:.2f} s",
             flush=True,
         )
 
 
-def repair(swarm_of, directory):
-    for share in (0.01, 0.1, 0.3):
-        with swarm_of(
-            8, *SLOW, "--rate", 10_000, "--updates", 400_000, "--on-finish", "serve", "--fault", f"drop={share}"
+def measure_repair(start_swarm, directory):
+    for loss_rate in (0.01, 0.1, 0.3):
+        with start_swarm(
+            8,
+            *COMMON_FLAGS,
+            "--rate",
+            10_000,
+            "--updates",
+            400_000,
+            "--on-finish",
+            "serve",
+            "--fault",
+            f"drop={loss_rate}",
         ) as nodes:
             for node in nodes:
                 while node.status()["node"]["state"] != "finished":
                     time.sleep(0.05)
             first = sum(node.status()["replica"]["published_seq"] for node in nodes) * (len(nodes) - 1)
             # What came twice, or after it was asked for, was sent again; of what was sent again a share was lost, too.
-            came = sum(
+            received = sum(
                 float(count)
                 for node in nodes
                 for count in re.findall(r"(?m)^hogwild_delta_(?:repaired|duplicate)_total (\S+)$", node.get("/metrics"))
             )
-        again = came / (1 - share) / first
+        retransmitted = received / (1 - loss_rate) / first
         print(
-            f"{100 * share:.0f} % lost: {again:.4f} of {first} sent again; p/(1 - p) is {share / (1 - share):.4f}",
+            f"{100 * loss_rate:.0f} % lost: {retransmitted:.4f} of {first} sent again; p/(1 - p) is {loss_rate / (1 - loss_rate):.4f}",
             flush=True,
         )
 
 
-def failover(swarm_of, directory):
+def measure_failover(start_swarm, directory):
     for count in (4, 16):
-        for way in (signal.SIGKILL, signal.SIGSTOP):
-            with swarm_of(count, "--threads", 1, "--mode", "sync", "--max-time", "60s", "--log-level", 0) as nodes:
+        for signum in (signal.SIGKILL, signal.SIGSTOP):
+            with start_swarm(count, "--threads", 1, "--mode", "sync", "--max-time", "60s", "--log-level", 0) as nodes:
 
-                def coordinator(node):
+                def read_round(node):
                     status = node.status()
                     return status["training"]["round"] or 0, status["cluster"]["coordinator"] or {"term": 0}
 
-                while (found := coordinator(nodes[0]))[0] < 50 or not found[1]["term"]:
+                while (found := read_round(nodes[0]))[0] < 50 or not found[1]["term"]:
                     time.sleep(0.05)
                 victim = next(node for node in nodes if node.name == found[1]["name"])
                 watcher = next(node for node in nodes if node is not victim)
-                victim.process.send_signal(way)
+                victim.process.send_signal(signum)
                 begin = time.monotonic()
                 seen = None  # the first round of the new term; a later one shows that rounds go on
-                while seen is None or coordinator(watcher)[0] <= seen:
-                    round_, leader = coordinator(watcher)
+                while seen is None or read_round(watcher)[0] <= seen:
+                    round_, leader = read_round(watcher)
                     if seen is None and leader["term"] > found[1]["term"]:
                         seen = round_
                     if time.monotonic() - begin > 30:
-                        raise Failure("no rounds after 30 s")
+                        raise RunError("no rounds after 30 s")
                     time.sleep(0.01)
-                print(f"{count} nodes, {way.name}: rounds go on after {time.monotonic() - begin:.2f} s", flush=True)
+                print(f"{count} nodes, {signum.name}: rounds go on after {time.monotonic() - begin:.2f} s", flush=True)
 
 
-def churn(swarm_of, directory):
+def measure_churn(start_swarm, directory):
     count, rate, seconds, pause = 8, 1000, 90, 5
 
     def measure(mode, lifetime):
-        draw = random.Random(1)
-        flags = *SLOW, "--rate", rate, "--mode", mode, "--cluster", mode, "--max-time", f"{seconds}s"
-        with swarm_of(count, *flags, folder=mode) as nodes:
+        rng = random.Random(1)
+        flags = *COMMON_FLAGS, "--rate", rate, "--mode", mode, "--cluster", mode, "--max-time", f"{seconds}s"
+        with start_swarm(count, *flags, folder=mode) as nodes:
             wait_for_updates(nodes[0], 1)
             begin, down, failures = time.monotonic(), set(), 0
-            due = [draw.expovariate(1 / lifetime) for _ in nodes]  # each node's next death or restart
-            while (at := min(due)) < seconds:
-                time.sleep(max(0, begin + at - time.monotonic()))
-                i = due.index(at)
-                due[i] += draw.expovariate(1 / lifetime)
+            due = [rng.expovariate(1 / lifetime) for _ in nodes]  # each node's next death or restart
+            while (event_time := min(due)) < seconds:
+                time.sleep(max(0, begin + event_time - time.monotonic()))
+                i = due.index(event_time)
+                due[i] += rng.expovariate(1 / lifetime)
                 if i in down:
-                    seeds = [word for other in set(range(count)) - down for word in ("--join", nodes[other].where)]
+                    seeds = [
+                        argument for other in set(range(count)) - down for argument in ("--join", nodes[other].gossip)
+                    ]
                     nodes[i] = Node(
                         nodes.hogwild,
                         directory / mode,
@@ -169,12 +180,12 @@ def churn(swarm_of, directory):
                     )
                     down.remove(i)
                 elif (
-                    at < seconds - pause - 2 and len(down) < count - 2
+                    event_time < seconds - pause - 2 and len(down) < count - 2
                 ):  # all are back for the end, and some hold the state
-                    nodes[i].end()
+                    nodes[i].kill()
                     down.add(i)
-                    due[i], failures = at + pause, failures + 1
-            work = results(nodes)[0]["updates"] / (count * rate * seconds)
+                    due[i], failures = event_time + pause, failures + 1
+            work = wait_for_results(nodes)[0]["updates"] / (count * rate * seconds)
         return f"{mode}, a node lives {lifetime} s: {failures} failures, up {1 - failures * pause / count / seconds:.2f}, work {work:.2f}"
 
     for lifetime in (10, 30, 100):
@@ -184,8 +195,11 @@ def churn(swarm_of, directory):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    measures = {measure.__name__: measure for measure in (kill, join, end, repair, failover, churn)}
-    parser.add_argument("what", choices=measures)
+    experiments = {
+        function.__name__.removeprefix("measure_"): function
+        for function in (measure_kill, measure_join, measure_end, measure_repair, measure_failover, measure_churn)
+    }
+    parser.add_argument("experiment", choices=experiments)
     parser.add_argument("--hogwild", default="build/daemon/hogwild")
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
@@ -193,11 +207,11 @@ def main():
         directory = pathlib.Path(directory)
         train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
 
-        def swarm_of(count, *flags, folder=""):
+        def start_swarm(count, *flags, folder=""):
             return Swarm(options.hogwild, directory / folder, count, "--train", train, *flags)
 
         for _ in range(options.runs):
-            measures[options.what](swarm_of, directory)
+            experiments[options.experiment](start_swarm, directory)
 
 
 if __name__ == "__main__":

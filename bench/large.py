@@ -19,7 +19,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from nodes import Swarm, make_cache, results
+from nodes import Swarm, make_cache, wait_for_results
 
 ROWS_PER_GIGABYTE = 860_000
 EPOCHS = 4
@@ -36,11 +36,11 @@ def control_group(controller, name, limit):
         group.rmdir()
 
 
-def show(what, seconds, ends_of_epochs=(), accuracy=None):
-    later = [end - begin for begin, end in zip(ends_of_epochs, ends_of_epochs[1:])]
+def print_result(title, seconds, epoch_ends=(), accuracy=None):
+    durations = [end - begin for begin, end in zip(epoch_ends, epoch_ends[1:])]
     print(
-        f"{what:52}{seconds:8.1f} s"
-        + (f"   epoch {statistics.median(later):6.2f} s" if later else "")
+        f"{title:52}{seconds:8.1f} s"
+        + (f"   epoch {statistics.median(durations):6.2f} s" if durations else "")
         + (f"   accuracy {accuracy:.2f} %" if accuracy else ""),
         flush=True,
     )
@@ -59,16 +59,16 @@ class Bench:
             subprocess.run([self.hogwild, "data", "synth", source, first], check=True)
 
     @contextlib.contextmanager
-    def limited(self, megabytes):
+    def limit_resources(self, megabytes):
         with contextlib.ExitStack() as groups:
-            words = groups.enter_context(control_group("memory", "limit_in_bytes", int(megabytes * 1e6)))
+            prefix = groups.enter_context(control_group("memory", "limit_in_bytes", int(megabytes * 1e6)))
             if self.options.disk:
                 device = self.work.stat().st_dev
                 speed = f"{os.major(device)}:{os.minor(device)} {self.options.disk * 10**6}"
-                words += groups.enter_context(control_group("blkio", "throttle.read_bps_device", speed))
-            yield words
+                prefix += groups.enter_context(control_group("blkio", "throttle.read_bps_device", speed))
+            yield prefix
 
-    def drop_files(self):
+    def drop_page_cache(self):
         for path in filter(Path.is_file, self.work.rglob("*")):
             with path.open("rb") as file:
                 os.fdatasync(file.fileno())
@@ -76,42 +76,42 @@ class Bench:
 
     def run(self, *command, output=subprocess.PIPE):
         """Its seconds, and what it printed."""
-        self.drop_files()
-        with self.limited(self.options.memory) as small:
+        self.drop_page_cache()
+        with self.limit_resources(self.options.memory) as prefix:
             begin = time.monotonic()
-            printed = subprocess.run([*small, *map(str, command)], check=True, stdout=output, text=True).stdout
-            return time.monotonic() - begin, printed
+            stdout = subprocess.run([*prefix, *map(str, command)], check=True, stdout=output, text=True).stdout
+            return time.monotonic() - begin, stdout
 
     def convert(self):
-        show("data convert", self.run(self.hogwild, "data", "convert", self.text, self.cache)[0])
+        print_result("data convert", self.run(self.hogwild, "data", "convert", self.text, self.cache)[0])
 
-    def from_cache(self):
-        show(
+    def train_from_cache(self):
+        print_result(
             f"cat of the cache, {self.cache.stat().st_size / 1e9:.1f} GB",
             self.run("cat", self.cache, output=subprocess.DEVNULL)[0],
         )
         self.train("cache", self.cache)
 
-    def from_text(self):
+    def train_from_text(self):
         self.train("text", self.text)
 
     def train(self, name, data):
-        seconds, printed = self.run(
+        seconds, stdout = self.run(
             self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json"
         )
-        points = [line for line in map(json.loads, printed.splitlines()) if line["event"] == "evaluation"]
-        show(
+        points = [line for line in map(json.loads, stdout.splitlines()) if line["event"] == "evaluation"]
+        print_result(
             f"train, {EPOCHS} epochs from {name}",
             seconds,
             [point["t_seconds"] for point in points],
             100 * points[-1]["test_accuracy"],
         )
-        enough = round(self.cache.stat().st_size / 4e6 + 400, -2)
-        for memory in [self.options.memory, enough]:
-            self.swarm(name, data, 4, memory)
+        in_memory_megabytes = round(self.cache.stat().st_size / 4e6 + 400, -2)
+        for memory in [self.options.memory, in_memory_megabytes]:
+            self.train_split(name, data, 4, memory)
 
-    def swarm(self, name, data, count, memory):
-        self.drop_files()
+    def train_split(self, name, data, count, memory):
+        self.drop_page_cache()
         flags = [
             "--split",
             "--train",
@@ -130,9 +130,9 @@ class Bench:
                 self.work / "nodes",
                 count,
                 *flags,
-                where=lambda _: {"host": stack.enter_context(self.limited(memory))},
+                node_options=lambda _: {"host": stack.enter_context(self.limit_resources(memory))},
             )
-            result = results(stack.enter_context(nodes), 3600)[0]
+            result = wait_for_results(stack.enter_context(nodes), 3600)[0]
             seconds = time.monotonic() - begin
         points = list(csv.DictReader((nodes[0].out / "val_stats.csv").read_text().splitlines()))
         rows = ROWS_PER_GIGABYTE * self.options.gigabytes
@@ -140,14 +140,14 @@ class Bench:
             next(float(point["t_seconds"]) for point in points if int(point["updates"]) >= epoch * rows)
             for epoch in range(1, EPOCHS + 1)
         ]
-        show(
+        print_result(
             f"{count} x {memory:.0f} MB, --split, {EPOCHS} epochs from {name}",
             seconds,
             ends,
             100 * result["test_accuracy"],
         )
 
-    def vw(self):
+    def train_vw(self):
         if not self.options.vw:
             return print("Vowpal Wabbit: no --vw COMMAND, left out")
         text = self.work / "rows.vw"
@@ -164,8 +164,8 @@ class Bench:
             "--holdout_off",
             "--quiet",
         ]
-        show("Vowpal Wabbit, 1 epoch from text, writes its cache", self.run(*command, "-k")[0])
-        show("Vowpal Wabbit, 1 epoch from its cache", self.run(*command)[0])
+        print_result("Vowpal Wabbit, 1 epoch from text, writes its cache", self.run(*command, "-k")[0])
+        print_result("Vowpal Wabbit, 1 epoch from its cache", self.run(*command)[0])
         text.unlink()
 
 
@@ -181,7 +181,12 @@ def main():
     options = parser.parse_args()
     bench = Bench(options)
     for step in options.steps:
-        {"convert": bench.convert, "cache": bench.from_cache, "text": bench.from_text, "vw": bench.vw}[step]()
+        {
+            "convert": bench.convert,
+            "cache": bench.train_from_cache,
+            "text": bench.train_from_text,
+            "vw": bench.train_vw,
+        }[step]()
 
 
 if __name__ == "__main__":

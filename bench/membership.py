@@ -36,11 +36,11 @@ GOSSIP, STATUS = 20000, 30000  # ports: base + number of the node
 CLONE_NEWNET = 0x40000000
 
 
-def wait_until(holds):
+def wait_until(predicate):
     """Seconds until holds(); None if that does not happen within a minute."""
     start = time.monotonic()
     while time.monotonic() - start < 60:
-        if holds():
+        if predicate():
             return time.monotonic() - start
         time.sleep(0.02)
     return None
@@ -49,7 +49,11 @@ def wait_until(holds):
 class Hogwild:
     """How to start a node and how to ask it. A member is (name, state, id); the state is alive, suspect, dead or left."""
 
-    goodbye, suspicion, death = signal.SIGTERM, rb"event=member_suspect .*no ack", rb"event=member_failed "
+    leave_signal, suspicion_pattern, death_pattern = (
+        signal.SIGTERM,
+        rb"event=member_suspect .*no ack",
+        rb"event=member_failed ",
+    )
 
     def __init__(self, options):
         self.program, self.flags = os.path.abspath(options.hogwild), ["--mode", "idle"]
@@ -87,7 +91,7 @@ class Hogwild:
 class Serf:
     """The same for serf, in its profile for local networks."""
 
-    goodbye, suspicion, death = signal.SIGINT, rb"Suspect \S+ has failed", rb"EventMemberFailed: "
+    leave_signal, suspicion_pattern, death_pattern = signal.SIGINT, rb"Suspect \S+ has failed", rb"EventMemberFailed: "
 
     def __init__(self, options):
         self.program, self.connections = shutil.which(options.serf), {}
@@ -105,12 +109,12 @@ class Serf:
         ]
 
     def members(self, number):
-        asked = subprocess.run(
+        result = subprocess.run(
             [self.program, "members", f"-rpc-addr=127.0.0.1:{STATUS + number}", "-format=json"],
             capture_output=True,
             check=False,
         )
-        rows = json.loads(asked.stdout)["members"] if asked.returncode == 0 else []
+        rows = json.loads(result.stdout)["members"] if result.returncode == 0 else []
         return [
             (row["name"], {"failed": "dead", "leaving": "left"}.get(row["status"], row["status"]), row["name"])
             for row in rows
@@ -141,63 +145,63 @@ class Cluster:
     def boot(self, count, user_of=lambda number: 0):
         """Starts so many back to back; seconds from the last start until all know all."""
         self.start(0, user_of(0))
-        if self.until_all_count(1) is None:
+        if self.wait_for_member_count(1) is None:
             sys.exit(f"{self.system.program} does not start:\n{(self.directory / '0.log').read_text()}")
         for number in range(1, count):
             self.start(number, user_of(number))
-        return self.until_all_count(count)
+        return self.wait_for_member_count(count)
 
-    def until_all(self, holds):
+    def wait_for_all(self, predicate):
         """Seconds until holds(members) was true at each node. A node that has answered so is not asked again."""
         waiting = list(self.nodes)
 
-        def is_over():
-            waiting[:] = [number for number in waiting if not holds(self.system.members(number))]
+        def is_done():
+            waiting[:] = [number for number in waiting if not predicate(self.system.members(number))]
             return not waiting
 
-        return wait_until(is_over)
+        return wait_until(is_done)
 
-    def until_all_count(self, count):
-        return self.until_all(lambda rows: sum(state in ("alive", "suspect") for _, state, _ in rows) == count)
+    def wait_for_member_count(self, count):
+        return self.wait_for_all(lambda rows: sum(state in ("alive", "suspect") for _, state, _ in rows) == count)
 
-    def end(self, number, way, seen_as):
+    def stop_node(self, number, signum, expected_state):
         """Sends a signal; seconds until all others see this very process in that state. Then it is gone."""
         key = next(key for name, state, key in self.system.members(0) if (name, state) == (f"n{number}", "alive"))
         process = self.nodes.pop(number)
-        process.send_signal(way)
-        seconds = self.until_all(lambda rows: any(row[1:] == (seen_as, key) for row in rows))
+        process.send_signal(signum)
+        seconds = self.wait_for_all(lambda rows: any(row[1:] == (expected_state, key) for row in rows))
         process.kill()
         process.wait()
         return seconds
 
-    def logged(self, pattern):
+    def count_log_matches(self, pattern):
         return sum(len(re.findall(pattern, (self.directory / f"{number}.log").read_bytes())) for number in self.nodes)
 
 
 # ---- What is measured: each part yields (title, value) ----
 
 
-def times(cluster, options):
+def measure_times(cluster, options):
     yield "all started", cluster.boot(options.nodes)
     time.sleep(3)
     for run in range(options.runs):
         cluster.start(100 + run)
-        yield "late join", cluster.until_all_count(options.nodes + 1)
+        yield "late join", cluster.wait_for_member_count(options.nodes + 1)
         time.sleep(1)
-        yield "goodbye", cluster.end(100 + run, cluster.system.goodbye, "left")
-        for turn, (title, way) in enumerate([("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)]):
+        yield "goodbye", cluster.stop_node(100 + run, cluster.system.leave_signal, "left")
+        for turn, (title, signum) in enumerate([("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)]):
             victim = 1 + (2 * run + turn) % (
                 options.nodes - 1
             )  # another one each time, at another moment between probes
             time.sleep(1 + 0.13 * run)
-            yield title, cluster.end(victim, way, "dead")
+            yield title, cluster.stop_node(victim, signum, "dead")
             cluster.start(victim)
-            yield f"restart after {title}", cluster.until_all_count(options.nodes)
+            yield f"restart after {title}", cluster.wait_for_member_count(options.nodes)
             time.sleep(2)
 
 
-def idle(cluster, options):
-    def totals():
+def measure_idle(cluster, options):
+    def read_totals():
         counter = json.loads(nft("list counter inet bench gossip", "-j"))["nftables"][-1]["counter"]
         cpu = sum(
             time.clock_gettime((~pid << 3) | 2) for pid in pids
@@ -209,17 +213,17 @@ def idle(cluster, options):
     cluster.system.connections.clear()
     time.sleep(10)
     pids = [process.pid for process in cluster.nodes.values()]
-    seconds, before = 20, totals()
+    seconds, before = 20, read_totals()
     nft(f"add rule inet bench input udp dport {GOSSIP}-{GOSSIP + 999} counter name gossip")
     time.sleep(seconds)
-    for title, total in totals().items():
+    for title, total in read_totals().items():
         yield title, (total - before[title]) / seconds / len(pids)
     memory = "".join(pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
     for field in ["Rss", "Pss"]:
         yield f"{field.upper()} MiB", statistics.mean(map(int, re.findall(rf"(?m)^{field}: +(\d+)", memory))) / 1024
 
 
-def busy(cluster, options):
+def measure_busy(cluster, options):
     cluster.system.flags = (
         f"--train synth:rcv1?n=20000 --threads 1 --max-time 10m --expect {options.nodes} --on-finish serve".split()
     )
@@ -228,25 +232,28 @@ def busy(cluster, options):
     victims = range(1, 1 + min(options.runs, options.nodes - 2))
     for victim in victims:
         time.sleep(0.7)
-        yield "kill -9, all cores training", cluster.end(victim, signal.SIGKILL, "dead")
-    yield "false deaths", cluster.logged(cluster.system.death) - len(victims) * len(cluster.nodes)
+        yield "kill -9, all cores training", cluster.stop_node(victim, signal.SIGKILL, "dead")
+    yield "false deaths", cluster.count_log_matches(cluster.system.death_pattern) - len(victims) * len(cluster.nodes)
 
 
-def loss(cluster, options):
+def measure_loss(cluster, options):
     cluster.boot(options.nodes)
     time.sleep(3)
     for percent in (10, 25):
-        deaths, suspicions = cluster.logged(cluster.system.death), cluster.logged(cluster.system.suspicion)
+        deaths, suspicions = (
+            cluster.count_log_matches(cluster.system.death_pattern),
+            cluster.count_log_matches(cluster.system.suspicion_pattern),
+        )
         nft(
             f"add rule inet bench input meta l4proto {{ tcp, udp }} th dport {GOSSIP}-{GOSSIP + 999} numgen random mod 100 < {percent} drop"
         )
         time.sleep(60)
         nft("flush chain inet bench input")
-        yield f"false deaths, {percent} %", cluster.logged(cluster.system.death) - deaths
-        yield f"suspicions begun, {percent} %", cluster.logged(cluster.system.suspicion) - suspicions
+        yield f"false deaths, {percent} %", cluster.count_log_matches(cluster.system.death_pattern) - deaths
+        yield f"suspicions begun, {percent} %", cluster.count_log_matches(cluster.system.suspicion_pattern) - suspicions
 
 
-def split(cluster, options):
+def measure_split(cluster, options):
     cluster.boot(options.nodes, user_of=lambda number: 61001 + number % 2)  # a packet's user shows which half sent it
     time.sleep(3)
     nft("add chain inet bench output { type filter hook output priority 0; }")
@@ -255,10 +262,10 @@ def split(cluster, options):
         nft(f"add rule inet bench output meta skuid {61001 + half} meta mark set {half + 1}")
         nft(f"add rule inet bench input meta mark {half + 1} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} drop")
     healed_at = time.monotonic() + options.cut
-    yield "split noticed", cluster.until_all_count(options.nodes // 2)
+    yield "split noticed", cluster.wait_for_member_count(options.nodes // 2)
     time.sleep(max(0.0, healed_at - time.monotonic()))
     nft("flush table inet bench")
-    yield f"merged after {options.cut:.0f} s", cluster.until_all_count(options.nodes)
+    yield f"merged after {options.cut:.0f} s", cluster.wait_for_member_count(options.nodes)
 
 
 # ---- The command ----
@@ -268,7 +275,7 @@ def nft(command, *flags):
     return subprocess.run(["nft", *flags, command], capture_output=True, text=True, check=True).stdout
 
 
-def shown(values):
+def format_values(values):
     known = [value for value in values if value is not None]
     if not known:
         return "never"
@@ -278,21 +285,23 @@ def shown(values):
     return text + ("" if len(known) == len(values) else f", {len(values) - len(known)} never")
 
 
-def measure(part, system, options):
+def measure(experiment, system, options):
     """Runs one part in a new network namespace, and prints its figures."""
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
         sys.exit("a network namespace of its own needs root")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     nft("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
-    figures = {}
+    results = {}
     with (
         tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory,
         contextlib.closing(Cluster(system, directory)) as cluster,
     ):
-        for title, value in part(cluster, options):
-            figures.setdefault(title, []).append(value)
-    for title, values in figures.items():
-        print(f"{type(system).__name__.lower():8} {options.nodes:4} nodes  {title:30} {shown(values)}", flush=True)
+        for title, value in experiment(cluster, options):
+            results.setdefault(title, []).append(value)
+    for title, values in results.items():
+        print(
+            f"{type(system).__name__.lower():8} {options.nodes:4} nodes  {title:30} {format_values(values)}", flush=True
+        )
 
 
 def main():
@@ -303,17 +312,20 @@ def main():
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--cut", type=float, default=30)
     parser.add_argument("--key-file", help="measure sealed traffic (hogwild alone)")
-    parser.add_argument("parts", nargs="*", metavar="PART", default=["times", "idle", "busy", "loss", "split"])
+    parser.add_argument("experiments", nargs="*", metavar="PART", default=["times", "idle", "busy", "loss", "split"])
     options = parser.parse_args()
-    parts = {function.__name__: function for function in (times, idle, busy, loss, split)}
-    for part in options.parts:
-        if part not in parts:
-            parser.error(f"no part {part}: {', '.join(parts)}")
+    experiments = {
+        function.__name__.removeprefix("measure_"): function
+        for function in (measure_times, measure_idle, measure_busy, measure_loss, measure_split)
+    }
+    for experiment in options.experiments:
+        if experiment not in experiments:
+            parser.error(f"no part {experiment}: {', '.join(experiments)}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    for part in options.parts:
-        measure(parts[part], Hogwild(options), options)
-        if shutil.which(options.serf) and not options.key_file and part != "busy":
-            measure(parts[part], Serf(options), options)
+    for experiment in options.experiments:
+        measure(experiments[experiment], Hogwild(options), options)
+        if shutil.which(options.serf) and not options.key_file and experiment != "busy":
+            measure(experiments[experiment], Serf(options), options)
 
 
 if __name__ == "__main__":

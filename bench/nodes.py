@@ -11,7 +11,7 @@ import urllib.request
 OPTIMUM = 0.25986  # objective of synth:rcv1, lambda 1e-4, no intercept: LIBLINEAR's dual solver at -e 1e-6
 
 
-class Failure(Exception):
+class RunError(Exception):
     """A run that gave no result; the text says why."""
 
 
@@ -20,7 +20,7 @@ class Node:
 
     def __init__(self, hogwild, directory, name, *flags, gossip="127.0.0.1:0", host=()):
         self.name, self.log, self.out = name, directory / f"{name}.log", directory / name
-        self.begun = time.monotonic()
+        self.start_time = time.monotonic()
         environment = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
         command = [
             *host,
@@ -38,35 +38,39 @@ class Node:
         ]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
-                [str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment
+                [str(argument) for argument in command],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=environment,
             )
         try:
-            self.where, self.http = self.wait_for(r' event=started .*?gossip=(\S+) http="?(http[^\s"]+)').groups()
-        except Failure:
-            self.end()
-            raise Failure(f"{name} did not start: {self.last_words()}") from None
+            self.gossip, self.http = self.wait_for_log(r' event=started .*?gossip=(\S+) http="?(http[^\s"]+)').groups()
+        except RunError:
+            self.kill()
+            raise RunError(f"{name} did not start: {self.last_error()}") from None
 
-    def last_words(self):
+    def last_error(self):
         lines = self.log.read_text(errors="replace").strip().splitlines() or ["it said nothing"]
         return next((line for line in reversed(lines) if "reason=" in line or line.startswith("hogwild")), lines[-1])
 
-    def wait_for(self, pattern, seconds=60):
+    def wait_for_log(self, pattern, seconds=60):
         """What the log says, once it does."""
-        end = time.monotonic() + seconds
-        while not (found := re.search(pattern, self.log.read_text(errors="replace"))):
-            if time.monotonic() > end or self.process.poll() is not None:
-                raise Failure(f"{self.name} did not say {pattern}: {self.last_words()}")
+        deadline = time.monotonic() + seconds
+        while not (match := re.search(pattern, self.log.read_text(errors="replace"))):
+            if time.monotonic() > deadline or self.process.poll() is not None:
+                raise RunError(f"{self.name} did not say {pattern}: {self.last_error()}")
             time.sleep(0.005)
-        return found
+        return match
 
-    def said_at(self, event):
+    def event_time(self, event):
         """Unix time of the first such line."""
         text = re.search(rf"(?m)^(\S+)Z event={event}\b", self.log.read_text()).group(1)
         return datetime.datetime.fromisoformat(text + "+00:00").timestamp()
 
     def get(self, path):
-        with urllib.request.urlopen(self.http + path, timeout=10) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(self.http + path, timeout=10) as response:
+            return response.read().decode()
 
     def status(self):
         return json.loads(self.get("/v1/status"))
@@ -74,7 +78,7 @@ class Node:
     def result(self):
         return json.loads((self.out / "report.json").read_text())["result"]
 
-    def end(self):
+    def kill(self):
         if self.process.poll() is None:
             self.process.kill()
         self.process.wait()
@@ -83,15 +87,15 @@ class Node:
 class Swarm(list):
     """So many nodes, which begin together; they are gone when it is left."""
 
-    def __init__(self, hogwild, directory, count, *flags, where=lambda number: {}):
+    def __init__(self, hogwild, directory, count, *flags, node_options=lambda number: {}):
         super().__init__()
         self.hogwild = hogwild
         directory.mkdir(parents=True, exist_ok=True)
         try:
             for number in range(1, count + 1):
-                join = ["--join", self[0].where] if self else []
+                join = ["--join", self[0].gossip] if self else []
                 self.append(
-                    Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, **where(number))
+                    Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, **node_options(number))
                 )
         except BaseException:
             self.__exit__()
@@ -102,23 +106,23 @@ class Swarm(list):
 
     def __exit__(self, *_):
         for node in self:
-            node.end()
+            node.kill()
 
 
-def results(nodes, seconds=300):
+def wait_for_results(nodes, seconds=300):
     """What the reports of nodes say that end by themselves, all with the same model."""
-    end = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds
     for node in nodes:
         try:
-            code = node.process.wait(max(0.1, end - time.monotonic()))
+            code = node.process.wait(max(0.1, deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
-            raise Failure(f"{node.name} still runs after {seconds:g} s") from None
+            raise RunError(f"{node.name} still runs after {seconds:g} s") from None
         if code != 0:
-            raise Failure(f"{node.name} ended with exit code {code}: {node.last_words()}")
-    found = [node.result() for node in nodes]
-    if len({result["state_digest"] for result in found}) != 1:
-        raise Failure("the nodes ended with different models")
-    return found
+            raise RunError(f"{node.name} ended with exit code {code}: {node.last_error()}")
+    results = [node.result() for node in nodes]
+    if len({result["state_digest"] for result in results}) != 1:
+        raise RunError("the nodes ended with different models")
+    return results
 
 
 def make_cache(hogwild, source, path):

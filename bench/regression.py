@@ -8,7 +8,7 @@ import statistics
 import subprocess
 import tempfile
 
-from nodes import Swarm, results
+from nodes import Swarm, wait_for_results
 
 
 def main():
@@ -19,25 +19,25 @@ def main():
     parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_args()
 
-    def objective(data, form, count, seed):
+    def train(data, mode, count, seed):
         flags = ["--train", data, "--loss", "squared", "--epochs", options.epochs, "--seed", str(seed)]
-        if form == "threads":
+        if mode == "threads":
             return json.loads(
                 subprocess.check_output([options.hogwild, "train", *flags, f"--threads={count}", "--report=-"])
             )["objective"]
         with tempfile.TemporaryDirectory() as directory:
             with Swarm(
-                options.hogwild, pathlib.Path(directory), count, *flags, "--mode", form, "--threads", 1
+                options.hogwild, pathlib.Path(directory), count, *flags, "--mode", mode, "--threads", 1
             ) as swarm:
-                return results(swarm)[0]["objective"]
+                return wait_for_results(swarm)[0]["objective"]
 
     seeds = range(1, options.runs + 1)
     for data in options.data:
-        alone = statistics.median(objective(data, "threads", 1, seed) for seed in seeds)
+        baseline = statistics.median(train(data, "threads", 1, seed) for seed in seeds)
         print(data, end="")
-        for form, count in [("threads", 16), ("async", 4), ("async", 16), ("sync", 4), ("sync", 16)]:
-            above = [100 * (objective(data, form, count, seed) / alone - 1) for seed in seeds]
-            print(f" | {form} {count}: {statistics.median(above):+.1f} ({max(above):+.1f}) %", end="", flush=True)
+        for mode, count in [("threads", 16), ("async", 4), ("async", 16), ("sync", 4), ("sync", 16)]:
+            above = [100 * (train(data, mode, count, seed) / baseline - 1) for seed in seeds]
+            print(f" | {mode} {count}: {statistics.median(above):+.1f} ({max(above):+.1f}) %", end="", flush=True)
         print()
 
 

@@ -73,16 +73,16 @@ class StatusProbe(threading.Thread):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with contextlib.suppress(OSError, http.client.HTTPException):  # the node has ended
             while True:
-                began = time.monotonic()
+                start_time = time.monotonic()
                 opener.open(f"{self.url}/v1/status").read()
-                self.max_seconds = max(self.max_seconds, time.monotonic() - began)
+                self.max_seconds = max(self.max_seconds, time.monotonic() - start_time)
                 time.sleep(0.2)
 
 
 def run_cluster(mode, nodes, kill_half):
     with tempfile.TemporaryDirectory(prefix="hogwild-replicas-") as name:
         directory = pathlib.Path(name)
-        began, cpu_before = time.monotonic(), children_cpu_seconds()
+        start_time, cpu_before = time.monotonic(), children_cpu_seconds()
         command = ["sh", RUN_SCRIPT, mode, str(nodes), "1"]
         environment = {**os.environ, "OUT": name, "UPLOAD": "none"}
         output, killed, probe = "", set(), None
@@ -97,7 +97,7 @@ def run_cluster(mode, nodes, kill_half):
                 row = EVALUATION.match(line)
                 if kill_half and not killed and row and float(row["epoch"]) >= 1:
                     killed = kill_first_half(directory, nodes)
-        seconds, cpu_seconds = time.monotonic() - began, children_cpu_seconds() - cpu_before
+        seconds, cpu_seconds = time.monotonic() - start_time, children_cpu_seconds() - cpu_before
         finished = [path.parent for path in directory.glob("*/model.bin")]
         reports = [json.loads((node / "report.json").read_text()) for node in finished]
         logs = [(node / "all_logs.txt").read_text() for node in finished]
@@ -114,7 +114,7 @@ def run_cluster(mode, nodes, kill_half):
         )
 
 
-def find_faults(run, nodes, single, tolerance):
+def find_failed_checks(run, nodes, single, tolerance):
     """Returns what is wrong with a run, compared with the result of a `single` node."""
     if run.exit_code != 0 or not run.reports:
         return [f"exit code {run.exit_code}"]
@@ -153,7 +153,7 @@ def main():
     for mode in options.modes.split(","):
         for nodes in map(int, options.nodes.split(",")):
             run = run_cluster(mode, nodes, options.kill_half)
-            faults = find_faults(run, nodes, single, options.tolerance)
+            faults = find_failed_checks(run, nodes, single, options.tolerance)
             result = run.reports[0]["result"] if run.reports else {}
             accuracy = f"{100 * result['test_accuracy']:.2f}" if result.get("test_accuracy") else "-"
             print(

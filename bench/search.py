@@ -50,14 +50,14 @@ def main():
             ours = HogwildClassifierCV(options.loss, alphas=ALPHAS, max_iter=options.max_iter, random_state=seed)
             theirs = GridSearchCV(SGDClassifier(options.loss, random_state=seed), {"alpha": ALPHAS})
             for name, search in zip(runs, [ours, theirs]):
-                began = cpu_seconds()
+                start_seconds = cpu_seconds()
                 search.fit(X, y)
-                seconds = cpu_seconds() - began
+                seconds = cpu_seconds() - start_seconds
                 alpha = search.alpha_ if search is ours else search.best_params_["alpha"]
                 runs[name].append((seconds, alpha, search.score(test_X, test_y)))
         print(f"{data}: {len(y)} rows")
-        for name, figures in runs.items():
-            seconds, alphas, accuracies = zip(*figures)
+        for name, results in runs.items():
+            seconds, alphas, accuracies = zip(*results)
             print(
                 f"  {name:12} {np.median(seconds):6.2f} CPU s, accuracy {np.mean(accuracies):.2%}, alpha {sorted(set(alphas))}"
             )

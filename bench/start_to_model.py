@@ -47,7 +47,9 @@ for test in sys.argv[3:]:
 
 def start(command):
     with open("log.txt", "wb") as log:
-        return subprocess.Popen([str(word) for word in command], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+        return subprocess.Popen(
+            [str(argument) for argument in command], stdout=log, stderr=log, stdin=subprocess.DEVNULL
+        )
 
 
 def run(command):
@@ -61,7 +63,7 @@ def run(command):
     return wall, used.ru_utime + used.ru_stime
 
 
-def peak_of(command):
+def measure_peak_memory(command):
     """Its peak memory in MiB. This is a run of its own, because asking holds the process up."""
     process, peak = start(command), 0
     while process.poll() is None:
@@ -72,14 +74,14 @@ def peak_of(command):
     return peak / 1024
 
 
-def error_after(*commands):
+def measure_error(*commands):
     """Percent of wrong rows, from the accuracy that the last command prints."""
     for command in commands:
         run(command)
     return 100 - float(re.search(r"accuracy ([\d.]+)", Path("log.txt").read_text())[1])
 
 
-def vowpal_wabbit(vw, bits, train, test):
+def prepare_vowpal_wabbit(vw, bits, train, test):
     for source in {train, test}:
         with open(source) as lines, open(f"{source.stem}.vw", "w") as converted:
             for line in lines:
@@ -106,10 +108,10 @@ def vowpal_wabbit(vw, bits, train, test):
         error = 100 * statistics.mean(
             (float(score) > 0) != (float(row.split(" ", 1)[0]) > 0) for score, row in zip(scores, rows)
         )
-    return command, error, [statistics.median(each) for each in zip(*(run([*vw, "--version"]) for _ in range(5)))]
+    return command, error, [statistics.median(column) for column in zip(*(run([*vw, "--version"]) for _ in range(5)))]
 
 
-def trainers_of(options, train, test):
+def prepare_trainers(options, train, test):
     """Yields the name, the command, the error in percent, and the wall and CPU seconds that are not the trainer's."""
     predict = [options.hogwild, "predict", test, "--model", "model", "--output", "/dev/null"]
     cache = Path(f"{train.stem}.hwd")
@@ -135,34 +137,34 @@ def trainers_of(options, train, test):
             "--model",
             "model",
         ]
-        yield f"hogwild, {name}", command, error_after(command, predict), (0, 0)
+        yield f"hogwild, {name}", command, measure_error(command, predict), (0, 0)
     if options.vw:
-        yield "Vowpal Wabbit", *vowpal_wabbit(options.vw, options.bits, train, test)
+        yield "Vowpal Wabbit", *prepare_vowpal_wabbit(options.vw, options.bits, train, test)
     else:
         print("Vowpal Wabbit: no --vw COMMAND, left out")
     if options.train:
         return
     if shutil.which("liblinear-train"):
         command = ["liblinear-train", "-q", "-s", 3, "-c", 1 / (LAMBDA * options.rows), "-B", 1, train, "model"]
-        yield "LIBLINEAR", command, error_after(command, predict), (0, 0)
+        yield "LIBLINEAR", command, measure_error(command, predict), (0, 0)
     else:
         print("LIBLINEAR: no liblinear-train (package liblinear-tools), left out")
     if subprocess.run([options.python, "-c", "import sklearn"], capture_output=True, check=False).returncode == 0:
         command = [options.python, "-c", SKLEARN, train, "sklearn.model"]
-        yield "scikit-learn", command, error_after([*command, test]), (0, 0)
+        yield "scikit-learn", command, measure_error([*command, test]), (0, 0)
     else:
         print(f"scikit-learn: {options.python} has none, left out")
 
 
 def measure(options):
-    def synthetic(part, rows):
-        path = Path(f"{part}-{rows}.svm")
+    def write_synthetic(split, rows):
+        path = Path(f"{split}-{rows}.svm")
         if not path.exists():
-            run([options.hogwild, "data", "synth", f"synth:rcv1?part={part}&n={rows}", path])
+            run([options.hogwild, "data", "synth", f"synth:rcv1?part={split}&n={rows}", path])
         return path
 
-    train = options.train or synthetic("train", options.rows)
-    trainers = list(trainers_of(options, train, options.train or synthetic("test", 23149)))
+    train = options.train or write_synthetic("train", options.rows)
+    trainers = list(prepare_trainers(options, train, options.train or write_synthetic("test", 23149)))
     times = {name: [] for name, *_ in trainers}
     for _ in range(options.runs):
         for name, command, _, overhead in trainers:
@@ -182,7 +184,7 @@ def measure(options):
                 "wall_s": wall,
                 "least_s": min(times[name])[0],
                 "cpu_s": cpu,
-                "peak_mib": peak_of(command),
+                "peak_mib": measure_peak_memory(command),
                 "error_percent": error,
                 "ratio": wall / rows[0]["wall_s"] if rows else 1.0,
             }
@@ -191,9 +193,9 @@ def measure(options):
     Path("start_to_model.json").write_text(json.dumps(rows, indent=1))
 
 
-def program(word):
+def resolve_program(argument):
     """A path that still holds in another directory, or a name to look for in PATH."""
-    return os.path.abspath(word) if "/" in word and os.path.exists(word) else word
+    return os.path.abspath(argument) if "/" in argument and os.path.exists(argument) else argument
 
 
 def main():
@@ -213,10 +215,10 @@ def main():
     )
     parser.add_argument(
         "--vw",
-        type=lambda text: list(map(program, shlex.split(text))),
+        type=lambda text: list(map(resolve_program, shlex.split(text))),
         help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'",
     )
-    parser.add_argument("--python", type=program, default=sys.executable, help="a Python that has scikit-learn")
+    parser.add_argument("--python", type=resolve_program, default=sys.executable, help="a Python that has scikit-learn")
     parser.add_argument("--work", default="bench.work", help="where data and models go")
     options = parser.parse_args()
     os.makedirs(options.work, exist_ok=True)

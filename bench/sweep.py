@@ -24,7 +24,7 @@ import statistics
 import sys
 import tempfile
 
-from nodes import Failure, Swarm, make_cache, results
+from nodes import RunError, Swarm, make_cache, wait_for_results
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[1]
 
@@ -51,8 +51,8 @@ def measure(options, mode, replicas, number):
     ]
     if options.rate != "none":
         flags += ["--rate", options.rate]
-    with Swarm(options.hogwild, options.out / f"{mode}-{replicas}-{number}", replicas, *flags, *options.more) as nodes:
-        result = results(nodes, options.limit)[0]
+    with Swarm(options.hogwild, options.out / f"{mode}-{replicas}-{number}", replicas, *flags, *options.extra) as nodes:
+        result = wait_for_results(nodes, options.limit)[0]
     with (nodes[0].out / "val_stats.csv").open() as rows:
         curve = [(float(row["t_seconds"]), float(row["loss"] or "nan")) for row in csv.DictReader(rows)]
     seconds = result["elapsed_seconds"] or (curve[-1][0] if curve else math.nan)
@@ -71,7 +71,7 @@ def measure(options, mode, replicas, number):
     }
 
 
-def time_to(curve, target):
+def time_to_loss(curve, target):
     """Seconds until the test loss was at or under the target, between two evaluations on the line that joins them."""
     before = None
     for seconds, loss in curve:
@@ -92,13 +92,13 @@ def summarize(runs):
     """A row for each mode and number of nodes: medians, and the speed-up over the fewest nodes of that mode."""
     rows = []
     for mode, replicas in sorted({(run["mode"], run["replicas"]) for run in runs}):
-        same = [run for run in runs if (run["mode"], run["replicas"]) == (mode, replicas)]
-        row = {"mode": mode, "replicas": replicas, "runs": len(same)}
+        group = [run for run in runs if (run["mode"], run["replicas"]) == (mode, replicas)]
+        row = {"mode": mode, "replicas": replicas, "runs": len(group)}
         for key in ["seconds", "updates_per_second", "epochs", "test_loss", "test_accuracy", "time_to_target"]:
-            row[key] = median(run[key] for run in same)
+            row[key] = median(run[key] for run in group)
         rows.append(row)
-        fewest = next(each for each in rows if each["mode"] == mode)
-        row["speed_up"] = fewest["replicas"] * fewest["time_to_target"] / (row["time_to_target"] or math.nan)
+        baseline = next(other for other in rows if other["mode"] == mode)
+        row["speed_up"] = baseline["replicas"] * baseline["time_to_target"] / (row["time_to_target"] or math.nan)
     return rows
 
 
@@ -126,28 +126,28 @@ WIDTH, HEIGHT, LEFT, RIGHT, TOP, BOTTOM = 520, 280, 56, 12, 30, 40
 COLOURS, DASHES = 6, ["none", "7 3", "2 3"]
 
 
-def ticks(least, most):
+def choose_ticks(low, high):
     """Round numbers: as few as there can be, but three."""
-    for factors in [1, 2, 5], [1, 1.5, 2, 3, 4, 5, 6, 8], [part / 10 for part in range(10, 100)]:
-        shown = [
+    for factors in [1, 2, 5], [1, 1.5, 2, 3, 4, 5, 6, 8], [tenths / 10 for tenths in range(10, 100)]:
+        ticks = [
             factor * 10.0**exponent
             for exponent in range(-12, 13)
             for factor in factors
-            if least <= factor * 10.0**exponent <= most
+            if low <= factor * 10.0**exponent <= high
         ]
-        if len(shown) > 2:
+        if len(ticks) > 2:
             break
-    return shown
+    return ticks
 
 
-def short(value):
+def format_short(value):
     for size, unit in [(1e9, "G"), (1e6, "M"), (1e3, "k")]:
         if abs(value) >= 10 * size:
             return f"{value / size:.4g}{unit}"
     return f"{value:.4g}"
 
 
-def chart(title, x_label, curves, *, ideal=(), x_ticks=None):
+def render_chart(title, x_label, curves, *, ideal=(), x_ticks=None):
     """An <svg> with logarithmic axes of curves [(name, style, [(x, y)...])...]; nothing if there is nothing to draw."""
     curves = [
         (name, style, [(x, y) for x, y in points if 0 < x < math.inf and 0 < y < math.inf])
@@ -156,55 +156,55 @@ def chart(title, x_label, curves, *, ideal=(), x_ticks=None):
     curves = [curve for curve in curves if curve[2]]
     if not curves:
         return ""
-    every = [point for _, _, points in curves for point in [*points, *ideal]]
-    (x0, x1), (y0, y1) = ((min(column) / 1.05, max(column) * 1.05) for column in zip(*every))
+    all_points = [point for _, _, points in curves for point in [*points, *ideal]]
+    (x0, x1), (y0, y1) = ((min(column) / 1.05, max(column) * 1.05) for column in zip(*all_points))
 
-    def at(x, y):
+    def to_pixels(x, y):
         return (
             LEFT + math.log(x / x0) / math.log(x1 / x0) * (WIDTH - RIGHT - LEFT),
             HEIGHT - BOTTOM - math.log(y / y0) / math.log(y1 / y0) * (HEIGHT - BOTTOM - TOP),
         )
 
     def path(points):
-        return "M" + "L".join("{:.1f} {:.1f}".format(*at(x, y)) for x, y in points)
+        return "M" + "L".join("{:.1f} {:.1f}".format(*to_pixels(x, y)) for x, y in points)
 
-    parts = [
+    elements = [
         f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img"><title>{html.escape(title)}</title>',
         f'<text class="title" x="{LEFT}" y="18">{html.escape(title)}</text>',
     ]
-    for tick in ticks(y0, y1):
-        y = at(x0, tick)[1]
-        parts.append(
+    for tick in choose_ticks(y0, y1):
+        y = to_pixels(x0, tick)[1]
+        elements.append(
             f'<line class="grid" x1="{LEFT}" x2="{WIDTH - RIGHT}" y1="{y:.1f}" y2="{y:.1f}"/>'
-            f'<text x="{LEFT - 6}" y="{y + 4:.1f}" text-anchor="end">{short(tick)}</text>'
+            f'<text x="{LEFT - 6}" y="{y + 4:.1f}" text-anchor="end">{format_short(tick)}</text>'
         )
-    for tick in x_ticks or ticks(x0, x1):
-        parts.append(
-            f'<text x="{at(tick, y0)[0]:.1f}" y="{HEIGHT - BOTTOM + 16}" text-anchor="middle">{short(tick)}</text>'
+    for tick in x_ticks or choose_ticks(x0, x1):
+        elements.append(
+            f'<text x="{to_pixels(tick, y0)[0]:.1f}" y="{HEIGHT - BOTTOM + 16}" text-anchor="middle">{format_short(tick)}</text>'
         )
-    parts.append(
+    elements.append(
         f'<text x="{(LEFT + WIDTH - RIGHT) / 2}" y="{HEIGHT - 6}" text-anchor="middle">{html.escape(x_label)}</text>'
     )
     if ideal:
-        parts.append(f'<path class="ideal" d="{path(ideal)}"><title>ideal</title></path>')
+        elements.append(f'<path class="ideal" d="{path(ideal)}"><title>ideal</title></path>')
     for row, (name, style, points) in enumerate(curves):
         colour = f"var(--c{style % COLOURS})"
-        parts.append(
+        elements.append(
             f'<path style="stroke:{colour};stroke-dasharray:{DASHES[style // COLOURS % len(DASHES)]}" d="{path(points)}">'
             f"<title>{html.escape(name)}</title></path>"
         )
-        parts.append(
+        elements.append(
             f'<text x="{WIDTH - RIGHT}" y="{TOP + 12 + 14 * row}" text-anchor="end" style="fill:{colour}">'
             f"{html.escape(name)}</text>"
         )
         if x_ticks:
-            parts += [
+            elements += [
                 '<circle cx="{:.1f}" cy="{:.1f}" r="3.5" style="fill:{}"><title>{} at {}</title></circle>'.format(
-                    *at(x, y), colour, short(y), short(x)
+                    *to_pixels(x, y), colour, format_short(y), format_short(x)
                 )
                 for x, y in points
             ]
-    return "\n".join([*parts, "</svg>"])
+    return "\n".join([*elements, "</svg>"])
 
 
 COLUMNS = {
@@ -221,20 +221,20 @@ COLUMNS = {
 }
 
 
-def cells(row):
-    return [re.sub("^nan.*", "-", form.format(**row)) for form in COLUMNS.values()]
+def format_cells(row):
+    return [re.sub("^nan.*", "-", template.format(**row)) for template in COLUMNS.values()]
 
 
-def page(options, runs, rows, target, failures):
+def render_page(options, runs, rows, target, failures):
     modes = list(dict.fromkeys(row["mode"] for row in rows))
     counts = sorted({row["replicas"] for row in rows})
 
-    def nodes_chart(title, key, **more):
+    def render_by_nodes(title, key, **extra):
         curves = [
             (mode, index, [(row["replicas"], row[key]) for row in rows if row["mode"] == mode])
             for index, mode in enumerate(modes)
         ]
-        return chart(title, "nodes", curves, x_ticks=counts, **more)
+        return render_chart(title, "nodes", curves, x_ticks=counts, **extra)
 
     curves = [
         (
@@ -246,19 +246,19 @@ def page(options, runs, rows, target, failures):
         if run["run"] == 1
     ]
     charts = [
-        chart("Test loss over time", "seconds", curves),
-        nodes_chart(f"Seconds to test loss {target:.5f}", "time_to_target"),
-        nodes_chart(
+        render_chart("Test loss over time", "seconds", curves),
+        render_by_nodes(f"Seconds to test loss {target:.5f}", "time_to_target"),
+        render_by_nodes(
             "Speed-up to the same loss (dotted: ideal)",
             "speed_up",
             ideal=[(count, count) for count in counts] if len(counts) > 1 else (),
         ),
-        nodes_chart("Updates a second, all nodes", "updates_per_second"),
+        render_by_nodes("Updates a second, all nodes", "updates_per_second"),
     ]
     head = "".join(f'<th scope="col">{html.escape(name)}</th>' for name in COLUMNS)
-    body = "\n".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in cells(row)) + "</tr>" for row in rows)
-    said = "".join(f"<p><strong>{html.escape(failure)}</strong></p>\n" for failure in failures)
-    said_more = "; " + " ".join(options.more) if options.more else ""
+    body = "\n".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in format_cells(row)) + "</tr>" for row in rows)
+    failure_html = "".join(f"<p><strong>{html.escape(failure)}</strong></p>\n" for failure in failures)
+    extra_text = "; " + " ".join(options.extra) if options.extra else ""
     rate = "as fast as it can" if options.rate == "none" else f"{options.rate} updates a second"
     return f"""<!doctype html>
 <html lang="en">
@@ -272,12 +272,12 @@ def page(options, runs, rows, target, failures):
 <h1>A sweep over nodes and modes</h1>
 <p class="soft">{
         html.escape(
-            f"{options.named_train}, test {options.named_test}; each node: {options.threads} "
+            f"{options.train_name}, test {options.test_name}; each node: {options.threads} "
             f"{'thread' if options.threads == 1 else 'threads'}, {rate}; {options.epochs} epochs, evaluated "
-            f"each {options.loss_interval}; {os.cpu_count()} cores in all{said_more}"
+            f"each {options.loss_interval}; {os.cpu_count()} cores in all{extra_text}"
         )
     }</p>
-{said}<div class="charts">
+{failure_html}<div class="charts">
 {chr(10).join(charts)}
 </div>
 <div class="table"><table><thead><tr>{head}</tr></thead><tbody>
@@ -294,7 +294,7 @@ that mode, times their number, over the time of these.</p>
 # ---- Command line ---------------------------------------------------------------------------------------------------
 
 
-def numbers(text):
+def parse_node_counts(text):
     if not re.fullmatch(r"([1-9]\d{0,2}|1000)(,([1-9]\d{0,2}|1000))*", text):
         raise argparse.ArgumentTypeError(f"'{text}': expected numbers of nodes, such as 1,2,4,8")
     return sorted(set(map(int, text.split(","))))
@@ -304,7 +304,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser(
         description=__doc__.split("\n\n")[0], formatter_class=argparse.ArgumentDefaultsHelpFormatter
     )
-    parser.add_argument("--replicas", type=numbers, default="1,2,4,8", help="numbers of nodes")
+    parser.add_argument("--replicas", type=parse_node_counts, default="1,2,4,8", help="numbers of nodes")
     parser.add_argument(
         "--mode",
         choices=["async", "sync", "async,sync", "sync,async"],
@@ -323,7 +323,7 @@ def parse_arguments():
     parser.add_argument("--limit", type=float, default=600, help="seconds that one run may take")
     parser.add_argument("--out", type=pathlib.Path, default=pathlib.Path("sweep"), help="directory of the results")
     parser.add_argument("--hogwild", type=pathlib.Path, default=REPOSITORY / "build" / "daemon" / "hogwild")
-    parser.add_argument("more", nargs="*", metavar="-- FLAG", help="for each hogwild node")
+    parser.add_argument("extra", nargs="*", metavar="-- FLAG", help="for each hogwild node")
     options = parser.parse_args()
     if not options.hogwild.is_file():
         parser.error(f"--hogwild {options.hogwild}: there is no such file; sh run.sh build makes it")
@@ -335,22 +335,22 @@ def parse_arguments():
     return options
 
 
-def cached(options, source, part, directory):
+def cache_if_synthetic(options, source, split, directory):
     if not source.startswith("synth:"):
         return source
     if "part=" not in source:
-        source += ("&" if "?" in source else "?") + f"part={part}"
-    return make_cache(options.hogwild, source, pathlib.Path(directory) / f"{part}.hwd")
+        source += ("&" if "?" in source else "?") + f"part={split}"
+    return make_cache(options.hogwild, source, pathlib.Path(directory) / f"{split}.hwd")
 
 
 def main():
     options = parse_arguments()
     options.out.mkdir(parents=True, exist_ok=True)
-    options.named_train, options.named_test = options.train, options.test
+    options.train_name, options.test_name = options.train, options.test
     runs, failures = [], []
     with tempfile.TemporaryDirectory(prefix="hogwild-sweep-") as scratch:
-        options.train = cached(options, options.train, "train", scratch)
-        options.test = cached(options, options.test, "test", scratch)
+        options.train = cache_if_synthetic(options, options.train, "train", scratch)
+        options.test = cache_if_synthetic(options, options.test, "test", scratch)
         for number, mode, replicas in itertools.product(
             range(1, options.runs + 1), options.mode.split(","), options.replicas
         ):
@@ -363,7 +363,7 @@ def main():
                     ),
                     flush=True,
                 )
-            except Failure as failure:
+            except RunError as failure:
                 failures.append(f"{name}: {failure}")
                 print(failures[-1], file=sys.stderr, flush=True)
     if not runs:
@@ -371,14 +371,14 @@ def main():
     losses = [loss for run in runs for _, loss in run["curve"] if math.isfinite(loss)]
     target = options.target or (1.01 * min(losses) if losses else math.nan)
     for run in runs:
-        run["time_to_target"] = time_to(run["curve"], target)
+        run["time_to_target"] = time_to_loss(run["curve"], target)
     rows = summarize(runs)
     with (options.out / "sweep.csv").open("w", newline="") as file:
         columns = [key for key in runs[0] if key != "curve"]
         csv.writer(file, lineterminator="\n").writerows([columns, *([run[key] for key in columns] for run in runs)])
-    (options.out / "sweep.html").write_text(page(options, runs, rows, target, failures))
+    (options.out / "sweep.html").write_text(render_page(options, runs, rows, target, failures))
     print(f"\ntarget: test loss {target:.5f}")
-    table = [list(COLUMNS), *map(cells, rows)]
+    table = [list(COLUMNS), *map(format_cells, rows)]
     widths = [max(len(line[i]) for line in table) for i in range(len(COLUMNS))]
     for line in table:
         print("  ".join(text.rjust(width) for text, width in zip(line, widths)))

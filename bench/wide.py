@@ -14,7 +14,7 @@ import math
 import random
 import sys
 
-LEANINGS = [1] * 51 + [-1] * 51 + [0] * 154  # by a hash of the rank
+PREFERRED_CLASS = [1] * 51 + [-1] * 51 + [0] * 154  # by a hash of the rank
 
 
 def main():
@@ -32,14 +32,14 @@ def main():
     value = f":{1 / math.sqrt(options.nonzeros):.6f}"
     scale = math.log(d)
     for _ in range(options.rows):
-        sign = 1 if draw() < 0.5 else -1
+        target = 1 if draw() < 0.5 else -1
         ids = set()
         while len(ids) < options.nonzeros:
             rank = int(draw() * d) if options.uniform else int(math.exp(scale * draw())) - 1
-            leaning = LEANINGS[rank * 0x9E3779B1 >> 16 & 0xFF]
-            if leaning * sign >= 0 or draw() < 0.25:
+            preferred = PREFERRED_CLASS[rank * 0x9E3779B1 >> 16 & 0xFF]
+            if preferred * target >= 0 or draw() < 0.25:
                 ids.add((rank * 2654435761 & (d - 1)) + 1)  # an odd factor: different ranks, different ids
-        label = "+1 " if (sign > 0) != (draw() < 0.04) else "-1 "
+        label = "+1 " if (target > 0) != (draw() < 0.04) else "-1 "
         sys.stdout.write(label + " ".join([f"{i}{value}" for i in sorted(ids)]) + "\n")
 
 

@@ -7,9 +7,9 @@
 
 # Keys are in it for a moment.
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-run.XXXXXX") || die 1 "no temporary directory in ${TMPDIR:-/tmp}, see TMPDIR"
-child= # see start()
-shows= # see watch_run()
-trap 'kill $child $shows 2>/dev/null || :; rm -rf -- "$scratch" || :' EXIT
+child= # see run_in_background()
+printer= # see watch_run()
+trap 'kill $child $printer 2>/dev/null || :; rm -rf -- "$scratch" || :' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 trap 'exit 129' HUP
@@ -28,14 +28,14 @@ kube() {
 
 # What takes long runs in the background: a signal interrupts `wait`, but no command in front. `exec` makes $! the program
 # itself, which the trap ends.
-start() { # COMMAND...
+run_in_background() { # COMMAND...
   (exec "$@") &
   child=$!
 }
 
-start_kube() {
+kube_in_background() {
   # shellcheck disable=SC2086 # as above
-  start $KUBECTL ${NAMESPACE:+--namespace "$NAMESPACE"} "$@"
+  run_in_background $KUBECTL ${NAMESPACE:+--namespace "$NAMESPACE"} "$@"
 }
 
 await_child() {
@@ -44,13 +44,13 @@ await_child() {
   return "$code"
 }
 
-attend() { # COMMAND...
-  start "$@"
+run_interruptibly() { # COMMAND...
+  run_in_background "$@"
   await_child
 }
 
 # The namespace that kubectl uses, for people.
-namespace_name() {
+print_namespace() {
   if [ -n "${NAMESPACE:-}" ]; then
     say "$NAMESPACE"
   else
@@ -59,7 +59,7 @@ namespace_name() {
   fi
 }
 
-need_kubectl() {
+check_kubectl() {
   command -v "${KUBECTL%% *}" >/dev/null ||
     die 1 "${KUBECTL%% *} is not installed: see https://kubernetes.io/docs/tasks/tools/; sh run.sh async 4 1 needs no cluster"
   # A local question and one for the API server.
@@ -68,7 +68,7 @@ need_kubectl() {
   allowed=$(kube auth can-i create statefulsets.apps 2>"$scratch/kube-error") || :
   case $allowed in
     yes*) ;;
-    no*) die 1 "context $context: you may not create a StatefulSet in namespace $(namespace_name); NAMESPACE names another one" ;;
+    no*) die 1 "context $context: you may not create a StatefulSet in namespace $(print_namespace); NAMESPACE names another one" ;;
     *) die 1 "context $context: the cluster does not answer: $(head -n 1 "$scratch/kube-error")" ;;
   esac
 }
@@ -76,7 +76,7 @@ need_kubectl() {
 # ---- Image ----------------------------------------------------------------------------------------------------------
 
 # The program that builds images here; empty where there is none.
-image_builder() {
+find_image_builder() {
   for tool in docker podman buildah; do
     if command -v "$tool" >/dev/null; then
       say "$tool"
@@ -86,7 +86,7 @@ image_builder() {
 }
 
 # The image as the cluster will call it. A cluster on this machine gets one that is built here.
-find_image() {
+prepare_image() {
   if [ -n "${IMAGE:-}" ]; then return 0; fi
   case $context in
     kind-* | minikube | k3d-*) ;;
@@ -96,34 +96,34 @@ find_image() {
 and run again with IMAGE=REGISTRY/hogwild:TAG"
       ;;
   esac
-  builder=$(image_builder)
+  builder=$(find_image_builder)
   [ -n "$builder" ] || die 1 'neither docker, podman nor buildah is installed to build the image; or set IMAGE to one that the cluster can pull'
   IMAGE=localhost/hogwild:$(date +%Y%m%d%H%M%S) # podman would name it so
   say "Building the image $IMAGE with $builder"
   if [ "$builder" = buildah ]; then
-    attend buildah bud -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
-    attend buildah push -q "$IMAGE" "docker-archive:$scratch/image.tar:$IMAGE" || die 1 'the image could not be saved'
+    run_interruptibly buildah bud -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
+    run_interruptibly buildah push -q "$IMAGE" "docker-archive:$scratch/image.tar:$IMAGE" || die 1 'the image could not be saved'
   else
-    attend "$builder" build -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
-    attend "$builder" save -o "$scratch/image.tar" "$IMAGE" || die 1 'the image could not be saved'
+    run_interruptibly "$builder" build -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
+    run_interruptibly "$builder" save -o "$scratch/image.tar" "$IMAGE" || die 1 'the image could not be saved'
   fi
   say "Loading it into $context"
   case $context in
-    kind-*) attend kind load image-archive "$scratch/image.tar" --name "${context#kind-}" ;;
-    minikube) attend minikube image load "$scratch/image.tar" ;;
-    k3d-*) attend k3d image import "$scratch/image.tar" --cluster "${context#k3d-}" ;;
+    kind-*) run_interruptibly kind load image-archive "$scratch/image.tar" --name "${context#kind-}" ;;
+    minikube) run_interruptibly minikube image load "$scratch/image.tar" ;;
+    k3d-*) run_interruptibly k3d image import "$scratch/image.tar" --cluster "${context#k3d-}" ;;
   esac || die 1 "the image could not be loaded into $context"
 }
 
 # ---- What is deployed -----------------------------------------------------------------------------------------------
 
-# literal NAME VALUE: one setting of the ConfigMap, as a line of YAML.
-literal() {
+# print_setting NAME VALUE: one setting of the ConfigMap, as a line of YAML.
+print_setting() {
   printf '        %s: "%s"\n' "$1" "$(printf %s "$2" | sed 's/\\/\\\\/g; s/"/\\"/g')"
 }
 
 # HOGWILD_* of the environment, but for what the manifests decide.
-user_settings() {
+print_user_settings() {
   env | sed -n 's/^\(HOGWILD_[A-Z0-9_]*\)=.*/\1/p' | sort -u | while read -r key; do
     case $key in
       HOGWILD_KEY_FILE | HOGWILD_EXPECT | HOGWILD_TRAIN | HOGWILD_TEST | HOGWILD_UPLOAD | HOGWILD_THREADS) ;;
@@ -133,7 +133,7 @@ user_settings() {
         printf 'run.sh: %s is decided by manifests/; leave it out, or change the manifests\n' "$key" >&2
         return 2
         ;;
-      *) literal "$key" "$(printenv "$key")" ;;
+      *) print_setting "$key" "$(printenv "$key")" ;;
     esac
   done
 }
@@ -152,7 +152,7 @@ write_overlay() {
     fi
     head -c 32 /dev/urandom | base64 >"$overlay/http.token"
   ) || die 2 "HOGWILD_KEY_FILE=$HOGWILD_KEY_FILE cannot be read"
-  user_settings >"$scratch/settings" || exit 2
+  print_user_settings >"$scratch/settings" || exit 2
   case $IMAGE in
     *@*) image_lines="newName: ${IMAGE%%@*}
     digest: ${IMAGE#*@}" ;;
@@ -199,16 +199,16 @@ patches:
         name: hogwild
       data:
 YAML
-    literal HOGWILD_EXPECT "${HOGWILD_EXPECT:-$replicas}"
-    literal HOGWILD_LOG_LEVEL "$level"
-    literal HOGWILD_UPLOAD "$upload"
+    print_setting HOGWILD_EXPECT "${HOGWILD_EXPECT:-$replicas}"
+    print_setting HOGWILD_LOG_LEVEL "$level"
+    print_setting HOGWILD_UPLOAD "$upload"
     train=${TRAIN:-${HOGWILD_TRAIN:-}}
     if [ -n "$train" ]; then
-      literal HOGWILD_TRAIN "$train"
+      print_setting HOGWILD_TRAIN "$train"
       test=${TEST:-${HOGWILD_TEST:-}}
-      if [ -n "$test" ]; then literal HOGWILD_TEST "$test"; else printf '        HOGWILD_TEST: null\n'; fi
+      if [ -n "$test" ]; then print_setting HOGWILD_TEST "$test"; else printf '        HOGWILD_TEST: null\n'; fi
     elif [ -n "${TEST:-${HOGWILD_TEST:-}}" ]; then
-      literal HOGWILD_TEST "${TEST:-$HOGWILD_TEST}"
+      print_setting HOGWILD_TEST "${TEST:-$HOGWILD_TEST}"
     fi
     cat "$scratch/settings"
     if [ -n "${HOGWILD_THREADS:-}" ]; then
@@ -249,7 +249,7 @@ check_data() {
     esac
   done
   if [ -n "${DATA_CLAIM:-}" ]; then
-    answer=$(kube get persistentvolumeclaim "$DATA_CLAIM" 2>&1) || die 2 "DATA_CLAIM=$DATA_CLAIM: $answer"
+    response=$(kube get persistentvolumeclaim "$DATA_CLAIM" 2>&1) || die 2 "DATA_CLAIM=$DATA_CLAIM: $response"
   fi
 }
 
@@ -264,7 +264,7 @@ read_pods() {
 }
 
 # Prints why the pods will never start. Prints nothing if they still can.
-why_never() {
+print_start_failures() {
   if [ "$(say "$pods" | grep -c '|')" -lt "$replicas" ]; then
     id=$(kube get statefulset hogwild --output='jsonpath={.metadata.uid}')
     kube get events --field-selector="involvedObject.uid=$id,reason=FailedCreate" --output='jsonpath={range .items[*]}{.message}{"\n"}{end}' |
@@ -282,9 +282,9 @@ why_never() {
   done
 }
 
-die_if_never() {
+die_if_pods_cannot_start() {
   read_pods
-  reason=$(why_never 2>/dev/null | head -n 1)
+  reason=$(print_start_failures 2>/dev/null | head -n 1)
   [ -z "$reason" ] || die 1 "$reason ($down_command takes away what was deployed)"
 }
 
@@ -298,9 +298,9 @@ show_why_unscheduled() {
 }
 
 await_pods() {
-  start_kube rollout status statefulset/hogwild --timeout="${ROLLOUT_TIMEOUT:-10m}"
+  kube_in_background rollout status statefulset/hogwild --timeout="${ROLLOUT_TIMEOUT:-10m}"
   while kill -0 "$child" 2>/dev/null; do
-    die_if_never
+    die_if_pods_cannot_start
     show_why_unscheduled
     sleep 1
   done
@@ -323,15 +323,15 @@ watch_run() {
     while IFS= read -r line; do
       grep -qxF -e "$line" "$scratch/known" || { say "$line" >&3; say "$line"; }
     done <"$scratch/lines" 2>/dev/null &
-    shows=$!
-    start_kube exec statefulset/hogwild -- /hogwild watch hogwild-http >"$scratch/lines" 2>"$scratch/kube-error"
+    printer=$!
+    kube_in_background exec statefulset/hogwild -- /hogwild watch hogwild-http >"$scratch/lines" 2>"$scratch/kube-error"
     await_child || :
-    wait "$shows"
-    shows=
+    wait "$printer"
+    printer=
     [ "$code" -ne 0 ] || return 0
     if cmp -s "$scratch/shown" "$scratch/known"; then attempts=$((attempts + 1)); else attempts=0; fi
     if [ "$attempts" -eq 60 ] || grep -q 'statefulsets.* not found\|forbidden' "$scratch/kube-error"; then
-      die_if_never
+      die_if_pods_cannot_start
       die 1 "the run cannot be followed any more: $(tail -n 1 "$scratch/kube-error")"
     fi
     sleep 1
@@ -339,35 +339,35 @@ watch_run() {
 }
 
 refuse_second_deployment() {
-  found=$(kube get statefulset,job hogwild --ignore-not-found --output=name) || die 1 "kubectl get failed in namespace $(namespace_name)"
-  [ -z "$found" ] || die 1 "namespace $(namespace_name) has $(say "$found" | tr '\n' ' ')already: $down_command takes away what run.sh deployed; NAMESPACE names another place"
+  found=$(kube get statefulset,job hogwild --ignore-not-found --output=name) || die 1 "kubectl get failed in namespace $(print_namespace)"
+  [ -z "$found" ] || die 1 "namespace $(print_namespace) has $(say "$found" | tr '\n' ' ')already: $down_command takes away what run.sh deployed; NAMESPACE names another place"
 }
 
 deploy() { # MODE REPLICAS LEVEL
   mode=$1
   replicas=$2
   level=$3
-  need_kubectl
+  check_kubectl
   check_data
-  find_image
+  prepare_image
   refuse_second_deployment
   write_overlay
-  space=
-  if [ -n "${NAMESPACE:-}" ]; then space=" --namespace $NAMESPACE"; fi
-  say "Deploying $replicas pods of $IMAGE to context $context, namespace $(namespace_name); upload: $upload"
+  namespace_flag=
+  if [ -n "${NAMESPACE:-}" ]; then namespace_flag=" --namespace $NAMESPACE"; fi
+  say "Deploying $replicas pods of $IMAGE to context $context, namespace $(print_namespace); upload: $upload"
   kube apply --kustomize "$overlay" || die 1 "kubectl apply failed; $down_command takes away what it had made"
   rm -rf -- "$overlay"
-  say "Ask them:            kubectl$space port-forward service/hogwild-http 7421:7421   and   curl localhost:7421/"
-  say "More pods, or fewer: kubectl$space scale statefulset hogwild --replicas=N"
+  say "Ask them:            kubectl$namespace_flag port-forward service/hogwild-http 7421:7421   and   curl localhost:7421/"
+  say "More pods, or fewer: kubectl$namespace_flag scale statefulset hogwild --replicas=N"
   say "Take all away:       $down_command"
   await_pods
   watch_run
   say "The pods go on serving the result; $down_command takes them away"
 }
 
-take_down() {
-  need_kubectl
-  say "Taking away what run.sh deployed to context $context, namespace $(namespace_name)"
+undeploy() {
+  check_kubectl
+  say "Taking away what run.sh deployed to context $context, namespace $(print_namespace)"
   kube delete "$deployed_kinds" --selector="$deployed_by" --ignore-not-found --cascade=foreground --timeout=120s ||
     die 1 'kubectl delete failed; run it again'
 }

@@ -18,18 +18,18 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 chmod 755 "$root"
 
-put() { # MODE FROM TO
+install_file() { # MODE FROM TO
   mkdir -p "$root/$(dirname -- "$3")"
   install -m "$1" "$2" "$root/$3"
 }
-put 755 "$program" usr/bin/hogwild
-put 644 "$here/hogwild.service" lib/systemd/system/hogwild.service
-put 644 "$here/hogwild.toml" etc/hogwild/hogwild.toml
-put 644 "$manual/hogwild.bash" usr/share/bash-completion/completions/hogwild
-put 644 "$manual/_hogwild" usr/share/zsh/vendor-completions/_hogwild
-put 644 "$manual/hogwild.1" usr/share/man/man1/hogwild.1
-put 644 "$here/../../CHANGELOG.md" usr/share/doc/hogwild/changelog
-put 644 "$copyright" usr/share/doc/hogwild/copyright
+install_file 755 "$program" usr/bin/hogwild
+install_file 644 "$here/hogwild.service" lib/systemd/system/hogwild.service
+install_file 644 "$here/hogwild.toml" etc/hogwild/hogwild.toml
+install_file 644 "$manual/hogwild.bash" usr/share/bash-completion/completions/hogwild
+install_file 644 "$manual/_hogwild" usr/share/zsh/vendor-completions/_hogwild
+install_file 644 "$manual/hogwild.1" usr/share/man/man1/hogwild.1
+install_file 644 "$here/../../CHANGELOG.md" usr/share/doc/hogwild/changelog
+install_file 644 "$copyright" usr/share/doc/hogwild/copyright
 gzip -9n "$root/usr/share/man/man1/hogwild.1" "$root/usr/share/doc/hogwild/changelog"
 
 mkdir "$root/DEBIAN"

@@ -69,10 +69,10 @@ unpack_packages() (
   mkdir -p "${directory%/*}" && work=$(mktemp -d "$directory.XXXXXX") || exit 1
   trap 'rm -rf -- "$work"' EXIT
   cd "$work" && mkdir -p lists/partial files || exit 1
-  download() { apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Dir::Cache="$work" "$@"; }
+  apt_get() { apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Dir::Cache="$work" "$@"; }
   # The system's package lists may be missing or out of date, and only root can update them.
-  download download "$@" 2>/dev/null ||
-    { download -o Dir::State::Lists="$work/lists" update >/dev/null 2>&1; download -o Dir::State::Lists="$work/lists" download "$@"; } ||
+  apt_get download "$@" 2>/dev/null ||
+    { apt_get -o Dir::State::Lists="$work/lists" update >/dev/null 2>&1; apt_get -o Dir::State::Lists="$work/lists" download "$@"; } ||
     exit 1
   for archive in *.deb; do dpkg -x "$archive" files || exit 1; done
   mv -T files "$directory" 2>/dev/null || [ -d "$directory" ] # another run may have been faster

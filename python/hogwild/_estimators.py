@@ -12,31 +12,31 @@ from sklearn.utils.metaestimators import available_if
 from sklearn.utils.multiclass import check_classification_targets
 from sklearn.utils.validation import _check_sample_weight, check_is_fitted
 
-from ._program import check_model, read_model, train
+from ._program import read_model, train, validate_model_file
 
 try:
     from sklearn.utils.validation import validate_data
 except ImportError:  # scikit-learn before 1.6
     validate_data = BaseEstimator._validate_data
 
-_FEW_ROWS = 10_000
-_MOST_PASSES = 1000  # that the program chooses
-_SEARCH_WORK = 5_000_000  # nonzeros × classes × passes of one model: 20 of them cost about one default fit
-_NO_WEIGHT = 1e-12  # the program takes only class weights above 0
-_parameters = dataclass(repr=False, eq=False)  # makes only __init__
+_MAX_CANONICAL_ROWS = 10_000
+_MAX_AUTO_EPOCHS = 1000  # that the program chooses
+_SEARCH_BUDGET = 5_000_000  # nonzeros × classes × passes of one model: 20 of them cost about one default fit
+_MIN_CLASS_WEIGHT = 1e-12  # the program takes only class weights above 0
+_generate_init = dataclass(repr=False, eq=False)  # makes only __init__
 
 
-def _mix(bits):
+def _hash_uint64(bits):
     """A hash of each 64-bit number: the last step of SplitMix64."""
     for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
         bits = (bits ^ bits >> np.uint64(shift)) * np.uint64(factor)
     return bits
 
 
-def _repeated(X, labels, weights):
+def _canonicalize_rows(X, labels, weights):
     """Each row as often as its weight, sorted by a hash: neither whole weights nor the order then change the model."""
-    entries = _mix((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
-    hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _mix(
+    entries = _hash_uint64((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
+    hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _hash_uint64(
         labels.view(np.uint32).astype(np.uint64)
     )
     order = hashes.argsort()
@@ -44,14 +44,14 @@ def _repeated(X, labels, weights):
     return X[rows], labels[rows], np.ones(len(rows))
 
 
-def _labels_of(classes):
+def _encode_classes(classes):
     """The numbers that stand for the classes in the program: the classes themselves if a model file can hold them."""
     if classes.dtype.kind in "iuf" and np.all((np.abs(classes) < 2**24) & (classes.astype(np.float32) == classes)):
         return classes.astype(np.float32)
     return np.arange(len(classes), dtype=np.float32)
 
 
-@_parameters
+@_generate_init
 class _LinearModel(BaseEstimator):
     """What all estimators share: training by the program, and scores by NumPy."""
 
@@ -69,7 +69,7 @@ class _LinearModel(BaseEstimator):
         tags.input_tags.sparse = True
         return tags
 
-    def _check_rows(self, X, y, sample_weight, reset=True):
+    def _validate_rows(self, X, y, sample_weight, reset=True):
         """Rows in canonical CSR form, their labels and weights. Rows without weight are left out."""
         X, y = validate_data(self, X, y, accept_sparse="csr", dtype=np.float32, reset=reset)
         X = sparse.csr_matrix(X)
@@ -80,40 +80,40 @@ class _LinearModel(BaseEstimator):
         has_weight = weights != 0
         return (X, y, weights) if has_weight.all() else (X[has_weight], y[has_weight], weights[has_weight])
 
-    def _epochs(self, default=None):
+    def _resolve_epochs(self, default=None):
         """The passes of a fit. None lets the program choose."""
         return (
             default
-            if self.max_iter is None or (self.tol is not None and self.max_iter >= _MOST_PASSES)
+            if self.max_iter is None or (self.tol is not None and self.max_iter >= _MAX_AUTO_EPOCHS)
             else self.max_iter
         )
 
-    def _run(self, X, labels, weights, alphas, epochs, start=None, options=(), folds=None):
+    def _run_training(self, X, labels, weights, alphas, epochs, initial_model=None, options=(), folds=None):
         """Trains on checked rows, whose labels are numbers. Returns the report."""
-        l1_shares = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
-        for name, known in ("loss", self._losses), ("penalty", l1_shares):
-            if getattr(self, name) not in known:
-                raise ValueError(f"{name}={getattr(self, name)!r}; expected one of {', '.join(map(repr, known))}")
-        l1_share = l1_shares[self.penalty]
+        l1_ratios = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
+        for name, allowed in ("loss", self._losses), ("penalty", l1_ratios):
+            if getattr(self, name) not in allowed:
+                raise ValueError(f"{name}={getattr(self, name)!r}; expected one of {', '.join(map(repr, allowed))}")
+        l1_ratio = l1_ratios[self.penalty]
         alphas = alphas if self.penalty else [0]
         options = [
             *options,
             f"--loss={self._losses[self.loss]}",
-            f"--lambda={','.join(repr(float(alpha * (1 - l1_share))) for alpha in alphas)}",
-            f"--l1={float(alphas[0] * l1_share)!r}",
+            f"--lambda={','.join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)}",
+            f"--l1={float(alphas[0] * l1_ratio)!r}",
             f"--bias={'true' if self.fit_intercept else 'false'}",
             f"--threads={effective_n_jobs(self.n_jobs)}",
             f"--seed={check_random_state(self.random_state).randint(2**31)}",
         ]
         if epochs is not None:
             options.append(f"--epochs={epochs}")
-        if folds is None and weights.sum() <= _FEW_ROWS and np.all((weights > 0) & (weights % 1 == 0)):
-            X, labels, weights = _repeated(X, labels, weights)
+        if folds is None and weights.sum() <= _MAX_CANONICAL_ROWS and np.all((weights > 0) & (weights % 1 == 0)):
+            X, labels, weights = _canonicalize_rows(X, labels, weights)
         if X.nnz == 0:  # the intercept still learns, but the program wants one entry
             X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
         if folds is not None:
             options.append(f"--cv={min(folds, X.shape[0])}")
-        model, report = train(X, labels, weights, options, start, self.join, self.key_file, bool(self.verbose))
+        model, report = train(X, labels, weights, options, initial_model, self.join, self.key_file, bool(self.verbose))
         _, _, self.coef_, self.intercept_ = read_model(model, X.shape[1])
         self._model, self.n_features_in_ = model, X.shape[1]
         self.n_iter_ = max(1, round(report.get("result", report)["epochs"]))
@@ -125,7 +125,7 @@ class _LinearModel(BaseEstimator):
         with open(path, "wb") as file:
             file.write(self._model)
 
-    def _scores(self, X):
+    def _compute_scores(self, X):
         check_is_fitted(self, "coef_")
         X = validate_data(self, X, accept_sparse="csr", dtype=np.float32, reset=False)
         coef = np.atleast_2d(self.coef_)
@@ -134,8 +134,8 @@ class _LinearModel(BaseEstimator):
         return X @ coef.T + self.intercept_
 
 
-@_parameters
-class _OneAlpha(_LinearModel):
+@_generate_init
+class _SingleAlphaModel(_LinearModel):
     _: KW_ONLY
     penalty: str | None = "l2"
     alpha: float = 1e-4
@@ -144,32 +144,34 @@ class _OneAlpha(_LinearModel):
     key_file: str | None = None
 
 
-@_parameters
+@_generate_init
 class _LinearClassifier(ClassifierMixin, _LinearModel):
     _: KW_ONLY
     class_weight: dict | str | None = None
     _losses = {"hinge": "hinge", "log_loss": "logistic", "squared_hinge": "squared-hinge"}
 
-    def _find_classes(self, y):
+    def _set_classes(self, y):
         check_classification_targets(y)
         self.classes_ = np.unique(y)
         if len(self.classes_) < 2:
             raise ValueError(f"expected at least two classes, and there is only 1 class: {self.classes_}")
 
-    def _train(self, X, y, weights, alphas, epochs, start=None, options=(), folds=None):
+    def _train(self, X, y, weights, alphas, epochs, initial_model=None, options=(), folds=None):
         """Trains on checked rows. Returns the report."""
-        labels, there, options = _labels_of(self.classes_), np.unique(y), [*options]
+        labels, present, options = _encode_classes(self.classes_), np.unique(y), [*options]
         if self.class_weight is not None:
-            classes = there if self.class_weight == "balanced" else self.classes_
-            of_classes = compute_class_weight(self.class_weight, classes=classes, y=y).tolist()
-            for label, weight in zip(labels[np.isin(self.classes_, classes)], of_classes):
-                options.append(f"--class-weight={label}={weight or _NO_WEIGHT}")
-        if start is None and len(there) < len(labels):
+            classes = present if self.class_weight == "balanced" else self.classes_
+            class_weights = compute_class_weight(self.class_weight, classes=classes, y=y).tolist()
+            for label, weight in zip(labels[np.isin(self.classes_, classes)], class_weights):
+                options.append(f"--class-weight={label}={weight or _MIN_CLASS_WEIGHT}")
+        if initial_model is None and len(present) < len(labels):
             options.append(f"--labels={','.join(map(str, labels))}")
-        return self._run(X, labels[np.searchsorted(self.classes_, y)], weights, alphas, epochs, start, options, folds)
+        return self._run_training(
+            X, labels[np.searchsorted(self.classes_, y)], weights, alphas, epochs, initial_model, options, folds
+        )
 
     def decision_function(self, X):
-        scores = self._scores(X)
+        scores = self._compute_scores(X)
         return scores.ravel() if len(self.coef_) == 1 else scores
 
     def predict(self, X):
@@ -186,8 +188,8 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
         return np.log(self.predict_proba(X))
 
 
-@_parameters
-class HogwildClassifier(_LinearClassifier, _OneAlpha):
+@_generate_init
+class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
     """A linear SVM or logistic regression. Its parameters are those of SGDClassifier, and these:
 
     max_iter : number of passes over the rows. None is enough for a good model: 5, and more for small data.
@@ -205,7 +207,7 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
         """A classifier with the model of a file: `model.bin` of a node, or of `hogwild train --model model.bin`."""
         with open(path, "rb") as file:
             model = file.read()
-        check_model(path)
+        validate_model_file(path)
         loss, labels, coef, intercept = read_model(model)
         classes = labels[::-1] if len(coef) == 1 else labels  # a single column scores for the first label
         if len(classes) == 0 or np.any(np.diff(classes) < 0):
@@ -217,30 +219,30 @@ class HogwildClassifier(_LinearClassifier, _OneAlpha):
 
     def fit(self, X, y, sample_weight=None):
         """Trains a new model, or with warm_start=True goes on from the present one."""
-        start = getattr(self, "_model", None) if self.warm_start else None
-        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
-        if start is None:
-            self._find_classes(y)
+        initial_model = getattr(self, "_model", None) if self.warm_start else None
+        X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        if initial_model is None:
+            self._set_classes(y)
         elif not np.array_equal(np.unique(y), self.classes_):
             raise ValueError(f"warm_start: the classes were {self.classes_}, and are {np.unique(y)}")
         # These may be the same rows once more, so the model only counts as a few others.
-        options = [f"--forget={1 + X.shape[0] // 10}"] if start is not None else []
-        self._train(X, y, weights, [self.alpha], self._epochs(), start, options)
+        options = [f"--forget={1 + X.shape[0] // 10}"] if initial_model is not None else []
+        self._train(X, y, weights, [self.alpha], self._resolve_epochs(), initial_model, options)
         return self
 
     def partial_fit(self, X, y, classes=None, sample_weight=None):
         """Passes once over new rows. Give it hundreds of rows at a time. `classes` are those of later calls, too."""
-        start = getattr(self, "_model", None)
-        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
-        if start is None:
-            self._find_classes(y if classes is None else classes)
+        initial_model = getattr(self, "_model", None)
+        X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        if initial_model is None:
+            self._set_classes(y if classes is None else classes)
         if not np.isin(y, self.classes_).all():
             raise ValueError(f"y has classes that the first call did not name: expected some of {self.classes_}")
-        self._train(X, y, weights, [self.alpha], 1, start, ["--keep-state"])
+        self._train(X, y, weights, [self.alpha], 1, initial_model, ["--keep-state"])
         return self
 
 
-@_parameters
+@_generate_init
 class HogwildClassifierCV(_LinearClassifier):
     """HogwildClassifier with the best of several alphas: that of the highest mean accuracy in a cross-validation.
 
@@ -256,9 +258,9 @@ class HogwildClassifierCV(_LinearClassifier):
     penalty, l1_ratio, join, key_file = "l2", 0, None, None
 
     def fit(self, X, y, sample_weight=None):
-        rows, labels, weights = self._check_rows(X, y, sample_weight)
-        self._find_classes(labels)
-        epochs = self._epochs(np.clip(_SEARCH_WORK // (1 + rows.nnz * len(self.classes_)), 5, 20))
+        rows, labels, weights = self._validate_rows(X, y, sample_weight)
+        self._set_classes(labels)
+        epochs = self._resolve_epochs(np.clip(_SEARCH_BUDGET // (1 + rows.nnz * len(self.classes_)), 5, 20))
         if isinstance(self.cv, Integral):
             search = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)["search"]
             self.scores_ = np.array([setting["accuracies"] for setting in search["settings"]])
@@ -266,8 +268,8 @@ class HogwildClassifierCV(_LinearClassifier):
             shared = {
                 name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")
             }
-            one = HogwildClassifier(**shared).set_params(max_iter=epochs)
-            grid = GridSearchCV(one, {"alpha": self.alphas}, cv=self.cv, refit=False, error_score="raise")
+            estimator = HogwildClassifier(**shared).set_params(max_iter=epochs)
+            grid = GridSearchCV(estimator, {"alpha": self.alphas}, cv=self.cv, refit=False, error_score="raise")
             results = grid.fit(X, y, sample_weight=sample_weight).cv_results_
             self.scores_ = np.column_stack([results[f"split{fold}_test_score"] for fold in range(grid.n_splits_)])
         self.alpha_ = self.alphas[self.scores_.mean(axis=1).argmax()]
@@ -276,25 +278,25 @@ class HogwildClassifierCV(_LinearClassifier):
         return self
 
 
-@_parameters
-class HogwildRegressor(RegressorMixin, _OneAlpha):
+@_generate_init
+class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
     """Linear regression. Its parameters are those of SGDRegressor with the losses "squared_error" and "huber", and those of
     HogwildClassifier."""
 
     loss: str = "squared_error"
     _losses = {"squared_error": "squared", "huber": "huber"}
 
-    def _train(self, X, y, sample_weight, epochs, start=None, options=()):
-        X, y, weights = self._check_rows(X, y, sample_weight, reset=start is None)
-        self._run(X, y.astype(np.float32), weights, [self.alpha], epochs, start, options)
+    def _train(self, X, y, sample_weight, epochs, initial_model=None, options=()):
+        X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        self._run_training(X, y.astype(np.float32), weights, [self.alpha], epochs, initial_model, options)
         self.coef_ = self.coef_.ravel()
         return self
 
     def fit(self, X, y, sample_weight=None):
-        return self._train(X, y, sample_weight, self._epochs())
+        return self._train(X, y, sample_weight, self._resolve_epochs())
 
     def partial_fit(self, X, y, sample_weight=None):
         return self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])
 
     def predict(self, X):
-        return self._scores(X).ravel()
+        return self._compute_scores(X).ravel()

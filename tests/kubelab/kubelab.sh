@@ -23,8 +23,8 @@ tmp=$dir/tmp
 cgroup=kubelab-$(printf %s "$dir" | cksum | cut -d ' ' -f 1)
 export PATH="$kubernetes/bin:$dir/debian/usr/bin:$dir/debian/usr/sbin:$PATH:/usr/sbin:/sbin"
 
-# until_true SECONDS COMMAND...: repeats the command until it succeeds. Fails after the timeout.
-until_true() {
+# wait_until SECONDS COMMAND...: repeats the command until it succeeds. Fails after the timeout.
+wait_until() {
   deadline=$(($(date +%s) + $1))
   shift
   until "$@"; do
@@ -56,7 +56,7 @@ install_tools() {
 }
 
 # Checks that runc can start a container inside namespaces like those of the nodes.
-try_container() {
+check_runc() {
   rm -rf "$tmp"
   mkdir -p "$tmp/rootfs"
   for file in /bin/true $(ldd /bin/true | grep -o '/[^ ]*'); do cp -L --parents "$file" "$tmp/rootfs"; done
@@ -77,7 +77,7 @@ run_init() {
   for n in $(seq "$1"); do
     unshare --mount --net "$self" run_node "$n" "$1" "$hub" >"$dir/log/node-$n.log" 2>&1 &
     hub=${hub:-$!}
-    until_true 60 test -s "$run/$n/pid"
+    wait_until 60 test -s "$run/$n/pid"
   done
   read -r pid <"$run/1/pid"
   python3 "$here/relay.py" "/proc/$pid/ns/net" 10.231.0.1 6443 >"$run/port" 2>"$dir/log/relay.log" &
@@ -113,7 +113,7 @@ start_control_plane() {
     --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$run/pki/accounts.key" \
     --service-account-signing-key-file "$run/pki/accounts.key" --service-cluster-ip-range 10.233.0.0/16 \
     --kubelet-preferred-address-types InternalIP
-  until_true 120 api_is_ready
+  wait_until 120 api_is_ready
   start kube-controller-manager kube-controller-manager --kubeconfig "$run/manager.conf" --leader-elect=false \
     --use-service-account-credentials --service-account-private-key-file "$run/pki/accounts.key" --root-ca-file "$run/pki/apiserver.crt"
   start kube-scheduler kube-scheduler --kubeconfig "$run/scheduler.conf" --leader-elect=false
@@ -197,9 +197,9 @@ imageGCHighThresholdPercent: 100
 evictionHard: {memory.available: 100Mi, nodefs.available: 1%, imagefs.available: 1%, nodefs.inodesFree: 1%}
 YAML
   start containerd containerd --config "$files/containerd.toml"
-  until_true 30 ctr --namespace k8s.io images import "$run/pause.tar" 2>/dev/null
+  wait_until 30 ctr --namespace k8s.io images import "$run/pause.tar" 2>/dev/null
   [ "$n" -ne 1 ] || start_control_plane
-  until_true 120 api_is_ready
+  wait_until 120 api_is_ready
   start kubelet kubelet --config "$files/kubelet.yaml" --kubeconfig "$run/kubelet-$n.conf" --hostname-override "node$n" --node-ip "$address"
   wait
 }
@@ -220,7 +220,7 @@ lock() {
 
 # Succeeds if the recorded init process exists and its id was not reused. Sets $pid.
 is_up() {
-  [ -s "$run/init" ] && read -r pid space <"$run/init" && [ "$(readlink "/proc/$pid/ns/pid")" = "$space" ]
+  [ -s "$run/init" ] && read -r pid pid_namespace <"$run/init" && [ "$(readlink "/proc/$pid/ns/pid")" = "$pid_namespace" ]
 }
 
 is_gone() { ! kill -0 "$1" 2>/dev/null; }
@@ -233,10 +233,10 @@ remove_cgroups() {
 down() {
   if is_up; then
     kill -KILL "$pid" # the kernel then kills all other processes of its PID namespace
-    until_true 30 is_gone "$pid" || die 1 "process $pid does not end"
+    wait_until 30 is_gone "$pid" || die 1 "process $pid does not end"
   fi
-  until_true 30 remove_cgroups || die 1 "cgroups $cgroup cannot be removed"
-  until_true 10 rm -rf "$run" "$tmp" "$dir/kubeconfig"
+  wait_until 30 remove_cgroups || die 1 "cgroups $cgroup cannot be removed"
+  wait_until 10 rm -rf "$run" "$tmp" "$dir/kubeconfig"
 }
 
 kubectl_get() { timeout 10 kubectl --kubeconfig "$dir/kubeconfig" get "$@" 2>/dev/null; }
@@ -262,7 +262,7 @@ start_cluster() {
   chmod 700 "$dir"
   rm -rf -- "$dir/log"
   mkdir -p "$dir/log" "$run/pki"
-  try_container
+  check_runc
   openssl genrsa -out "$run/pki/accounts.key" 2048 2>/dev/null
   add_user admin admin system:masters # minidns.py uses the first token
   admin_token=$token
@@ -271,16 +271,16 @@ start_cluster() {
   for n in $(seq "$nodes"); do add_user "kubelet-$n" "system:node:node$n" system:nodes; done
   python3 "$here/mkimage.py" pause:1 "$run/pause.tar" /usr/bin/sleep infinity
   setsid unshare --pid --mount --fork "$self" run_init "$nodes" >"$dir/log/init.log" 2>&1 </dev/null 9>&- &
-  until_true 60 test -s "$run/port" || die 1 "the nodes did not start; see $dir/log"
+  wait_until 60 test -s "$run/port" || die 1 "the nodes did not start; see $dir/log"
   write_kubeconfig "$dir/kubeconfig" "https://127.0.0.1:$(cat "$run/port")" "$admin_token"
-  until_true 180 nodes_are_ready || die 1 "the nodes are not ready after 180 s; see $dir/log"
+  wait_until 180 nodes_are_ready || die 1 "the nodes are not ready after 180 s; see $dir/log"
   trap - EXIT INT TERM HUP
 }
 
 up() {
   nodes=$1
   case $nodes in [1-9]) ;; *) usage ;; esac
-  if ! { is_up && until_true 30 nodes_are_ready; }; then start_cluster; fi
+  if ! { is_up && wait_until 30 nodes_are_ready; }; then start_cluster; fi
   say "export KUBECONFIG='$dir/kubeconfig' PATH=\"$kubernetes/bin:\$PATH\""
 }
 

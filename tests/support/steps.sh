@@ -52,15 +52,15 @@ summarize() {
 
 # ---- Set-up ---------------------------------------------------------------------------------------------------------
 
-# want_packages PACKAGE...: installs Debian packages if it can. Tests whose tools are still missing are skipped.
-want_packages() {
+# try_install_packages PACKAGE...: installs Debian packages if it can. Tests whose tools are still missing are skipped.
+try_install_packages() {
   install_packages "$@" || say "Could not install all of: $*"
 }
 
 # Creates build/venv unless it works, and puts it on PATH. It also sees the system's Python packages.
 prepare_python() {
   if ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
-    want_packages ca-certificates python3-venv
+    try_install_packages ca-certificates python3-venv
     create_venv /usr/bin/python3 || create_venv python3 || die 1 'the tests need Python 3.11 or newer, with venv'
   fi
   export PATH="$venv/bin:$PATH"
@@ -79,7 +79,7 @@ pip_install() {
 
 # prepare_pytest [REQUIREMENTS_FILE]: provides pytest, and the packages in the file if PyPI can be reached.
 prepare_pytest() {
-  want_packages python3-pytest python3-pytest-xdist python3-venv ca-certificates
+  try_install_packages python3-pytest python3-pytest-xdist python3-venv ca-certificates
   prepare_python
   python -c 'import xdist' 2>/dev/null || python -m pip install --quiet pytest pytest-xdist ||
     die 1 'the tests need pytest and pytest-xdist'
@@ -103,7 +103,7 @@ meson_test() {
   mv -- "$1"/meson-logs/*.boost.xml "$reports" && return "$meson_status"
 }
 
-unit_tests() {
+run_unit_tests() {
   compile "$build" unit_tests && meson_test "$build" --no-rebuild --no-suite fuzz
 }
 
@@ -132,8 +132,8 @@ run_pytest_with_namespaces() {
   fi
 }
 
-# end_to_end TIER [PYTEST_ARGUMENT...]: runs the timing tests of a tier one at a time, then the others in parallel.
-end_to_end() {
+# run_end_to_end TIER [PYTEST_ARGUMENT...]: runs the timing tests of a tier one at a time, then the others in parallel.
+run_end_to_end() {
   tier=$1
   shift
   if [ $# -gt 0 ]; then

@@ -26,7 +26,7 @@ def read_outcomes(report):
             yield "skipped", name
 
 
-def step_outcomes(directory):
+def read_step_outcomes(directory):
     """Returns the outcomes of a step. A step without reports is one test, and a bad exit status is always a failure."""
     outcomes = [outcome for report in sorted(directory.glob("*.xml")) for outcome in read_outcomes(report)]
     status = directory / "status"
@@ -39,7 +39,7 @@ def step_outcomes(directory):
 def main(results):
     counts = collections.Counter()
     for step in sorted(pathlib.Path(results).iterdir()):
-        for outcome, name in step_outcomes(step):
+        for outcome, name in read_step_outcomes(step):
             counts[outcome] += 1
             if outcome != "passed":
                 print(f"{outcome.upper()} in {step.name}: {name}")
