@@ -1,8 +1,14 @@
+"""The scikit-learn estimators. The program does the training (see _program.py), and NumPy does the prediction."""
+
+import os
+from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from numbers import Integral
+from typing import TypeAlias
 
 import numpy as np
 from joblib import effective_n_jobs
+from numpy.typing import ArrayLike
 from scipy import sparse
 from scipy.special import expit, softmax
 from sklearn.base import BaseEstimator, ClassifierMixin, RegressorMixin
@@ -19,22 +25,34 @@ try:
 except ImportError:  # scikit-learn before 1.6
     validate_data = BaseEstimator._validate_data
 
+_MatrixLike: TypeAlias = "ArrayLike | sparse.spmatrix | sparse.sparray"
+
+# Data sets up to this total weight go through _canonicalize_rows().
 _MAX_CANONICAL_ROWS = 10_000
-_MAX_AUTO_EPOCHS = 1000  # that the program chooses
-_SEARCH_BUDGET = 5_000_000  # nonzeros × classes × passes of one model: 20 of them cost about one default fit
-_MIN_CLASS_WEIGHT = 1e-12  # the program takes only class weights above 0
-_generate_init = dataclass(repr=False, eq=False)  # makes only __init__
+# The maximum number of epochs that the program chooses by itself.
+_MAX_AUTO_EPOCHS = 1000
+# Nonzeros × classes × epochs for each model of a cross-validation. 20 such models cost about as much as one default fit.
+_SEARCH_BUDGET = 5_000_000
+# Replaces a class weight of 0, which the program rejects.
+_MIN_CLASS_WEIGHT = 1e-12
+
+# Generates __init__ from the annotated attributes. repr() and comparison remain those of BaseEstimator.
+_generate_init = dataclass(repr=False, eq=False)
 
 
 def _hash_uint64(bits):
-    """A hash of each 64-bit number: the last step of SplitMix64."""
+    """Hash each element of a uint64 array with the SplitMix64 finalizer."""
     for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
         bits = (bits ^ bits >> np.uint64(shift)) * np.uint64(factor)
     return bits
 
 
 def _canonicalize_rows(X, labels, weights):
-    """Each row as often as its weight, sorted by a hash: neither whole weights nor the order then change the model."""
+    """Repeat each row as often as its integer weight, and sort the rows by a hash of their contents.
+
+    The model then does not depend on the order of the rows, and a weight of k gives the same model as k copies of a
+    row. scikit-learn's estimator checks test this equivalence.
+    """
     entries = _hash_uint64((X.indices.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | X.data.view(np.uint32))
     hashes = np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr]) + _hash_uint64(
         labels.view(np.uint32).astype(np.uint64)
@@ -45,7 +63,7 @@ def _canonicalize_rows(X, labels, weights):
 
 
 def _encode_classes(classes):
-    """The numbers that stand for the classes in the program: the classes themselves if a model file can hold them."""
+    """Return the program's label for each class: the class itself if all are exact in float32, and else its index."""
     if classes.dtype.kind in "iuf" and np.all((np.abs(classes) < 2**24) & (classes.astype(np.float32) == classes)):
         return classes.astype(np.float32)
     return np.arange(len(classes), dtype=np.float32)
@@ -53,7 +71,7 @@ def _encode_classes(classes):
 
 @_generate_init
 class _LinearModel(BaseEstimator):
-    """What all estimators share: training by the program, and scores by NumPy."""
+    """Base class of all estimators: validates the input, runs the program and computes scores."""
 
     loss: str = "hinge"
     _: KW_ONLY
@@ -61,7 +79,7 @@ class _LinearModel(BaseEstimator):
     max_iter: int | None = None
     tol: float | None = None
     n_jobs: int | None = None
-    random_state: object = None
+    random_state: int | np.random.RandomState | None = None
     verbose: int = 0
 
     def __sklearn_tags__(self):
@@ -70,7 +88,7 @@ class _LinearModel(BaseEstimator):
         return tags
 
     def _validate_rows(self, X, y, sample_weight, reset=True):
-        """Rows in canonical CSR form, their labels and weights. Rows without weight are left out."""
+        """Return X in canonical CSR format, y and the sample weights, without the rows whose weight is zero."""
         X, y = validate_data(self, X, y, accept_sparse="csr", dtype=np.float32, reset=reset)
         X = sparse.csr_matrix(X)
         if not X.has_canonical_format:
@@ -81,7 +99,7 @@ class _LinearModel(BaseEstimator):
         return (X, y, weights) if has_weight.all() else (X[has_weight], y[has_weight], weights[has_weight])
 
     def _resolve_epochs(self, default=None):
-        """The passes of a fit. None lets the program choose."""
+        """Return the number of epochs that `max_iter` and `tol` request, or `default` if they leave it open."""
         return (
             default
             if self.max_iter is None or (self.tol is not None and self.max_iter >= _MAX_AUTO_EPOCHS)
@@ -89,7 +107,11 @@ class _LinearModel(BaseEstimator):
         )
 
     def _run_training(self, X, labels, weights, alphas, epochs, initial_model=None, options=(), folds=None):
-        """Trains on checked rows, whose labels are numbers. Returns the report."""
+        """Train on validated rows with numeric labels, set the fitted attributes and return the program's report.
+
+        If `epochs` is None, the program chooses the number of epochs. If `folds` is given, it cross-validates `alphas`
+        and trains the final model with the best alpha. Otherwise `alphas` has one element.
+        """
         l1_ratios = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
         for name, allowed in ("loss", self._losses), ("penalty", l1_ratios):
             if getattr(self, name) not in allowed:
@@ -109,7 +131,7 @@ class _LinearModel(BaseEstimator):
             options.append(f"--epochs={epochs}")
         if folds is None and weights.sum() <= _MAX_CANONICAL_ROWS and np.all((weights > 0) & (weights % 1 == 0)):
             X, labels, weights = _canonicalize_rows(X, labels, weights)
-        if X.nnz == 0:  # the intercept still learns, but the program wants one entry
+        if X.nnz == 0:  # the program needs at least one entry, even to fit only the intercept
             X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
         if folds is not None:
             options.append(f"--cv={min(folds, X.shape[0])}")
@@ -119,23 +141,37 @@ class _LinearModel(BaseEstimator):
         self.n_iter_ = max(1, round(report.get("result", report)["epochs"]))
         return report
 
-    def save(self, path):
-        """Writes the model as a file for `hogwild predict` and `--init`. Classes that are not numbers become 0, 1, 2 …"""
+    def save(self, path: str | os.PathLike) -> None:
+        """Write the model to a file for ``hogwild predict`` and ``hogwild train --init``.
+
+        Parameters
+        ----------
+        path : str or path-like
+            File to create or overwrite. By convention, its name ends in ``.bin``.
+
+        Notes
+        -----
+        The file stores class labels as 32-bit floats. Other classes, such as strings, are stored as their indices
+        in `classes_`. Use pickle to keep such classes and the estimator's parameters.
+        """
         check_is_fitted(self, "coef_")
         with open(path, "wb") as file:
             file.write(self._model)
 
     def _compute_scores(self, X):
+        """Return the linear scores of X, with shape (n_samples, n_outputs)."""
         check_is_fitted(self, "coef_")
         X = validate_data(self, X, accept_sparse="csr", dtype=np.float32, reset=False)
         coef = np.atleast_2d(self.coef_)
-        if X.shape[1] > coef.shape[1]:  # a loaded model ends with the last feature that training saw
+        if X.shape[1] > coef.shape[1]:  # a loaded model has no weights beyond the last feature seen in training
             X = X[:, : coef.shape[1]]
         return X @ coef.T + self.intercept_
 
 
 @_generate_init
 class _SingleAlphaModel(_LinearModel):
+    """Base class of the estimators that train one model with a given `alpha`."""
+
     _: KW_ONLY
     penalty: str | None = "l2"
     alpha: float = 1e-4
@@ -146,18 +182,22 @@ class _SingleAlphaModel(_LinearModel):
 
 @_generate_init
 class _LinearClassifier(ClassifierMixin, _LinearModel):
+    """Base class of the classifiers: encodes the classes and predicts them."""
+
     _: KW_ONLY
     class_weight: dict | str | None = None
+    # Maps scikit-learn's loss names to the program's. load() relies on the order, which is that of the model file format.
     _losses = {"hinge": "hinge", "log_loss": "logistic", "squared_hinge": "squared-hinge"}
 
     def _set_classes(self, y):
+        """Set `classes_` to the sorted distinct values of y."""
         check_classification_targets(y)
         self.classes_ = np.unique(y)
         if len(self.classes_) < 2:
-            raise ValueError(f"expected at least two classes, and there is only 1 class: {self.classes_}")
+            raise ValueError(f"training needs at least two classes, but got only 1 class: {self.classes_}")
 
     def _train(self, X, y, weights, alphas, epochs, initial_model=None, options=(), folds=None):
-        """Trains on checked rows. Returns the report."""
+        """Encode the classes and their weights, train on validated rows and return the program's report."""
         labels, present, options = _encode_classes(self.classes_), np.unique(y), [*options]
         if self.class_weight is not None:
             classes = present if self.class_weight == "balanced" else self.classes_
@@ -170,101 +210,354 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
             X, labels[np.searchsorted(self.classes_, y)], weights, alphas, epochs, initial_model, options, folds
         )
 
-    def decision_function(self, X):
+    def decision_function(self, X: _MatrixLike) -> np.ndarray:
+        """Compute the confidence scores of samples.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Samples to score.
+
+        Returns
+        -------
+        scores : ndarray of shape (n_samples,) or (n_samples, n_classes)
+            Score of each class. With two classes there is one score, and a positive score predicts ``classes_[1]``.
+        """
         scores = self._compute_scores(X)
         return scores.ravel() if len(self.coef_) == 1 else scores
 
-    def predict(self, X):
+    def predict(self, X: _MatrixLike) -> np.ndarray:
+        """Predict the class of each sample.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        y_pred : ndarray of shape (n_samples,)
+            Class with the highest score.
+        """
         scores = self.decision_function(X)
         return self.classes_[(scores > 0).astype(int) if scores.ndim == 1 else scores.argmax(axis=1)]
 
     @available_if(lambda self: self.loss == "log_loss")
-    def predict_proba(self, X):
+    def predict_proba(self, X: _MatrixLike) -> np.ndarray:
+        """Estimate class probabilities. Available only with ``loss="log_loss"``.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        probabilities : ndarray of shape (n_samples, n_classes)
+            Probability of each class, in the order of `classes_`.
+        """
         scores = self.decision_function(X)
         return np.column_stack([expit(-scores), expit(scores)]) if scores.ndim == 1 else softmax(scores, axis=1)
 
     @available_if(lambda self: self.loss == "log_loss")
-    def predict_log_proba(self, X):
+    def predict_log_proba(self, X: _MatrixLike) -> np.ndarray:
+        """Estimate the logarithms of class probabilities. Available only with ``loss="log_loss"``.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        log_probabilities : ndarray of shape (n_samples, n_classes)
+            Natural logarithm of each class's probability, in the order of `classes_`.
+        """
         return np.log(self.predict_proba(X))
 
 
 @_generate_init
 class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
-    """A linear SVM or logistic regression. Its parameters are those of SGDClassifier, and these:
+    """Linear SVM or logistic regression, trained by parallel stochastic gradient descent.
 
-    max_iter : number of passes over the rows. None is enough for a good model: 5, and more for small data.
-    tol : with any number, a max_iter of 1000 or more is only an upper limit, as in SGDClassifier.
-    n_jobs : number of threads. None is 1, and a fit with a random_state repeats bit for bit. -1 is all CPUs.
-    join : HOST:PORT of a node that waits for a run. Its swarm then trains along.
-    key_file : the key of that swarm. Nodes on other machines need one.
+    Use it in place of :class:`sklearn.linear_model.SGDClassifier`. It has no step size to tune, and it trains all
+    classes with one joint loss instead of one against the rest. docs/python.md lists all differences.
+
+    Parameters
+    ----------
+    loss : {"hinge", "log_loss", "squared_hinge"}, default="hinge"
+        Loss function. The hinge losses give an SVM. "log_loss" gives logistic regression and enables `predict_proba`.
+    penalty : {"l2", "l1", "elasticnet", None}, default="l2"
+        Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
+    alpha : float, default=1e-4
+        Strength of the penalty.
+    l1_ratio : float, default=0.15
+        Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
+    class_weight : dict or "balanced", default=None
+        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y.
+    max_iter : int, default=None
+        Number of epochs in `fit`. None lets the program choose: 5, or more for small data sets.
+    tol : float, default=None
+        Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
+        or more acts like ``max_iter=None``.
+    fit_intercept : bool, default=True
+        Whether to learn an intercept.
+    n_jobs : int, default=None
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+    random_state : int or RandomState instance, default=None
+        Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
+    verbose : int, default=0
+        If nonzero, the program's progress is printed.
+    warm_start : bool, default=False
+        Whether `fit` continues from the previous model. The classes must be the same.
+    join : str, default=None
+        ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
+    key_file : str, default=None
+        Path of that cluster's key file. Required if the nodes are on other machines.
+
+    Attributes
+    ----------
+    classes_ : ndarray of shape (n_classes,)
+        Class labels, sorted.
+    coef_ : ndarray of shape (1, n_features) or (n_classes, n_features)
+        Feature weights. There is a single row if there are two classes.
+    intercept_ : ndarray of shape (1,) or (n_classes,)
+        Intercepts.
+    n_iter_ : int
+        Number of epochs of the last training run.
+    n_features_in_ : int
+        Number of features seen in training.
+    feature_names_in_ : ndarray of shape (n_features_in_,)
+        Names of the features seen in training. Defined only if all column names of X are strings.
+
+    See Also
+    --------
+    HogwildClassifierCV : Chooses `alpha` by cross-validation.
+    HogwildRegressor : Linear regression.
+
+    Examples
+    --------
+    >>> from hogwild import HogwildClassifier
+    >>> X, y = [[-2, -1], [-1, -1], [1, 1], [2, 1]], ["no", "no", "yes", "yes"]
+    >>> HogwildClassifier(random_state=0).fit(X, y).predict([[-1, -2], [3, 2]]).tolist()
+    ['no', 'yes']
     """
 
     _: KW_ONLY
     warm_start: bool = False
 
     @classmethod
-    def load(cls, path):
-        """A classifier with the model of a file: `model.bin` of a node, or of `hogwild train --model model.bin`."""
+    def load(cls, path: str | os.PathLike) -> "HogwildClassifier":
+        """Create a fitted classifier from a binary model file.
+
+        Parameters
+        ----------
+        path : str or path-like
+            File written by `save` or by ``hogwild train --model model.bin``, or a node's ``model.bin``.
+
+        Returns
+        -------
+        classifier : HogwildClassifier
+            Classifier with the file's loss, weights and numeric classes. Its other parameters have their defaults.
+            It ignores columns of X beyond the last feature seen in training.
+
+        Raises
+        ------
+        ValueError
+            If the file is corrupt, is not in the binary format, or does not hold a classifier trained by hogwild.
+        """
         with open(path, "rb") as file:
             model = file.read()
         validate_model_file(path)
         loss, labels, coef, intercept = read_model(model)
-        classes = labels[::-1] if len(coef) == 1 else labels  # a single column scores for the first label
+        classes = labels[::-1] if len(coef) == 1 else labels  # the file lists the positive class first
         if len(classes) == 0 or np.any(np.diff(classes) < 0):
-            raise ValueError(f"{path}: the labels are {labels}; expected a model of classes that hogwild trained")
-        loaded = cls(list(cls._losses)[loss])  # they are in the order of model files
+            raise ValueError(f"{path}: expected a classifier trained by hogwild, but the model's labels are {labels}")
+        loaded = cls(list(cls._losses)[loss])
         loaded._model, loaded.coef_, loaded.intercept_ = model, coef, intercept
         loaded.classes_ = classes.astype(int) if np.all(classes % 1 == 0) else classes
         return loaded
 
-    def fit(self, X, y, sample_weight=None):
-        """Trains a new model, or with warm_start=True goes on from the present one."""
+    def fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildClassifier":
+        """Train a new model, or continue from the previous model if `warm_start` is True.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Class labels.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
         initial_model = getattr(self, "_model", None) if self.warm_start else None
         X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
         if initial_model is None:
             self._set_classes(y)
         elif not np.array_equal(np.unique(y), self.classes_):
-            raise ValueError(f"warm_start: the classes were {self.classes_}, and are {np.unique(y)}")
-        # These may be the same rows once more, so the model only counts as a few others.
+            raise ValueError(
+                f"warm_start needs the same classes: the classes were {self.classes_}, but y has {np.unique(y)}"
+            )
+        # X may repeat the rows of the previous fit, so the old model gets only a tenth of the weight of X.
         options = [f"--forget={1 + X.shape[0] // 10}"] if initial_model is not None else []
         self._train(X, y, weights, [self.alpha], self._resolve_epochs(), initial_model, options)
         return self
 
-    def partial_fit(self, X, y, classes=None, sample_weight=None):
-        """Passes once over new rows. Give it hundreds of rows at a time. `classes` are those of later calls, too."""
+    def partial_fit(
+        self, X: _MatrixLike, y: ArrayLike, classes: ArrayLike | None = None, sample_weight: ArrayLike | None = None
+    ) -> "HogwildClassifier":
+        """Update the model with one epoch over new samples.
+
+        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            New training samples.
+        y : array-like of shape (n_samples,)
+            Class labels.
+        classes : array-like of shape (n_classes,), default=None
+            All classes that this and later calls will see. None uses the classes in y. Ignored once a model exists.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
         initial_model = getattr(self, "_model", None)
         X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
         if initial_model is None:
             self._set_classes(y if classes is None else classes)
         if not np.isin(y, self.classes_).all():
-            raise ValueError(f"y has classes that the first call did not name: expected some of {self.classes_}")
+            raise ValueError(
+                f"y has classes that the first call did not name; pass all in `classes` (known: {self.classes_})"
+            )
         self._train(X, y, weights, [self.alpha], 1, initial_model, ["--keep-state"])
         return self
 
 
 @_generate_init
 class HogwildClassifierCV(_LinearClassifier):
-    """HogwildClassifier with the best of several alphas: that of the highest mean accuracy in a cross-validation.
+    """Linear classifier that chooses the strength of its L2 penalty by cross-validation.
 
-    cv : a number of folds. All models then train on one copy of the rows, `n_jobs` at a time. A splitter is slower.
-    max_iter : None is 5 to 20 passes.
+    The alpha with the highest mean accuracy wins, and the final model is trained with it on all samples.
 
-    `alpha_` is the best alpha. `scores_` holds the accuracies, with a row per alpha and a column per fold.
+    Parameters
+    ----------
+    loss : {"hinge", "log_loss", "squared_hinge"}, default="hinge"
+        Loss function. The hinge losses give an SVM. "log_loss" gives logistic regression and enables `predict_proba`.
+    alphas : sequence of float, default=(1e-6, 1e-5, 1e-4, 1e-3)
+        Strengths of the L2 penalty to try.
+    cv : int, cross-validation splitter or iterable, default=5
+        Number of folds, which are not stratified. All models then share one copy of the data, and `n_jobs` of them
+        train at a time. Any other `cv` is passed to :class:`~sklearn.model_selection.GridSearchCV`. That is slower,
+        because it starts the program once per model.
+    class_weight : dict or "balanced", default=None
+        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y.
+    max_iter : int, default=None
+        Number of epochs for each model, including the final one. None uses 5 to 20, depending on the size of the data.
+    tol : float, default=None
+        Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
+        or more acts like ``max_iter=None``.
+    fit_intercept : bool, default=True
+        Whether to learn an intercept.
+    n_jobs : int, default=None
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+    random_state : int or RandomState instance, default=None
+        Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
+    verbose : int, default=0
+        If nonzero, the program's progress is printed.
+
+    Attributes
+    ----------
+    alpha_ : float
+        Alpha with the highest mean accuracy.
+    scores_ : ndarray of shape (n_alphas, n_folds)
+        Accuracy of each alpha on each fold.
+    classes_ : ndarray of shape (n_classes,)
+        Class labels, sorted.
+    coef_ : ndarray of shape (1, n_features) or (n_classes, n_features)
+        Feature weights. There is a single row if there are two classes.
+    intercept_ : ndarray of shape (1,) or (n_classes,)
+        Intercepts.
+    n_iter_ : int
+        Number of epochs of the last training run.
+    n_features_in_ : int
+        Number of features seen in training.
+    feature_names_in_ : ndarray of shape (n_features_in_,)
+        Names of the features seen in training. Defined only if all column names of X are strings.
+
+    See Also
+    --------
+    HogwildClassifier : Trains with a given `alpha`.
+
+    Examples
+    --------
+    >>> from hogwild import HogwildClassifierCV
+    >>> from sklearn.datasets import make_classification
+    >>> X, y = make_classification(500, random_state=0)
+    >>> HogwildClassifierCV(alphas=[1e-4, 1e-2], cv=3, random_state=0).fit(X, y).scores_.shape
+    (2, 3)
     """
 
     _: KW_ONLY
-    alphas: tuple = (1e-6, 1e-5, 1e-4, 1e-3)
+    alphas: Sequence[float] = (1e-6, 1e-5, 1e-4, 1e-3)
     cv: object = 5
+    # _run_training() reads these attributes. They have no annotations, so they are not parameters.
     penalty, l1_ratio, join, key_file = "l2", 0, None, None
 
-    def fit(self, X, y, sample_weight=None):
+    def fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildClassifierCV":
+        """Cross-validate all alphas, and train the final model with the best one.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Class labels.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
         rows, labels, weights = self._validate_rows(X, y, sample_weight)
         self._set_classes(labels)
         epochs = self._resolve_epochs(np.clip(_SEARCH_BUDGET // (1 + rows.nnz * len(self.classes_)), 5, 20))
         if isinstance(self.cv, Integral):
             search = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)["search"]
             self.scores_ = np.array([setting["accuracies"] for setting in search["settings"]])
-        else:  # the program knows only its own folds
+        else:  # the program cannot use a splitter's folds
             shared = {
                 name: value for name, value in self.get_params(deep=False).items() if name not in ("alphas", "cv")
             }
@@ -273,30 +566,148 @@ class HogwildClassifierCV(_LinearClassifier):
             results = grid.fit(X, y, sample_weight=sample_weight).cv_results_
             self.scores_ = np.column_stack([results[f"split{fold}_test_score"] for fold in range(grid.n_splits_)])
         self.alpha_ = self.alphas[self.scores_.mean(axis=1).argmax()]
-        if not isinstance(self.cv, Integral) or self.alpha_ != search["best_lambda"]:  # the program chooses by the loss
+        # The program's final model has the alpha with the lowest loss. Train again if another alpha is more accurate.
+        if not isinstance(self.cv, Integral) or self.alpha_ != search["best_lambda"]:
             self._train(rows, labels, weights, [self.alpha_], epochs)
         return self
 
 
 @_generate_init
 class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
-    """Linear regression. Its parameters are those of SGDRegressor with the losses "squared_error" and "huber", and those of
-    HogwildClassifier."""
+    """Linear regression, trained by parallel stochastic gradient descent.
+
+    Use it in place of :class:`sklearn.linear_model.SGDRegressor`. It has no step size to tune. docs/python.md lists
+    all differences.
+
+    Parameters
+    ----------
+    loss : {"squared_error", "huber"}, default="squared_error"
+        Loss function. "huber" is less sensitive to outliers in y.
+    penalty : {"l2", "l1", "elasticnet", None}, default="l2"
+        Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
+    alpha : float, default=1e-4
+        Strength of the penalty.
+    l1_ratio : float, default=0.15
+        Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
+    max_iter : int, default=None
+        Number of epochs in `fit`. None lets the program choose: 5, or more for small data sets.
+    tol : float, default=None
+        Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
+        or more acts like ``max_iter=None``.
+    fit_intercept : bool, default=True
+        Whether to learn an intercept.
+    n_jobs : int, default=None
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+    random_state : int or RandomState instance, default=None
+        Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
+    verbose : int, default=0
+        If nonzero, the program's progress is printed.
+    join : str, default=None
+        ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
+    key_file : str, default=None
+        Path of that cluster's key file. Required if the nodes are on other machines.
+
+    Attributes
+    ----------
+    coef_ : ndarray of shape (n_features,)
+        Feature weights.
+    intercept_ : ndarray of shape (1,)
+        Intercept.
+    n_iter_ : int
+        Number of epochs of the last training run.
+    n_features_in_ : int
+        Number of features seen in training.
+    feature_names_in_ : ndarray of shape (n_features_in_,)
+        Names of the features seen in training. Defined only if all column names of X are strings.
+
+    See Also
+    --------
+    HogwildClassifier : Linear SVM or logistic regression.
+
+    Examples
+    --------
+    >>> from hogwild import HogwildRegressor
+    >>> from sklearn.datasets import make_regression
+    >>> X, y = make_regression(500, 5, random_state=0)
+    >>> round(HogwildRegressor(random_state=0).fit(X, y).score(X, y), 2)
+    1.0
+    """
 
     loss: str = "squared_error"
     _losses = {"squared_error": "squared", "huber": "huber"}
 
     def _train(self, X, y, sample_weight, epochs, initial_model=None, options=()):
+        """Validate the rows, train on them and return self."""
         X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
         self._run_training(X, y.astype(np.float32), weights, [self.alpha], epochs, initial_model, options)
         self.coef_ = self.coef_.ravel()
         return self
 
-    def fit(self, X, y, sample_weight=None):
+    def fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+        """Train a new model.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Targets.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
         return self._train(X, y, sample_weight, self._resolve_epochs())
 
-    def partial_fit(self, X, y, sample_weight=None):
+    def partial_fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+        """Update the model with one epoch over new samples.
+
+        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Targets.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
         return self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])
 
-    def predict(self, X):
+    def predict(self, X: _MatrixLike) -> np.ndarray:
+        """Predict the target of each sample.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix} of shape (n_samples, n_features)
+            Samples to predict.
+
+        Returns
+        -------
+        y_pred : ndarray of shape (n_samples,)
+            Predicted targets.
+        """
         return self._compute_scores(X).ravel()

@@ -1,4 +1,8 @@
-"""Runs the program: rows go in as its CSR form (docs/formats.md), and a model comes out in its binary form."""
+"""Runs the ``hogwild`` program as a subprocess.
+
+Rows go to the program as an in-memory CSR file (docs/formats.md). The model comes back in the binary model format
+(sgd/model/binary_model.hpp), together with a JSON report.
+"""
 
 import io
 import json
@@ -7,17 +11,35 @@ import shutil
 import struct
 import sysconfig
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from subprocess import PIPE, STDOUT, Popen
+from typing import Any, BinaryIO
 
 import numpy as np
+from scipy import sparse
 
-# The program reads any option from HOGWILD_*. These two help to reach a swarm, and cannot change a model.
+# The program reads options from HOGWILD_* variables, which could change a model unnoticed. Only these two are forwarded:
+# they are needed to reach a cluster, and do not affect the model.
 _FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
 
 
-def write_rows(file, rows, labels, weights):
-    """Writes rows in canonical CSR form. The arrays are copied only if their types differ from the file's."""
+def write_rows(file: BinaryIO, rows: sparse.csr_matrix, labels: np.ndarray, weights: np.ndarray) -> None:
+    """Write a data set in hogwild's CSR file format.
+
+    An array is copied only if it is not contiguous or its dtype differs from that of the format.
+
+    Parameters
+    ----------
+    file : binary file
+        Destination. It is flushed, but not closed.
+    rows : CSR matrix of shape (n_samples, n_features)
+        Feature values in canonical format: sorted indices and no duplicates.
+    labels : ndarray of shape (n_samples,)
+        Numeric class labels or regression targets.
+    weights : ndarray of shape (n_samples,)
+        Sample weights. They are omitted from the file if all are 1.
+    """
     weights = weights if np.any(weights != 1) else []
     file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<3Q", rows.shape[0], rows.nnz, len(weights) > 0))
     for array, dtype in (
@@ -31,10 +53,36 @@ def write_rows(file, rows, labels, weights):
     file.flush()
 
 
-def read_model(model, n_features=None):
-    """Loss, labels, weights (columns × features) and intercepts of the binary form (sgd/model/binary_model.hpp)."""
+def read_model(model: bytes, n_features: int | None = None) -> tuple[int, np.ndarray, np.ndarray, np.ndarray]:
+    """Parse a model in the binary model format.
+
+    The checksum is not verified. Call `validate_model_file` first if the file may be corrupt.
+
+    Parameters
+    ----------
+    model : bytes
+        Contents of the model file.
+    n_features : int, default=None
+        Number of columns of `coef`. None uses the model's maximum feature id.
+
+    Returns
+    -------
+    loss : int
+        0 for hinge, 1 for logistic, 2 for squared hinge, 3 for squared, 4 for Huber and 255 for an unknown loss.
+    labels : ndarray of shape (n_labels,)
+        Class labels, in the order of the file. Empty for a regression model.
+    coef : ndarray of shape (n_outputs, n_features)
+        Feature weights. Binary classifiers and regression models have one output.
+    intercept : ndarray of shape (n_outputs,)
+        Intercepts. They are zero if the model has none.
+
+    Raises
+    ------
+    ValueError
+        If `model` is not in the binary format, or has more than `n_features` features.
+    """
     if model[:8] != b"\x89HWM\r\n\x1a\n":
-        raise ValueError("expected a model in the binary form: a node's model.bin, or train --model FILE.bin")
+        raise ValueError("not a binary model file; use a node's model.bin, or run `hogwild train --model FILE.bin`")
     file = io.BytesIO(model)
     flags, loss, n_labels, n_outputs, max_feature_id, n_used = struct.unpack("<16x6I", file.read(40))
 
@@ -43,18 +91,19 @@ def read_model(model, n_features=None):
 
     labels = read_array("<f4", n_labels)
     intercept = read_array("<f8", n_outputs).copy() if flags & 2 else np.zeros(n_outputs)
-    read_array("<f8", 2 * n_outputs if flags & 4 else 0)  # sigmoids
-    read_array("u1", int(read_array("<u8", 1)[0]) if flags & 8 else 0)  # the recipe for raw data
-    read_array("<u8", 1 if flags & 16 else 0)  # how many rows it stands for
+    read_array("<f8", 2 * n_outputs if flags & 4 else 0)  # skip the calibration sigmoids
+    read_array("u1", int(read_array("<u8", 1)[0]) if flags & 8 else 0)  # skip the recipe
+    read_array("<u8", 1 if flags & 16 else 0)  # skip the training row count
     coef = np.zeros((n_outputs, max_feature_id if n_features is None else n_features))
     if coef.shape[1] < max_feature_id:
         raise ValueError(f"X has {n_features} features, but the model has {max_feature_id}")
     if n_used:
-        # How many features are passed over before each one that has weights: seven bits per byte, the last one below 128.
+        # Feature ids are stored as gaps, in LEB128 varints. A byte below 128 ends a varint.
         ends = np.flatnonzero(np.frombuffer(model, "u1", offset=file.tell())[: 5 * n_used] < 128)[:n_used] + 1
         starts, digits = np.append(0, ends[:-1]), read_array("u1", ends[-1]).astype(np.int64)
         position = np.arange(len(digits)) - np.repeat(starts, ends - starts)
         features = np.cumsum(np.add.reduceat((digits & 127) << 7 * position, starts) + 1) - 1
+        # A bitmap marks the nonzero weights, and their values follow it.
         bits = read_array("u1", -(-n_used * n_outputs // 64) * 8)
         has_weight = np.unpackbits(bits, count=n_used * n_outputs, bitorder="little").astype(bool)
         weights = np.zeros(n_used * n_outputs)
@@ -64,7 +113,11 @@ def read_model(model, n_features=None):
 
 
 def _run_program(arguments, verbose=False, **options):
-    """Runs the program. If it fails, raises its output: as a ValueError if its options or data are wrong."""
+    """Run the program and wait for it to exit. `options` are passed to Popen.
+
+    On failure, raise an exception with the program's output: ValueError for invalid options or data (exit codes 2
+    and 3), and RuntimeError otherwise.
+    """
     program = shutil.which("hogwild", path=sysconfig.get_path("scripts")) or shutil.which("hogwild")
     if not program:
         raise FileNotFoundError(
@@ -83,28 +136,84 @@ def _run_program(arguments, verbose=False, **options):
                     print(line, end="", flush=True)
             process.wait()
         finally:
-            process.terminate()  # after Ctrl-C
+            process.terminate()  # stops the program after a KeyboardInterrupt
     if process.returncode != 0:
         raise (ValueError if process.returncode in (2, 3) else RuntimeError)(
             output.strip() or f"exit code {process.returncode}"
         )
 
 
-def validate_model_file(path):
-    """Raises a ValueError if the file is damaged."""
+def validate_model_file(path: str | os.PathLike) -> None:
+    """Check a model file by letting the program predict one row with it.
+
+    Parameters
+    ----------
+    path : str or path-like
+        Model file.
+
+    Raises
+    ------
+    ValueError
+        If the program rejects the file, for example because of a wrong checksum.
+    """
     with tempfile.NamedTemporaryFile(buffering=0) as row:
         row.write(b"1:1\n")
         _run_program(["predict", f"--model={path}", f"--data={row.name}"])
 
 
 def _has_diverged(report_path):
-    """Returns True if the report of `train` or of a node exists and says that the model diverged."""
+    """Return True if the report of `hogwild train` or of a node exists and marks the model as diverged."""
     report = json.loads(report_path.read_text()) if report_path.exists() else {}
     return report.get("result", report).get("diverged", False)
 
 
-def train(rows, labels, weights, options, initial_model=None, join=None, key_file=None, verbose=False):
-    """Trains on this machine, or with the nodes that `join` leads to. Returns the model's bytes and the report."""
+def train(
+    rows: sparse.csr_matrix,
+    labels: np.ndarray,
+    weights: np.ndarray,
+    options: Sequence[str],
+    initial_model: bytes | None = None,
+    join: str | None = None,
+    key_file: str | os.PathLike | None = None,
+    verbose: bool = False,
+) -> tuple[bytes, dict[str, Any]]:
+    """Train a model with `hogwild train`, or with `hogwild node` if `join` is given.
+
+    Parameters
+    ----------
+    rows : CSR matrix of shape (n_samples, n_features)
+        Feature values in canonical format.
+    labels : ndarray of shape (n_samples,)
+        Numeric class labels or regression targets.
+    weights : ndarray of shape (n_samples,)
+        Sample weights.
+    options : sequence of str
+        Additional command-line flags.
+    initial_model : bytes, default=None
+        Binary model to continue from.
+    join : str, default=None
+        ``HOST:PORT`` of a node of the cluster to train with.
+    key_file : str or path-like, default=None
+        Key file of that cluster. Without a key, the node listens on loopback only.
+    verbose : bool, default=False
+        Whether to print the program's output while it runs.
+
+    Returns
+    -------
+    model : bytes
+        Trained model in the binary model format.
+    report : dict
+        Contents of report.json. A node's report has its results under the key ``"result"``.
+
+    Raises
+    ------
+    FileNotFoundError
+        If the program is not installed.
+    ValueError
+        If the program rejects the options or the data.
+    RuntimeError
+        If training diverges or fails for another reason.
+    """
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, open(os.memfd_create("rows"), "wb") as file:
         write_rows(file, rows, labels, weights)
         options = [*options, f"--train=/dev/fd/{file.fileno()}", f"--log-level={int(verbose)}", "--exit-with-parent"]
