@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
-"""Losses, regularisers, class weights and warm starts beside LIBLINEAR and scikit-learn: who comes how near to the optimum.
+"""Compares how close hogwild, LIBLINEAR and scikit-learn get to the optimum, for several losses and penalties.
 
     python3 bench/against_peers.py [--hogwild build/daemon/hogwild] [--threads 2] [--updates 2000000] [--work DIR]
-                                   [--only WORDS]
-                                   TRAIN[,TEST] …
+                                   [--only WORDS] TRAIN[,TEST] …
 
-Each trainer gets the same rows and the same objective, L/2*|w|^2 + X*|w|_1 + mean over rows of weight*loss, without an
-intercept. The objective of each model is computed here, in double, from the weights that it wrote, so all are judged
-alike. LIBLINEAR's C is 1/(L*rows), of the L1 solvers 1/(X*rows); it runs to a tolerance of 1e-4 (primal) or 0.01 (dual). SGDClassifier
-has alpha L + X and the l1_ratio X/(L + X), and as many epochs as we have, the fewest that make UPDATES; saga of LogisticRegression is what it has for
-an elastic net of the logistic loss. A column is the objective, how far it is above the lowest one of the row, and the
-seconds of training with loading; nnz is the share of features in use whose weight is not 0. "ok" is that we are within
---tolerance percent of the lowest. A peer that is not there is left out, and said; so is what it has not.
+All trainers get the same rows and minimise l2/2*|w|^2 + l1*|w|_1 + mean(class weight * loss), without an intercept.
+This script computes each objective itself, in double precision, from the trained weights.
 
-Needs numpy, scipy and scikit-learn for the judging; LIBLINEAR's `train` under the name liblinear-train or train.
+LIBLINEAR uses C = 1/(l2*rows), or 1/(l1*rows) for its L1 solvers, and a tolerance of 1e-4 (primal) or 0.01 (dual).
+SGDClassifier uses alpha = l1 + l2 and l1_ratio = l1/(l1 + l2). Like hogwild, it runs the fewest epochs that reach
+--updates. For the logistic loss with an elastic net, LogisticRegression's saga solver takes its place.
+
+Each cell shows the objective, its distance from the lowest objective in the table row, and the training time. The times
+of hogwild and LIBLINEAR include loading the file. "nnz" is the percentage of occurring features with a nonzero weight.
+"ok" means that hogwild is within --tolerance percent of the lowest objective. A last line compares warm and cold starts.
+
+Needs NumPy, SciPy and scikit-learn. LIBLINEAR is skipped unless liblinear-train or train is on PATH.
 """
 
 import argparse
@@ -33,11 +35,11 @@ try:
     from sklearn.datasets import load_svmlight_file
     from sklearn.linear_model import LogisticRegression, SGDClassifier
 except ImportError as error:
-    sys.exit(f"against_peers.py: {error.name} is not there: run it with a Python that has scikit-learn")
+    sys.exit(f"against_peers.py: {error.name} is not installed; use a Python that has scikit-learn")
 
 warnings.simplefilter("ignore")
 
-# name, loss, lambda, l1, class weight, LIBLINEAR's solver
+# Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
 CASES = [
     ("hinge, L2", "hinge", 1e-4, 0, None, 3),
     ("squared hinge, L2", "squared-hinge", 1e-4, 0, None, 1),
@@ -56,12 +58,13 @@ SKLEARN_LOSS = {"hinge": "hinge", "squared-hinge": "squared_hinge", "logistic": 
 
 
 class Rows:
-    """The rows as all trainers get them: labels are -1 and 1."""
+    """A binary classification data set from an svmlight file, with the labels mapped to -1 and 1."""
 
     def __init__(self, path):
         self.path = path
         self.x, y = load_svmlight_file(str(path), zero_based=False)
-        self.x.indices, self.x.indptr = self.x.indices.astype("int32"), self.x.indptr.astype("int32")  # SGDClassifier
+        # SGDClassifier accepts only 32-bit indices.
+        self.x.indices, self.x.indptr = self.x.indices.astype("int32"), self.x.indptr.astype("int32")
         labels = np.unique(y)
         if len(labels) != 2:
             sys.exit(f"against_peers.py: {path} has {len(labels)} labels; expected two classes")
@@ -70,12 +73,14 @@ class Rows:
         self.features_in_use = len(np.unique(self.x.indices))
 
     def class_weights(self, case):
+        """Returns {label: weight} for a value of --class-weight: None, "balanced" or "1=WEIGHT"."""
         if case == "balanced":
             positive = np.mean(self.y > 0)
             return {1: 0.5 / positive, -1: 0.5 / (1 - positive)}
         return {1: float(case.split("=")[1]), -1: 1.0} if case else {1: 1.0, -1: 1.0}
 
     def objective(self, w, loss, l2, l1, weights):
+        """Returns the regularised objective of the model `w`. `weights` are the class weights."""
         margin = self.y * (self.x @ w)
         gap = np.maximum(0, 1 - margin)
         losses = {"hinge": gap, "squared-hinge": gap**2, "logistic": np.logaddexp(0, -margin)}[loss]
@@ -84,11 +89,12 @@ class Rows:
 
 
 def count_epochs(args, rows):
+    """Returns the fewest epochs that reach --updates."""
     return math.ceil(args.updates / rows.x.shape[0])
 
 
 def read_model(path, features, positive):
-    """The weights of a LIBLINEAR model, for scores of the positive class."""
+    """Returns the weights of a LIBLINEAR model file, signed so that a positive score predicts the label `positive`."""
     lines = Path(path).read_text().split("\n")
     weights_line = lines.index("w")
     header = dict(line.split(" ", 1) for line in lines[:weights_line])
@@ -100,7 +106,7 @@ def read_model(path, features, positive):
 
 
 def run_trainer(command, rows, model):
-    """The weights of the model that a command writes, and its seconds."""
+    """Runs a command that writes the file `model`. Returns the model's weights and the elapsed seconds."""
     begin = time.monotonic()
     subprocess.run([str(argument) for argument in command], check=True, stdout=subprocess.DEVNULL)
     seconds = time.monotonic() - begin
@@ -108,6 +114,7 @@ def run_trainer(command, rows, model):
 
 
 def train_hogwild(args, rows, loss, l2, l1, class_weight, *extra):
+    """Trains with hogwild and checks its reported objective. Returns the weights and the elapsed seconds."""
     model, report = args.work / "hogwild.model", args.work / "report.json"
     w, seconds = run_trainer(
         [
@@ -143,11 +150,12 @@ def train_hogwild(args, rows, loss, l2, l1, class_weight, *extra):
         rows.objective(w, loss, l2, l1, rows.class_weights(class_weight)),
     )
     if not math.isclose(reported, computed, rel_tol=1e-4):
-        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, and its model has {computed}")
+        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, but its model has {computed}")
     return w, seconds
 
 
 def train_liblinear(args, rows, solver, l2, l1, weights):
+    """Trains with LIBLINEAR. Returns the weights and the elapsed seconds."""
     model = args.work / "liblinear.model"
     return run_trainer(
         [
@@ -172,6 +180,7 @@ def train_liblinear(args, rows, solver, l2, l1, weights):
 
 
 def train_sklearn(rows, loss, l2, l1, weights, epochs):
+    """Trains with scikit-learn. Returns the weights and the elapsed seconds."""
     begin = time.monotonic()
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
@@ -204,7 +213,7 @@ def train_sklearn(rows, loss, l2, l1, weights, epochs):
 
 
 def decompress(path, work):
-    """The file as every trainer can read it."""
+    """Returns the path of an uncompressed version of the file. A gzip file is decompressed into `work`."""
     with open(path, "rb") as file:
         if file.read(2) != b"\x1f\x8b":
             return Path(path)
@@ -215,6 +224,7 @@ def decompress(path, work):
 
 
 def compare_objectives(args, rows, test):
+    """Prints the table for one data set. Returns the number of cases in which hogwild exceeds the tolerance."""
     print(
         f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
         f"{count_epochs(args, rows)} epochs\n"
@@ -260,13 +270,14 @@ def compare_objectives(args, rows, test):
 
 
 def compare_warm_starts(args, rows):
+    """Prints the objectives after a warm start and a cold start. Returns 1 if the warm start is worse, and else 0."""
     l2, loss, weights = 1e-4, "hinge", rows.class_weights(None)
     max_updates = max(rows.x.shape[0], args.updates // 10)
     best, at_start = (
         rows.objective(train_liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights)
         for strength in (l2, 3 * l2)
     )
-    start = ["--init", args.work / "liblinear.model"]  # the last one, of another lambda
+    start = ["--init", args.work / "liblinear.model"]  # the model trained last, with 3 * l2
     first, warm, cold = (
         train_hogwild(args, rows, loss, l2, 0, None, "--updates", *extra)[0]
         for extra in ([1, *start], [max_updates, *start], [max_updates])
@@ -284,13 +295,15 @@ def main():
     parser.add_argument("--hogwild", default="build/daemon/hogwild")
     parser.add_argument("--threads", type=int, default=2)
     parser.add_argument("--updates", type=int, default=2_000_000)
-    parser.add_argument("--tolerance", type=float, default=1.0, help="percent")
-    parser.add_argument("--only", default="", metavar="WORDS", help="objectives with these words in their name")
-    parser.add_argument("--work", type=Path, help="where models and unpacked files go")
+    parser.add_argument(
+        "--tolerance", type=float, default=1.0, help="allowed excess over the lowest objective, in percent"
+    )
+    parser.add_argument("--only", default="", metavar="WORDS", help="run only the cases whose name contains this text")
+    parser.add_argument("--work", type=Path, help="directory for models and decompressed files")
     parser.add_argument("sets", nargs="+", metavar="TRAIN[,TEST]")
     args = parser.parse_args()
     if not LIBLINEAR:
-        print("LIBLINEAR is not there (Debian: liblinear-tools): left out.")
+        print("Skipping LIBLINEAR, which is not installed (Debian: liblinear-tools).")
     failed = 0
     with tempfile.TemporaryDirectory() as directory:
         args.work = args.work or Path(directory)
@@ -300,7 +313,7 @@ def main():
             failed += compare_objectives(args, rows, Rows(decompress(test[0], args.work)) if test else None)
             failed += compare_warm_starts(args, rows) if LIBLINEAR else 0
     if failed:
-        sys.exit(f"\n{failed} of ours are more than {args.tolerance:g} % above the lowest")
+        sys.exit(f"\n{failed} checks failed; the tolerance is {args.tolerance:g} % above the lowest objective")
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
-"""Ten days with --init beside all rows at once: needs scikit-learn.
+"""Compares training day by day with --init against training on all rows at once.
 
-Prints how much higher the objective is. With --solver it also prints the same for an exact solver of the hinge loss. It replaces
-the rows of earlier days by their gradient sums, or by these and their whole matrix of second derivatives.
-Other options, such as --keep-state, go to hogwild train.
+Splits each file into --days random batches, and prints how much higher the objective is after training on them in turn.
+--solver repeats the comparison with an exact solver of the hinge loss, which summarises the rows of earlier days either
+by their gradient sums, or by these sums and their full Hessian. Unknown options, such as --keep-state, are passed to
+`hogwild train`. Needs scikit-learn.
 """
 
 import argparse
@@ -26,6 +27,7 @@ LOSSES = {
 
 
 def train_hogwild(X, y, days, l2, program, flags):
+    """Trains on each day's row indices in turn, with --init. Returns the weights, followed by the intercept."""
     with tempfile.TemporaryDirectory() as directory:
         start = []
         for number, day in enumerate(days):
@@ -53,7 +55,11 @@ def train_hogwild(X, y, days, l2, program, flags):
 
 
 def train_exactly(X, y, days, l2, keeps_matrix):
-    """L-BFGS on a hinge whose corner is rounded. Its second derivative counts as 1 near the corner."""
+    """Trains on each day in turn with L-BFGS on a smoothed hinge loss. Returns the weights, followed by the intercept.
+
+    A quadratic term around the previous solution stands in for the earlier days. With `keeps_matrix`, it includes their
+    Hessian, for which the second derivative of the loss is taken as 1 near the hinge and as 0 elsewhere.
+    """
     X = sparse.hstack([X, np.ones((len(y), 1))]).tocsr()
     penalty = np.append(np.full(X.shape[1] - 1, l2), 0)
     w, margin_rows, old_count = np.zeros(X.shape[1]), X[:0], 0
@@ -90,7 +96,7 @@ def main():
     parser.add_argument("--days", type=int, default=10)
     parser.add_argument("--lambda", dest="l2", type=float, default=1e-4)
     parser.add_argument("--solver", action="store_true")
-    parser.add_argument("--one-class", action="store_true", help="the last day has only its positive rows")
+    parser.add_argument("--one-class", action="store_true", help="keep only the positive rows of the last day")
     options, flags = parser.parse_known_args()
     trainers = {"hogwild": (train_hogwild, options.hogwild, ["--loss", options.loss, *flags])}
     if options.solver:

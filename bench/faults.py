@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""What faults cost a run: real nodes on this machine.
+"""Measures the cost of faults, with real nodes on this machine.
 
-    bench/faults.py kill      half of 16 nodes end by SIGKILL in the middle: the time, beside that of the capacity that was there
-    bench/faults.py join      a late node, with the data and without: seconds from its start until it lacks nothing
-    bench/faults.py end       10 % of the datagrams lost: seconds from the order to stop until the last node holds the final state
-    bench/faults.py repair    1, 10 and 30 % lost: deltas that came again, as a share of those sent first
-    bench/faults.py failover  the coordinator of a synchronous run is killed, or stopped: seconds until rounds go on
-    bench/faults.py churn     8 nodes are killed at random and restarted after 5 s: work in the model, beside the time that they were up
+    bench/faults.py kill      kills 8 of 16 nodes halfway; compares the remaining time with the ideal time for 8 nodes
+    bench/faults.py join      starts a late node, with and without data; seconds until it has caught up, and until it trains
+    bench/faults.py end       drops 10 % of datagrams; seconds from the decision to stop until all nodes have the final state
+    bench/faults.py repair    drops 1, 10 and 30 % of datagrams; retransmitted deltas per original delta
+    bench/faults.py failover  kills or suspends the coordinator of a synchronous run; seconds until rounds resume
+    bench/faults.py churn     kills 8 nodes at random and restarts each after 5 s; compares the updates with the uptime
 
-`--hogwild BIN` if it is not build/daemon/hogwild; `--runs N` prints all N.
+--hogwild names the program. --runs N repeats the experiment, and prints each result.
 """
 
 import argparse
@@ -22,10 +22,11 @@ import time
 
 from nodes import Node, RunError, Swarm, make_cache, wait_for_results
 
-COMMON_FLAGS = "--threads", 1, "--log-level", 2  # and each held to a rate
+COMMON_FLAGS = "--threads", 1, "--log-level", 2  # used with --rate, so that the nodes do not compete for CPUs
 
 
 def wait_for_updates(node, updates):
+    """Waits until the run has at least `updates` updates, as seen by `node`. Returns the actual count."""
     while (done := node.status()["training"]["updates_total"] or 0) < updates:
         time.sleep(0.005)
     return done
@@ -45,7 +46,7 @@ def measure_kill(start_swarm, directory):
     ideal_seconds = (updates - done) / (8 * rate)
     total = result["elapsed_seconds"]
     print(
-        f"after the kill {seconds:.2f} s, the capacity's time {ideal_seconds:.2f} s: {seconds / ideal_seconds:.2f} times; "
+        f"after the kill {seconds:.2f} s, ideal {ideal_seconds:.2f} s: {seconds / ideal_seconds:.2f} times; "
         f"the whole run {total / (total - seconds + ideal_seconds):.2f} times; objective {result['objective']:.5f}",
         flush=True,
     )
@@ -72,10 +73,10 @@ def measure_join(start_swarm, directory):
                 if caught_up is None and status["run"]["id"] and status["replica"]["divergence"] == 0:
                     caught_up = time.monotonic() - late.start_time
                 if time.monotonic() - late.start_time > 60:
-                    raise RunError("a late node does not train")
+                    raise RunError("the late node did not start training within 60 s")
                 time.sleep(0.005)
             trains = time.monotonic() - late.start_time
-            print(f"{title}: lacks nothing after {caught_up or trains:.2f} s, trains after {trains:.2f} s", flush=True)
+            print(f"{title}: caught up after {caught_up or trains:.2f} s, trains after {trains:.2f} s", flush=True)
 
 
 def measure_end(start_swarm, directory):
@@ -112,7 +113,7 @@ def measure_repair(start_swarm, directory):
                 while node.status()["node"]["state"] != "finished":
                     time.sleep(0.05)
             first = sum(node.status()["replica"]["published_seq"] for node in nodes) * (len(nodes) - 1)
-            # What came twice, or after it was asked for, was sent again; of what was sent again a share was lost, too.
+            # Duplicates and repairs are the retransmissions that arrived. The division below adds those that were lost.
             received = sum(
                 float(count)
                 for node in nodes
@@ -120,7 +121,7 @@ def measure_repair(start_swarm, directory):
             )
         retransmitted = received / (1 - loss_rate) / first
         print(
-            f"{100 * loss_rate:.0f} % lost: {retransmitted:.4f} of {first} sent again; p/(1 - p) is {loss_rate / (1 - loss_rate):.4f}",
+            f"{100 * loss_rate:.0f} % lost: {retransmitted:.4f} of {first} retransmitted; p/(1 - p) is {loss_rate / (1 - loss_rate):.4f}",
             flush=True,
         )
 
@@ -140,7 +141,7 @@ def measure_failover(start_swarm, directory):
                 watcher = next(node for node in nodes if node is not victim)
                 victim.process.send_signal(signum)
                 begin = time.monotonic()
-                seen = None  # the first round of the new term; a later one shows that rounds go on
+                seen = None  # the first round of the new term; a later round shows that rounds have resumed
                 while seen is None or read_round(watcher)[0] <= seen:
                     round_, leader = read_round(watcher)
                     if seen is None and leader["term"] > found[1]["term"]:
@@ -148,7 +149,7 @@ def measure_failover(start_swarm, directory):
                     if time.monotonic() - begin > 30:
                         raise RunError("no rounds after 30 s")
                     time.sleep(0.01)
-                print(f"{count} nodes, {signum.name}: rounds go on after {time.monotonic() - begin:.2f} s", flush=True)
+                print(f"{count} nodes, {signum.name}: rounds resume after {time.monotonic() - begin:.2f} s", flush=True)
 
 
 def measure_churn(start_swarm, directory):
@@ -160,7 +161,7 @@ def measure_churn(start_swarm, directory):
         with start_swarm(count, *flags, folder=mode) as nodes:
             wait_for_updates(nodes[0], 1)
             begin, down, failures = time.monotonic(), set(), 0
-            due = [rng.expovariate(1 / lifetime) for _ in nodes]  # each node's next death or restart
+            due = [rng.expovariate(1 / lifetime) for _ in nodes]  # time of each node's next kill or restart
             while (event_time := min(due)) < seconds:
                 time.sleep(max(0, begin + event_time - time.monotonic()))
                 i = due.index(event_time)
@@ -179,9 +180,8 @@ def measure_churn(start_swarm, directory):
                         *seeds,
                     )
                     down.remove(i)
-                elif (
-                    event_time < seconds - pause - 2 and len(down) < count - 2
-                ):  # all are back for the end, and some hold the state
+                elif event_time < seconds - pause - 2 and len(down) < count - 2:
+                    # The conditions ensure that all nodes are back before the end, and that two always keep the state.
                     nodes[i].kill()
                     down.add(i)
                     due[i], failures = event_time + pause, failures + 1

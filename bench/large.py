@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Text that is larger than the memory: on one node, on four with --split, and with Vowpal Wabbit.
+"""Measures training on data larger than memory: on one node, on four nodes with --split, and with Vowpal Wabbit.
 
     sudo python3 bench/large.py [--gigabytes 10] [--memory 1000] [--disk 500] [--vw COMMAND] [convert] [cache] [text] [vw]
 
-Each process has MEMORY megabytes in a control group of its own (cgroup v1), and all files are dropped from memory before each
-step. The four nodes also run with so much memory that they hold the rows together. "Epoch" is the median of all but the first.
+Each process runs in its own control group (cgroup v1), limited to --memory megabytes. The data files are evicted from the
+page cache before each step. The four nodes run a second time with enough memory to hold all rows between them. The
+"epoch" time is the median over all epochs but the first.
 """
 
 import argparse
@@ -27,7 +28,7 @@ EPOCHS = 4
 
 @contextlib.contextmanager
 def control_group(controller, name, limit):
-    """The words before a command that give it this limit."""
+    """Creates a temporary control group with one limit. Yields a command prefix that runs a command in the group."""
     group = Path(tempfile.mkdtemp(prefix="hogwild-", dir=f"/sys/fs/cgroup/{controller}"))
     try:
         (group / f"{controller}.{name}").write_text(str(limit))
@@ -47,6 +48,8 @@ def print_result(title, seconds, epoch_ends=(), accuracy=None):
 
 
 class Bench:
+    """The steps of the benchmark. The constructor generates the data, unless the work directory already has it."""
+
     def __init__(self, options):
         self.options, self.hogwild = options, options.hogwild
         self.work = Path(options.work) / f"large-{options.gigabytes}"
@@ -60,6 +63,7 @@ class Bench:
 
     @contextlib.contextmanager
     def limit_resources(self, megabytes):
+        """Yields a command prefix that limits memory to `megabytes`, and disk reads to --disk."""
         with contextlib.ExitStack() as groups:
             prefix = groups.enter_context(control_group("memory", "limit_in_bytes", int(megabytes * 1e6)))
             if self.options.disk:
@@ -69,13 +73,14 @@ class Bench:
             yield prefix
 
     def drop_page_cache(self):
+        """Evicts all files of the work directory from the page cache."""
         for path in filter(Path.is_file, self.work.rglob("*")):
             with path.open("rb") as file:
                 os.fdatasync(file.fileno())
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def run(self, *command, output=subprocess.PIPE):
-        """Its seconds, and what it printed."""
+        """Runs a command with a cold page cache and limited resources. Returns the elapsed seconds and its output."""
         self.drop_page_cache()
         with self.limit_resources(self.options.memory) as prefix:
             begin = time.monotonic()
@@ -96,6 +101,7 @@ class Bench:
         self.train("text", self.text)
 
     def train(self, name, data):
+        """Trains on `data` with one process, and then with four nodes under two memory limits."""
         seconds, stdout = self.run(
             self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json"
         )
@@ -111,6 +117,7 @@ class Bench:
             self.train_split(name, data, 4, memory)
 
     def train_split(self, name, data, count, memory):
+        """Trains with --split on `count` nodes, each limited to `memory` megabytes."""
         self.drop_page_cache()
         flags = [
             "--split",
@@ -149,7 +156,7 @@ class Bench:
 
     def train_vw(self):
         if not self.options.vw:
-            return print("Vowpal Wabbit: no --vw COMMAND, left out")
+            return print("Skipping Vowpal Wabbit: --vw COMMAND is not given")
         text = self.work / "rows.vw"
         with (self.text / "part-0.svm").open("rb") as lines, text.open("wb") as converted:
             converted.writelines(line.replace(b" ", b" | ", 1) for line in lines)
@@ -173,11 +180,11 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("steps", nargs="*", default=["convert", "cache", "text", "vw"])
     parser.add_argument("--hogwild", default="build/daemon/hogwild")
-    parser.add_argument("--gigabytes", type=int, default=10, help="of text")
+    parser.add_argument("--gigabytes", type=int, default=10, help="size of the generated text")
     parser.add_argument("--memory", type=int, default=1000, help="megabytes per process")
     parser.add_argument("--disk", type=int, help="megabytes per second that each process may read")
     parser.add_argument("--vw", help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'")
-    parser.add_argument("--work", default="bench.work", help="where the data go: three times the text")
+    parser.add_argument("--work", default="bench.work", help="directory for the data; needs three times --gigabytes")
     options = parser.parse_args()
     bench = Bench(options)
     for step in options.steps:

@@ -1,19 +1,18 @@
 #!/usr/bin/env python3
-"""How fast membership is, what it costs, and whom it wrongly buries; serf beside it where it is installed.
+"""Measures the membership protocol: detection times, overhead and false positives. Also measures serf, if installed.
 
-usage: membership.py [--hogwild build/daemon/hogwild] [--nodes 32] [--runs 5] [--serf serf] [PART...]
+usage: membership.py [--hogwild build/daemon/hogwild] [--nodes 32] [--runs 5] [--serf serf] [EXPERIMENT...]
 
-PARTs (default: all):
-  times    all started, late join, kill -9, SIGSTOP, restart under the name, goodbye: seconds until every other knows
-  idle     CPU seconds a minute, memory, gossip bytes and packets a second of a node, with nobody asking it
-  busy     kill -9 until every survivor knows, while each node trains and every core is busy (hogwild alone)
-  loss     false deaths and suspicions in a minute at 10 and 25 % loss
-  split    two halves cut off: until all notice, and until all are merged after --cut seconds
+Experiments (default: all):
+  times    seconds until all other nodes see a start, a late join, a leave, kill -9, SIGSTOP and a restart
+  idle     CPU time, memory and gossip traffic of a node that gets no HTTP requests
+  busy     seconds until all survivors see kill -9, while training keeps all cores busy (hogwild only)
+  loss     false deaths and suspicions per minute at 10 and 25 % packet loss
+  split    seconds until all nodes notice a partition, and until they merge when it heals after --cut seconds
 
-Each figure is the median and the worst of --runs. All nodes are on loopback in a network namespace of their own (root,
-iproute2, nftables). A time ends when the answer of the last node has arrived; who has given it is not asked again.
-Asking costs 20 ms and more a round, with serf 20 ms a node, since each of its answers is a process: its times are too
-long by at most that.
+Repeated measurements show the median and the worst value. All nodes use loopback in a new network namespace, which needs
+root, iproute2 and nftables. The script polls each node until it reports the change, so times can be too long by one
+polling round. A round takes at least 20 ms. With serf it takes 20 ms per node, because each query starts a process.
 """
 
 import argparse
@@ -32,12 +31,12 @@ import sys
 import tempfile
 import time
 
-GOSSIP, STATUS = 20000, 30000  # ports: base + number of the node
+GOSSIP, STATUS = 20000, 30000  # base ports; node N uses the base plus N
 CLONE_NEWNET = 0x40000000
 
 
 def wait_until(predicate):
-    """Seconds until holds(); None if that does not happen within a minute."""
+    """Returns the seconds until `predicate()` is true, or None after a timeout of one minute."""
     start = time.monotonic()
     while time.monotonic() - start < 60:
         if predicate():
@@ -47,7 +46,7 @@ def wait_until(predicate):
 
 
 class Hogwild:
-    """How to start a node and how to ask it. A member is (name, state, id); the state is alive, suspect, dead or left."""
+    """Builds the command line of a hogwild node, and queries its members."""
 
     leave_signal, suspicion_pattern, death_pattern = (
         signal.SIGTERM,
@@ -78,6 +77,10 @@ class Hogwild:
         ]
 
     def members(self, number):
+        """Returns (name, state, id) for each member that the node knows, or [] if the node does not respond.
+
+        The state is alive, suspect, dead or left.
+        """
         connection = self.connections.setdefault(
             number, http.client.HTTPConnection("127.0.0.1", STATUS + number, timeout=5)
         )
@@ -89,7 +92,7 @@ class Hogwild:
 
 
 class Serf:
-    """The same for serf, in its profile for local networks."""
+    """Provides the interface of `Hogwild` for serf, with its LAN profile."""
 
     leave_signal, suspicion_pattern, death_pattern = signal.SIGINT, rb"Suspect \S+ has failed", rb"EventMemberFailed: "
 
@@ -122,13 +125,15 @@ class Serf:
 
 
 class Cluster:
+    """The node processes of one experiment. `system` is a `Hogwild` or a `Serf`."""
+
     def __init__(self, system, directory):
         self.system, self.directory = system, pathlib.Path(directory)
         self.directory.chmod(0o777)
         self.nodes = {}  # processes by number
 
     def start(self, number, user=0):
-        with (self.directory / f"{number}.log").open("ab") as log:  # the kernel ends the node with this script
+        with (self.directory / f"{number}.log").open("ab") as log:  # --pdeathsig kills the node if this script dies
             self.nodes[number] = subprocess.Popen(
                 ["setpriv", f"--reuid={user}", "--pdeathsig=KILL", *self.system.command(number)],
                 cwd=self.directory,
@@ -143,7 +148,7 @@ class Cluster:
             process.wait()
 
     def boot(self, count, user_of=lambda number: 0):
-        """Starts so many back to back; seconds from the last start until all know all."""
+        """Starts `count` nodes. Returns the seconds from the last start until every node knows all members."""
         self.start(0, user_of(0))
         if self.wait_for_member_count(1) is None:
             sys.exit(f"{self.system.program} does not start:\n{(self.directory / '0.log').read_text()}")
@@ -152,7 +157,7 @@ class Cluster:
         return self.wait_for_member_count(count)
 
     def wait_for_all(self, predicate):
-        """Seconds until holds(members) was true at each node. A node that has answered so is not asked again."""
+        """Returns the seconds until `predicate(members)` has been true once on every node, or None after a timeout."""
         waiting = list(self.nodes)
 
         def is_done():
@@ -162,10 +167,11 @@ class Cluster:
         return wait_until(is_done)
 
     def wait_for_member_count(self, count):
+        """Returns the seconds until every node counts `count` alive or suspect members, or None after a timeout."""
         return self.wait_for_all(lambda rows: sum(state in ("alive", "suspect") for _, state, _ in rows) == count)
 
     def stop_node(self, number, signum, expected_state):
-        """Sends a signal; seconds until all others see this very process in that state. Then it is gone."""
+        """Signals a node, and returns the seconds until all others see it in `expected_state`. Then kills the node."""
         key = next(key for name, state, key in self.system.members(0) if (name, state) == (f"n{number}", "alive"))
         process = self.nodes.pop(number)
         process.send_signal(signum)
@@ -175,10 +181,11 @@ class Cluster:
         return seconds
 
     def count_log_matches(self, pattern):
+        """Returns the number of matches of `pattern` in the logs of the running nodes."""
         return sum(len(re.findall(pattern, (self.directory / f"{number}.log").read_bytes())) for number in self.nodes)
 
 
-# ---- What is measured: each part yields (title, value) ----
+# ---- Experiments: each yields (title, value) pairs ----
 
 
 def measure_times(cluster, options):
@@ -188,11 +195,10 @@ def measure_times(cluster, options):
         cluster.start(100 + run)
         yield "late join", cluster.wait_for_member_count(options.nodes + 1)
         time.sleep(1)
-        yield "goodbye", cluster.stop_node(100 + run, cluster.system.leave_signal, "left")
+        yield "leave", cluster.stop_node(100 + run, cluster.system.leave_signal, "left")
         for turn, (title, signum) in enumerate([("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)]):
-            victim = 1 + (2 * run + turn) % (
-                options.nodes - 1
-            )  # another one each time, at another moment between probes
+            # Vary the victim, and the time of the signal relative to the probes.
+            victim = 1 + (2 * run + turn) % (options.nodes - 1)
             time.sleep(1 + 0.13 * run)
             yield title, cluster.stop_node(victim, signum, "dead")
             cluster.start(victim)
@@ -203,9 +209,8 @@ def measure_times(cluster, options):
 def measure_idle(cluster, options):
     def read_totals():
         counter = json.loads(nft("list counter inet bench gossip", "-j"))["nftables"][-1]["counter"]
-        cpu = sum(
-            time.clock_gettime((~pid << 3) | 2) for pid in pids
-        )  # each process's own clock, threads that ended included
+        # The clock id is that of clock_getcpuclockid(pid). It also counts threads that have exited.
+        cpu = sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
         return {"CPU s/min": 60 * cpu, "gossip B/s": counter["bytes"], "gossip packets/s": counter["packets"]}
 
     nft("add counter inet bench gossip")
@@ -254,7 +259,8 @@ def measure_loss(cluster, options):
 
 
 def measure_split(cluster, options):
-    cluster.boot(options.nodes, user_of=lambda number: 61001 + number % 2)  # a packet's user shows which half sent it
+    # Each half runs as its own user, so that nftables can identify the sender of a packet.
+    cluster.boot(options.nodes, user_of=lambda number: 61001 + number % 2)
     time.sleep(3)
     nft("add chain inet bench output { type filter hook output priority 0; }")
     for half in (0, 1):
@@ -268,7 +274,7 @@ def measure_split(cluster, options):
     yield f"merged after {options.cut:.0f} s", cluster.wait_for_member_count(options.nodes)
 
 
-# ---- The command ----
+# ---- Command line ----
 
 
 def nft(command, *flags):
@@ -276,6 +282,7 @@ def nft(command, *flags):
 
 
 def format_values(values):
+    """Formats the median and the worst of `values`, in which None is a timeout."""
     known = [value for value in values if value is not None]
     if not known:
         return "never"
@@ -286,9 +293,9 @@ def format_values(values):
 
 
 def measure(experiment, system, options):
-    """Runs one part in a new network namespace, and prints its figures."""
+    """Runs one experiment in a new network namespace, and prints its results."""
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
-        sys.exit("a network namespace of its own needs root")
+        sys.exit("creating a network namespace needs root")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     nft("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
     results = {}
@@ -311,8 +318,10 @@ def main():
     parser.add_argument("--nodes", type=int, default=32)
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--cut", type=float, default=30)
-    parser.add_argument("--key-file", help="measure sealed traffic (hogwild alone)")
-    parser.add_argument("experiments", nargs="*", metavar="PART", default=["times", "idle", "busy", "loss", "split"])
+    parser.add_argument("--key-file", help="measure with encryption (hogwild only)")
+    parser.add_argument(
+        "experiments", nargs="*", metavar="EXPERIMENT", default=["times", "idle", "busy", "loss", "split"]
+    )
     options = parser.parse_args()
     experiments = {
         function.__name__.removeprefix("measure_"): function
@@ -320,7 +329,7 @@ def main():
     }
     for experiment in options.experiments:
         if experiment not in experiments:
-            parser.error(f"no part {experiment}: {', '.join(experiments)}")
+            parser.error(f"unknown experiment {experiment}; expected one of {', '.join(experiments)}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     for experiment in options.experiments:
         measure(experiments[experiment], Hogwild(options), options)

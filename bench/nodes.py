@@ -1,4 +1,4 @@
-"""Nodes of this machine, for the measurements beside this file. Needs nothing but Python's standard library."""
+"""Starts and queries hogwild nodes for the benchmarks in this folder. Needs only the standard library."""
 
 import datetime
 import json
@@ -8,15 +8,21 @@ import subprocess
 import time
 import urllib.request
 
-OPTIMUM = 0.25986  # objective of synth:rcv1, lambda 1e-4, no intercept: LIBLINEAR's dual solver at -e 1e-6
+OPTIMUM = (
+    0.25986  # minimum objective of synth:rcv1 with lambda 1e-4 and no intercept (LIBLINEAR's dual solver, -e 1e-6)
+)
 
 
 class RunError(Exception):
-    """A run that gave no result; the text says why."""
+    """Raised if a run produces no result. The message gives the reason."""
 
 
 class Node:
-    """A daemon; `where` is what others join. `host`: a command that runs it elsewhere."""
+    """A `hogwild node` process. The constructor returns when the node has started.
+
+    `host` is a command prefix, for example one that enters a control group. The attribute `gossip` is the address for
+    other nodes' --join, and `http` is the base URL of the API.
+    """
 
     def __init__(self, hogwild, directory, name, *flags, gossip="127.0.0.1:0", host=()):
         self.name, self.log, self.out = name, directory / f"{name}.log", directory / name
@@ -51,24 +57,26 @@ class Node:
             raise RunError(f"{name} did not start: {self.last_error()}") from None
 
     def last_error(self):
-        lines = self.log.read_text(errors="replace").strip().splitlines() or ["it said nothing"]
+        """Returns the last log line that looks like an error, or else the last line."""
+        lines = self.log.read_text(errors="replace").strip().splitlines() or ["its log is empty"]
         return next((line for line in reversed(lines) if "reason=" in line or line.startswith("hogwild")), lines[-1])
 
     def wait_for_log(self, pattern, seconds=60):
-        """What the log says, once it does."""
+        """Waits for `pattern` in the log and returns the match. Raises RunError on a timeout or if the node exits."""
         deadline = time.monotonic() + seconds
         while not (match := re.search(pattern, self.log.read_text(errors="replace"))):
             if time.monotonic() > deadline or self.process.poll() is not None:
-                raise RunError(f"{self.name} did not say {pattern}: {self.last_error()}")
+                raise RunError(f"{self.name} did not log {pattern}: {self.last_error()}")
             time.sleep(0.005)
         return match
 
     def event_time(self, event):
-        """Unix time of the first such line."""
+        """Returns the Unix time of the first log line of `event`."""
         text = re.search(rf"(?m)^(\S+)Z event={event}\b", self.log.read_text()).group(1)
         return datetime.datetime.fromisoformat(text + "+00:00").timestamp()
 
     def get(self, path):
+        """Sends a GET request to the node, and returns the response body."""
         with urllib.request.urlopen(self.http + path, timeout=10) as response:
             return response.read().decode()
 
@@ -76,6 +84,7 @@ class Node:
         return json.loads(self.get("/v1/status"))
 
     def result(self):
+        """Returns the `result` object of the node's report.json."""
         return json.loads((self.out / "report.json").read_text())["result"]
 
     def kill(self):
@@ -85,7 +94,10 @@ class Node:
 
 
 class Swarm(list):
-    """So many nodes, which begin together; they are gone when it is left."""
+    """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit.
+
+    `node_options(number)` returns additional keyword arguments for each `Node`. Numbers start at 1.
+    """
 
     def __init__(self, hogwild, directory, count, *flags, node_options=lambda number: {}):
         super().__init__()
@@ -110,13 +122,13 @@ class Swarm(list):
 
 
 def wait_for_results(nodes, seconds=300):
-    """What the reports of nodes say that end by themselves, all with the same model."""
+    """Waits for all nodes to exit and returns their results. Raises RunError unless all succeed with the same model."""
     deadline = time.monotonic() + seconds
     for node in nodes:
         try:
             code = node.process.wait(max(0.1, deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
-            raise RunError(f"{node.name} still runs after {seconds:g} s") from None
+            raise RunError(f"{node.name} is still running after {seconds:g} s") from None
         if code != 0:
             raise RunError(f"{node.name} ended with exit code {code}: {node.last_error()}")
     results = [node.result() for node in nodes]
@@ -126,6 +138,6 @@ def wait_for_results(nodes, seconds=300):
 
 
 def make_cache(hogwild, source, path):
-    """Data that are made up are made once, as a cache that all nodes map."""
+    """Converts `source` to a cache file, so that nodes can map the rows instead of generating them. Returns `path`."""
     subprocess.run([hogwild, "data", "convert", source, path], check=True, stdout=subprocess.DEVNULL)
     return path

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""The squared loss with many workers: how far their objective ends above that of one thread, as median (worst)."""
+"""Measures how parallel training affects the squared loss.
+
+Prints how far the objective of several threads or nodes is above that of one thread, as "median (worst)".
+"""
 
 import argparse
 import json

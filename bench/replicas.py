@@ -53,7 +53,7 @@ def children_cpu_seconds():
 
 
 def kill_first_half(directory, nodes):
-    """Kills the older half of the nodes, which has the leader, and returns their names."""
+    """Kills the older half of the nodes, which includes the leader, and returns their names."""
     names = {f"node-{number + 1}" for number in range(nodes // 2)}
     for name in names:
         log = (directory / name / "all_logs.txt.partial").read_text()
@@ -62,7 +62,7 @@ def kill_first_half(directory, nodes):
 
 
 class StatusProbe(threading.Thread):
-    """Asks a node for /v1/status five times per second until it has ended, and keeps the longest wait."""
+    """Polls a node's /v1/status five times per second until the node exits, and records the maximum latency."""
 
     def __init__(self, url):
         super().__init__(daemon=True)
@@ -71,7 +71,7 @@ class StatusProbe(threading.Thread):
 
     def run(self):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with contextlib.suppress(OSError, http.client.HTTPException):  # the node has ended
+        with contextlib.suppress(OSError, http.client.HTTPException):  # the node has exited
             while True:
                 start_time = time.monotonic()
                 opener.open(f"{self.url}/v1/status").read()
@@ -80,6 +80,7 @@ class StatusProbe(threading.Thread):
 
 
 def run_cluster(mode, nodes, kill_half):
+    """Calls run.sh once, and returns the outcome as a `Run`."""
     with tempfile.TemporaryDirectory(prefix="hogwild-replicas-") as name:
         directory = pathlib.Path(name)
         start_time, cpu_before = time.monotonic(), children_cpu_seconds()
@@ -115,7 +116,7 @@ def run_cluster(mode, nodes, kill_half):
 
 
 def find_failed_checks(run, nodes, single, tolerance):
-    """Returns what is wrong with a run, compared with the result of a `single` node."""
+    """Returns a description of each check that `run` fails. `single` is the result of one node, for comparison."""
     if run.exit_code != 0 or not run.reports:
         return [f"exit code {run.exit_code}"]
     survivors = nodes - len(run.killed)
@@ -142,7 +143,7 @@ def main():
     parser.add_argument("--nodes", default="1,2,8,32,64,100")
     parser.add_argument("--modes", default="async,sync")
     parser.add_argument("--kill-half", action="store_true")
-    parser.add_argument("--tolerance", type=float, default=0.5, help="of the accuracy, in points")
+    parser.add_argument("--tolerance", type=float, default=0.5, help="allowed loss of accuracy, in percentage points")
     options = parser.parse_args()
     single = run_cluster("async", 1, kill_half=False).reports[0]["result"]  # also builds, and prepares the data
     print(

@@ -24,15 +24,16 @@ ALPHAS = [1e-6, 1e-5, 1e-4, 1e-3]
 
 
 def load(data):
+    """Loads a file or a synthetic data set, and returns X_train, X_test, y_train and y_test."""
     if data.startswith("synth:"):
         data = io.BytesIO(subprocess.run(["hogwild", "data", "synth", data], stdout=subprocess.PIPE, check=True).stdout)
     X, y = load_svmlight_file(data)
-    X.indices, X.indptr = X.indices.astype(np.int32), X.indptr.astype(np.int32)  # SGDClassifier takes no others
+    X.indices, X.indptr = X.indices.astype(np.int32), X.indptr.astype(np.int32)  # required by SGDClassifier
     return train_test_split(X, y, test_size=0.2, random_state=0)
 
 
 def cpu_seconds():
-    """Of this process and of the program."""
+    """Returns the CPU time of this process and its finished children."""
     return sum(os.times()[:4])
 
 
@@ -40,7 +41,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("data", nargs="+", help="svmlight text, or synth:rcv1?n=ROWS")
     parser.add_argument("--loss", default="hinge")
-    parser.add_argument("--max-iter", type=int, help="passes of HogwildClassifierCV, instead of its default")
+    parser.add_argument("--max-iter", type=int, help="epochs of HogwildClassifierCV, instead of its default")
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
     for data in options.data:

@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-"""From text to model, as a user waits for it: hogwild beside the trainers that are installed.
+"""Measures the time from a text file to a model file, for hogwild and for the other trainers that are installed.
 
     python3 bench/start_to_model.py [--hogwild build/daemon/hogwild] [--rows 200000] [--runs 5] [--vw COMMAND]
                                     [--python PYTHON] [--work DIR] [--train FILE --bits 24]
 
-Trains an SVM (lambda 1e-4) on synth:rcv1, written once as svmlight text into DIR: one pass with hogwild (1 and 2
-threads, and from its cache), one pass with Vowpal Wabbit, LIBLINEAR (dual, its default tolerance), one pass with
-scikit-learn's SGDClassifier (PYTHON is one that has it). What is not there is left out, and said. The trainers take
-turns, RUNS times. wall and CPU are of the whole process, from start to the model on disk; peak is the kernel's VmHWM
-of it; error is that of the written model on the test rows. Vowpal Wabbit reads a file in its own format, converted
-before. Where COMMAND starts an interpreter first (`python -m vowpalwabbit`), the time of `COMMAND --version` is
-measured and taken off. The ratio is the peer's median wall over ours with two threads.
+Writes synth:rcv1 to DIR as svmlight text, and trains an SVM with lambda 1e-4. hogwild (1 thread, 2 threads, and from its
+cache), Vowpal Wabbit and scikit-learn's SGDClassifier run one epoch. LIBLINEAR runs its dual solver to the default
+tolerance. Missing trainers are skipped with a note. The trainers take turns, --runs times.
 
-With --train the rows are those of FILE, such as bench/wide.py writes them, and only hogwild and Vowpal Wabbit train,
-with 2^BITS weights. The error is then that on the training rows.
+"wall" and "CPU" are medians for the whole process, "peak" is its VmHWM, and "error" is the model's test error. "ratio" is
+the wall time divided by that of hogwild with two threads. Vowpal Wabbit's input is converted in advance, and the time of
+`COMMAND --version` is subtracted, because COMMAND may start an interpreter (`python -m vowpalwabbit`).
+
+With --train, only hogwild and Vowpal Wabbit (with 2^BITS weights) run, and "error" is the training error. bench/wide.py
+writes suitable files.
 """
 
 import argparse
@@ -36,7 +36,7 @@ from sklearn.datasets import load_svmlight_file
 from sklearn.linear_model import SGDClassifier
 def load(path):
     x, y = load_svmlight_file(path, n_features=47236, zero_based=False)
-    x.indices, x.indptr = x.indices.astype("int32"), x.indptr.astype("int32")  # SGDClassifier takes no others
+    x.indices, x.indptr = x.indices.astype("int32"), x.indptr.astype("int32")  # required by SGDClassifier
     return x, y
 model = SGDClassifier(loss="hinge", alpha={LAMBDA}, max_iter=1, tol=None, random_state=1).fit(*load(sys.argv[1]))
 pickle.dump(model, open(sys.argv[2], "wb"))
@@ -46,6 +46,7 @@ for test in sys.argv[3:]:
 
 
 def start(command):
+    """Starts a command with its output in log.txt, and returns the process."""
     with open("log.txt", "wb") as log:
         return subprocess.Popen(
             [str(argument) for argument in command], stdout=log, stderr=log, stdin=subprocess.DEVNULL
@@ -53,7 +54,7 @@ def start(command):
 
 
 def run(command):
-    """Its wall and CPU seconds."""
+    """Runs a command, and returns its wall time and CPU time in seconds. Exits if the command fails."""
     begin = time.monotonic()
     process = start(command)
     _, process.returncode, used = os.wait4(process.pid, 0)
@@ -64,7 +65,7 @@ def run(command):
 
 
 def measure_peak_memory(command):
-    """Its peak memory in MiB. This is a run of its own, because asking holds the process up."""
+    """Returns a command's peak memory in MiB. This is a separate run, because polling slows the process down."""
     process, peak = start(command), 0
     while process.poll() is None:
         peak = max([peak, *map(int, re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()))])
@@ -75,13 +76,14 @@ def measure_peak_memory(command):
 
 
 def measure_error(*commands):
-    """Percent of wrong rows, from the accuracy that the last command prints."""
+    """Runs the commands, and returns the error in percent, from the accuracy that the last command prints."""
     for command in commands:
         run(command)
     return 100 - float(re.search(r"accuracy ([\d.]+)", Path("log.txt").read_text())[1])
 
 
 def prepare_vowpal_wabbit(vw, bits, train, test):
+    """Converts the data and trains once. Returns the command, the error in percent, and the start-up times."""
     for source in {train, test}:
         with open(source) as lines, open(f"{source.stem}.vw", "w") as converted:
             for line in lines:
@@ -112,7 +114,7 @@ def prepare_vowpal_wabbit(vw, bits, train, test):
 
 
 def prepare_trainers(options, train, test):
-    """Yields the name, the command, the error in percent, and the wall and CPU seconds that are not the trainer's."""
+    """Yields (name, command, error in percent, start-up wall and CPU seconds to subtract) for each trainer."""
     predict = [options.hogwild, "predict", test, "--model", "model", "--output", "/dev/null"]
     cache = Path(f"{train.stem}.hwd")
     if not cache.exists():
@@ -141,19 +143,19 @@ def prepare_trainers(options, train, test):
     if options.vw:
         yield "Vowpal Wabbit", *prepare_vowpal_wabbit(options.vw, options.bits, train, test)
     else:
-        print("Vowpal Wabbit: no --vw COMMAND, left out")
+        print("Skipping Vowpal Wabbit: --vw COMMAND is not given")
     if options.train:
         return
     if shutil.which("liblinear-train"):
         command = ["liblinear-train", "-q", "-s", 3, "-c", 1 / (LAMBDA * options.rows), "-B", 1, train, "model"]
         yield "LIBLINEAR", command, measure_error(command, predict), (0, 0)
     else:
-        print("LIBLINEAR: no liblinear-train (package liblinear-tools), left out")
+        print("Skipping LIBLINEAR: liblinear-train is not installed (Debian: liblinear-tools)")
     if subprocess.run([options.python, "-c", "import sklearn"], capture_output=True, check=False).returncode == 0:
         command = [options.python, "-c", SKLEARN, train, "sklearn.model"]
         yield "scikit-learn", command, measure_error([*command, test]), (0, 0)
     else:
-        print(f"scikit-learn: {options.python} has none, left out")
+        print(f"Skipping scikit-learn: {options.python} cannot import it")
 
 
 def measure(options):
@@ -174,7 +176,7 @@ def measure(options):
     print(
         f"{train.name}, {train.stat().st_size / 1e6:.0f} MB of text, {os.cpu_count()} CPUs, {options.runs} runs each, in turn"
     )
-    print(f"{'':26}{'wall s':>9}{'least':>9}{'CPU s':>9}{'peak MiB':>10}{'error %':>9}{'ratio':>8}")
+    print(f"{'':26}{'wall s':>9}{'min s':>9}{'CPU s':>9}{'peak MiB':>10}{'error %':>9}{'ratio':>8}")
     rows = []
     for name, command, error, _ in trainers:
         wall, cpu = map(statistics.median, zip(*times[name]))
@@ -194,7 +196,7 @@ def measure(options):
 
 
 def resolve_program(argument):
-    """A path that still holds in another directory, or a name to look for in PATH."""
+    """Makes the path of an existing file absolute, so that it survives chdir. Leaves other arguments unchanged."""
     return os.path.abspath(argument) if "/" in argument and os.path.exists(argument) else argument
 
 
@@ -205,7 +207,7 @@ def main():
     parser.add_argument(
         "--train", type=lambda path: Path(path).resolve(), help="svmlight text to train on in place of synth:rcv1"
     )
-    parser.add_argument("--bits", type=int, default=18, help="of Vowpal Wabbit's table of weights")
+    parser.add_argument("--bits", type=int, default=18, help="Vowpal Wabbit uses 2^BITS weights")
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument(
         "--warm",
@@ -219,7 +221,7 @@ def main():
         help="how to start Vowpal Wabbit, such as vw or 'python -m vowpalwabbit'",
     )
     parser.add_argument("--python", type=resolve_program, default=sys.executable, help="a Python that has scikit-learn")
-    parser.add_argument("--work", default="bench.work", help="where data and models go")
+    parser.add_argument("--work", default="bench.work", help="directory for data and models")
     options = parser.parse_args()
     os.makedirs(options.work, exist_ok=True)
     os.chdir(options.work)

@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Runs a training with different numbers of nodes and modes, and draws what came of it into one HTML file.
+"""Trains with different node counts and modes, and plots the results in one HTML file.
 
     python3 bench/sweep.py --replicas 1,2,4,8 --mode async,sync
     python3 bench/sweep.py --replicas 1,2,4 --train rcv1.svm.gz --test rcv1.t.svm --rate none -- --lambda 1e-5
 
-Everything runs on this machine. Where nodes share cores, a node more makes all others slower; `--rate` gives each the
-same number of updates a second instead, as if it had cores of its own, so that the figures show what the cluster loses
-and not what the machine lacks. What follows `--` goes to each `hogwild node`.
+All nodes run on this machine. Nodes that share cores slow each other down, so --rate limits each node to the same number
+of updates per second, as if it had its own cores. The results then show the overhead of the cluster, and not the limits
+of the machine. Arguments after `--` are passed to each `hogwild node`.
 
-Into --out it writes sweep.html (curves of the loss, time to the target, speed-up, updates a second), sweep.csv (a line a
-run) and each node's own files and log. The target is a test loss: --target, or 1 % above the least of all runs.
+The directory --out receives sweep.html (loss curves, time to the target, speed-up and throughput), sweep.csv (one line
+per run), and each node's files and log. The target is the test loss --target, or 1 % above the lowest loss of all runs.
 """
 
 import argparse
@@ -30,7 +30,7 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[1]
 
 
 def measure(options, mode, replicas, number):
-    """One run: its figures and its curve of (seconds, test loss)."""
+    """Trains once. Returns a dict of the results, including the curve of (seconds, test loss) points."""
     flags = [
         "--cluster",
         f"sweep-{os.getpid()}",
@@ -72,7 +72,7 @@ def measure(options, mode, replicas, number):
 
 
 def time_to_loss(curve, target):
-    """Seconds until the test loss was at or under the target, between two evaluations on the line that joins them."""
+    """Returns the seconds until the loss reaches `target`, interpolated between evaluations, or NaN if it never does."""
     before = None
     for seconds, loss in curve:
         if loss <= target:
@@ -84,12 +84,13 @@ def time_to_loss(curve, target):
 
 
 def median(values):
+    """Returns the median of the finite values, or NaN if there are none."""
     known = [value for value in values if value is not None and math.isfinite(value)]
     return statistics.median(known) if known else math.nan
 
 
 def summarize(runs):
-    """A row for each mode and number of nodes: medians, and the speed-up over the fewest nodes of that mode."""
+    """Returns one row per mode and node count, with medians and the speed-up over that mode's smallest cluster."""
     rows = []
     for mode, replicas in sorted({(run["mode"], run["replicas"]) for run in runs}):
         group = [run for run in runs if (run["mode"], run["replicas"]) == (mode, replicas)]
@@ -127,7 +128,7 @@ COLOURS, DASHES = 6, ["none", "7 3", "2 3"]
 
 
 def choose_ticks(low, high):
-    """Round numbers: as few as there can be, but three."""
+    """Returns round axis ticks from `low` to `high`, using the coarsest spacing that gives at least three."""
     for factors in [1, 2, 5], [1, 1.5, 2, 3, 4, 5, 6, 8], [tenths / 10 for tenths in range(10, 100)]:
         ticks = [
             factor * 10.0**exponent
@@ -141,6 +142,7 @@ def choose_ticks(low, high):
 
 
 def format_short(value):
+    """Formats a number with four significant digits, and with the suffix k, M or G if it is large."""
     for size, unit in [(1e9, "G"), (1e6, "M"), (1e3, "k")]:
         if abs(value) >= 10 * size:
             return f"{value / size:.4g}{unit}"
@@ -148,7 +150,7 @@ def format_short(value):
 
 
 def render_chart(title, x_label, curves, *, ideal=(), x_ticks=None):
-    """An <svg> with logarithmic axes of curves [(name, style, [(x, y)...])...]; nothing if there is nothing to draw."""
+    """Returns a log-log SVG chart of `curves`, a list of (name, style index, points), or "" if no point can be drawn."""
     curves = [
         (name, style, [(x, y) for x, y in points if 0 < x < math.inf and 0 < y < math.inf])
         for name, style, points in curves
@@ -214,7 +216,7 @@ COLUMNS = {
     "s to target": "{time_to_target:.3f}",
     "speed-up": "{speed_up:.2f}",
     "updates/s": "{updates_per_second:.0f}",
-    "s in all": "{seconds:.2f}",
+    "total s": "{seconds:.2f}",
     "epochs": "{epochs:.2f}",
     "test loss": "{test_loss:.5f}",
     "accuracy": "{test_accuracy:.2%}",
@@ -226,6 +228,7 @@ def format_cells(row):
 
 
 def render_page(options, runs, rows, target, failures):
+    """Returns the HTML page with the charts and the summary table."""
     modes = list(dict.fromkeys(row["mode"] for row in rows))
     counts = sorted({row["replicas"] for row in rows})
 
@@ -253,13 +256,13 @@ def render_page(options, runs, rows, target, failures):
             "speed_up",
             ideal=[(count, count) for count in counts] if len(counts) > 1 else (),
         ),
-        render_by_nodes("Updates a second, all nodes", "updates_per_second"),
+        render_by_nodes("Updates per second, all nodes", "updates_per_second"),
     ]
     head = "".join(f'<th scope="col">{html.escape(name)}</th>' for name in COLUMNS)
     body = "\n".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in format_cells(row)) + "</tr>" for row in rows)
     failure_html = "".join(f"<p><strong>{html.escape(failure)}</strong></p>\n" for failure in failures)
     extra_text = "; " + " ".join(options.extra) if options.extra else ""
-    rate = "as fast as it can" if options.rate == "none" else f"{options.rate} updates a second"
+    rate = "no rate limit" if options.rate == "none" else f"{options.rate} updates per second"
     return f"""<!doctype html>
 <html lang="en">
 <head>
@@ -274,7 +277,7 @@ def render_page(options, runs, rows, target, failures):
         html.escape(
             f"{options.train_name}, test {options.test_name}; each node: {options.threads} "
             f"{'thread' if options.threads == 1 else 'threads'}, {rate}; {options.epochs} epochs, evaluated "
-            f"each {options.loss_interval}; {os.cpu_count()} cores in all{extra_text}"
+            f"every {options.loss_interval}; {os.cpu_count()} cores in total{extra_text}"
         )
     }</p>
 {failure_html}<div class="charts">
@@ -283,9 +286,8 @@ def render_page(options, runs, rows, target, failures):
 <div class="table"><table><thead><tr>{head}</tr></thead><tbody>
 {body}
 </tbody></table></div>
-<p class="soft">Medians of the runs. The target is a test loss of {
-        target:.5f}. A speed-up is the time of the fewest nodes of
-that mode, times their number, over the time of these.</p>
+<p class="soft">Values are medians over the runs. The target is a test loss of {target:.5f}. The speed-up is the time
+of the mode's smallest cluster, multiplied by its node count and divided by the time of this cluster.</p>
 </body>
 </html>
 """
@@ -312,30 +314,33 @@ def parse_arguments():
         metavar="async,sync",
         help="one or both",
     )
-    parser.add_argument("--runs", type=int, default=1, help="of each; figures are medians")
-    parser.add_argument("--rate", default="20000", help="updates a second of each node, or none")
-    parser.add_argument("--epochs", default="3", help="over all nodes together")
-    parser.add_argument("--threads", type=int, default=1, help="of each node")
-    parser.add_argument("--train", default="synth:rcv1", help="what to learn from")
-    parser.add_argument("--test", default="", help="what to measure on; of synth:rcv1 by default its test part")
-    parser.add_argument("--loss-interval", default="100ms", help="between evaluations")
-    parser.add_argument("--target", type=float, help="test loss to reach; 1 %% above the least of all runs without it")
-    parser.add_argument("--limit", type=float, default=600, help="seconds that one run may take")
-    parser.add_argument("--out", type=pathlib.Path, default=pathlib.Path("sweep"), help="directory of the results")
+    parser.add_argument("--runs", type=int, default=1, help="runs per configuration; results are medians")
+    parser.add_argument("--rate", default="20000", help="updates per second of each node, or none")
+    parser.add_argument("--epochs", default="3", help="epochs of the whole cluster")
+    parser.add_argument("--threads", type=int, default=1, help="threads per node")
+    parser.add_argument("--train", default="synth:rcv1", help="training data")
+    parser.add_argument("--test", default="", help="test data; synthetic data default to their test split")
+    parser.add_argument("--loss-interval", default="100ms", help="time between evaluations")
+    parser.add_argument(
+        "--target", type=float, help="test loss to reach; if not given, 1 %% above the lowest of all runs"
+    )
+    parser.add_argument("--limit", type=float, default=600, help="timeout of each run, in seconds")
+    parser.add_argument("--out", type=pathlib.Path, default=pathlib.Path("sweep"), help="directory for the results")
     parser.add_argument("--hogwild", type=pathlib.Path, default=REPOSITORY / "build" / "daemon" / "hogwild")
-    parser.add_argument("extra", nargs="*", metavar="-- FLAG", help="for each hogwild node")
+    parser.add_argument("extra", nargs="*", metavar="-- FLAG", help="passed to each hogwild node")
     options = parser.parse_args()
     if not options.hogwild.is_file():
-        parser.error(f"--hogwild {options.hogwild}: there is no such file; sh run.sh build makes it")
+        parser.error(f"--hogwild {options.hogwild}: no such file; build it with `sh run.sh build`")
     if not options.test:
         if not options.train.startswith("synth:"):
-            parser.error("--test is missing: time to a loss needs rows to measure it on")
+            parser.error("--test is required, because the target is a test loss")
         options.test = options.train.split("?")[0]
     options.hogwild = options.hogwild.resolve()
     return options
 
 
 def cache_if_synthetic(options, source, split, directory):
+    """Converts a synthetic source to a cache file and returns its path. Returns other sources unchanged."""
     if not source.startswith("synth:"):
         return source
     if "part=" not in source:

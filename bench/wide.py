@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Writes wide, sparse rows as svmlight text: hashed features, as of words and pairs of words.
+"""Writes wide, sparse rows as svmlight text. They resemble hashed words and word pairs.
 
     python3 bench/wide.py [--rows 200000] [--features 4194304] [--nonzeros 76] [--seed 1] [--uniform] >wide.svm
 
-Each row has so many different features of ids up to FEATURES, and norm 1. How often a feature comes falls as 1/rank
-(Zipf), with ranks strewn over the ids as a hash does; with --uniform all come equally often, which no real text does and
-no cache helps against. Two features in five lean to a class, and come there four times as often as in the other; one label
-in twenty-five is the other way round.
+Each row has norm 1 and --nonzeros distinct features, with ids up to --features. Feature frequencies follow Zipf's law,
+and a hash scatters the ranks over the ids. With --uniform all features are equally frequent, which is unrealistic and is
+the worst case for CPU caches. 40 % of the features prefer one class, and are four times as frequent in it as in the
+other class. 4 % of the labels are flipped.
 """
 
 import argparse
@@ -14,7 +14,7 @@ import math
 import random
 import sys
 
-PREFERRED_CLASS = [1] * 51 + [-1] * 51 + [0] * 154  # by a hash of the rank
+PREFERRED_CLASS = [1] * 51 + [-1] * 51 + [0] * 154  # indexed by a hash of the feature's rank; 0 is no preference
 
 
 def main():
@@ -38,7 +38,7 @@ def main():
             rank = int(draw() * d) if options.uniform else int(math.exp(scale * draw())) - 1
             preferred = PREFERRED_CLASS[rank * 0x9E3779B1 >> 16 & 0xFF]
             if preferred * target >= 0 or draw() < 0.25:
-                ids.add((rank * 2654435761 & (d - 1)) + 1)  # an odd factor: different ranks, different ids
+                ids.add((rank * 2654435761 & (d - 1)) + 1)  # the factor is odd, so distinct ranks get distinct ids
         label = "+1 " if (target > 0) != (draw() < 0.04) else "-1 "
         sys.stdout.write(label + " ".join([f"{i}{value}" for i in sorted(ids)]) + "\n")
 
