@@ -1,20 +1,25 @@
-# Deploys to Kubernetes, follows a run there, and takes it away. Part of run.sh, which reads it for TARGET=kubernetes and
-# for `down`; not run by itself.
-# shellcheck shell=sh disable=SC2154 # variables of run.sh: repository, upload
+# Functions that deploy hogwild to Kubernetes, follow the run and delete the deployment. run.sh sources this file for
+# TARGET=kubernetes and for `down`. The entry points are deploy and undeploy.
+# shellcheck shell=sh disable=SC2154 # run.sh sets $repository and $upload
 #
-# In the environment, besides what run.sh takes: IMAGE (what the cluster pulls, or what is built and loaded where it is a
-# local one), NAMESPACE, KUBECTL (the command), HOGWILD_KEY_FILE (else a new key is made).
+# Environment, in addition to the variables of run.sh:
+#   IMAGE             the image to run; for kind, minikube and k3d, the default is to build and load one
+#   NAMESPACE         the namespace; by default, that of the current context
+#   KUBECTL           the kubectl command, which may include arguments
+#   DATA_CLAIM        a PersistentVolumeClaim that the pods mount at /data
+#   ROLLOUT_TIMEOUT   how long to wait for the pods; 10m by default
+#   HOGWILD_KEY_FILE  the cluster key; by default, a new key is generated
 
-# Keys are in it for a moment.
-scratch=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-run.XXXXXX") || die 1 "no temporary directory in ${TMPDIR:-/tmp}, see TMPDIR"
-child= # see run_in_background()
-printer= # see watch_run()
+# Temporary files, which briefly include the key and the HTTP token.
+scratch=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-run.XXXXXX") || die 1 "cannot create a temporary directory in ${TMPDIR:-/tmp}; set TMPDIR"
+child=   # process id of the background command; see run_in_background
+printer= # process id of the loop that prints the run's output; see watch_run
 trap 'kill $child $printer 2>/dev/null || :; rm -rf -- "$scratch" || :' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 trap 'exit 129' HUP
 
-# The label that tells what this script deployed, and the kinds of it, for `down`.
+# `down` deletes the resources of these kinds that have this label.
 deployed_by=hogwild.deployed-by=run.sh
 deployed_kinds=statefulset,service,configmap,secret,serviceaccount,poddisruptionbudget,networkpolicy
 
@@ -26,30 +31,32 @@ kube() {
   $KUBECTL ${NAMESPACE:+--namespace "$NAMESPACE"} "$@"
 }
 
-# What takes long runs in the background: a signal interrupts `wait`, but no command in front. `exec` makes $! the program
-# itself, which the trap ends.
+# Starts a command and stores its process id in $child. Slow commands run this way because the shell delays traps during a
+# foreground command, but not during `wait`. With `exec`, $! is the command itself, so the EXIT trap can kill it.
 run_in_background() { # COMMAND...
   (exec "$@") &
   child=$!
 }
 
 kube_in_background() {
-  # shellcheck disable=SC2086 # as above
+  # shellcheck disable=SC2086 # KUBECTL may be several words
   run_in_background $KUBECTL ${NAMESPACE:+--namespace "$NAMESPACE"} "$@"
 }
 
+# Waits for the background command, and returns its exit status. Also stores the status in $code.
 await_child() {
   wait "$child" && code=0 || code=$?
   child=
   return "$code"
 }
 
+# Runs a command to completion, but lets a signal end the script at once.
 run_interruptibly() { # COMMAND...
   run_in_background "$@"
   await_child
 }
 
-# The namespace that kubectl uses, for people.
+# Prints the name of the namespace that kubectl uses, for messages.
 print_namespace() {
   if [ -n "${NAMESPACE:-}" ]; then
     say "$NAMESPACE"
@@ -59,23 +66,23 @@ print_namespace() {
   fi
 }
 
+# Exits unless kubectl can reach a cluster and may create a StatefulSet. Sets $context.
 check_kubectl() {
   command -v "${KUBECTL%% *}" >/dev/null ||
-    die 1 "${KUBECTL%% *} is not installed: see https://kubernetes.io/docs/tasks/tools/; sh run.sh async 4 1 needs no cluster"
-  # A local question and one for the API server.
+    die 1 "${KUBECTL%% *} is not installed; see https://kubernetes.io/docs/tasks/tools/, or unset TARGET to train on this machine"
   context=$(kube config current-context 2>/dev/null) ||
-    die 1 'kubectl knows no cluster: set KUBECONFIG, or kubectl config use-context NAME'
+    die 1 'kubectl has no current context; set KUBECONFIG, or run: kubectl config use-context NAME'
   allowed=$(kube auth can-i create statefulsets.apps 2>"$scratch/kube-error") || :
   case $allowed in
     yes*) ;;
-    no*) die 1 "context $context: you may not create a StatefulSet in namespace $(print_namespace); NAMESPACE names another one" ;;
-    *) die 1 "context $context: the cluster does not answer: $(head -n 1 "$scratch/kube-error")" ;;
+    no*) die 1 "context $context: you may not create a StatefulSet in namespace $(print_namespace); set NAMESPACE to use another" ;;
+    *) die 1 "context $context: the cluster does not respond: $(head -n 1 "$scratch/kube-error")" ;;
   esac
 }
 
 # ---- Image ----------------------------------------------------------------------------------------------------------
 
-# The program that builds images here; empty where there is none.
+# Prints the name of an installed tool that builds images, or nothing if there is none.
 find_image_builder() {
   for tool in docker podman buildah; do
     if command -v "$tool" >/dev/null; then
@@ -85,7 +92,7 @@ find_image_builder() {
   done
 }
 
-# The image as the cluster will call it. A cluster on this machine gets one that is built here.
+# Unless IMAGE is set, builds an image, loads it into the local cluster and sets IMAGE. Exits if the cluster is not local.
 prepare_image() {
   if [ -n "${IMAGE:-}" ]; then return 0; fi
   case $context in
@@ -97,8 +104,8 @@ and run again with IMAGE=REGISTRY/hogwild:TAG"
       ;;
   esac
   builder=$(find_image_builder)
-  [ -n "$builder" ] || die 1 'neither docker, podman nor buildah is installed to build the image; or set IMAGE to one that the cluster can pull'
-  IMAGE=localhost/hogwild:$(date +%Y%m%d%H%M%S) # podman would name it so
+  [ -n "$builder" ] || die 1 'building the image needs docker, podman or buildah; install one, or set IMAGE to an image that the cluster can pull'
+  IMAGE=localhost/hogwild:$(date +%Y%m%d%H%M%S) # podman adds localhost/ anyway, so use it with every builder
   say "Building the image $IMAGE with $builder"
   if [ "$builder" = buildah ]; then
     run_interruptibly buildah bud -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
@@ -115,14 +122,15 @@ and run again with IMAGE=REGISTRY/hogwild:TAG"
   esac || die 1 "the image could not be loaded into $context"
 }
 
-# ---- What is deployed -----------------------------------------------------------------------------------------------
+# ---- Manifests ------------------------------------------------------------------------------------------------------
 
-# print_setting NAME VALUE: one setting of the ConfigMap, as a line of YAML.
+# print_setting NAME VALUE: prints one entry of the ConfigMap as a line of YAML.
 print_setting() {
   printf '        %s: "%s"\n' "$1" "$(printf %s "$2" | sed 's/\\/\\\\/g; s/"/\\"/g')"
 }
 
-# HOGWILD_* of the environment, but for what the manifests decide.
+# Prints the HOGWILD_* variables of the environment as ConfigMap entries, except those that write_overlay handles itself.
+# Fails on a variable that the manifests control.
 print_user_settings() {
   env | sed -n 's/^\(HOGWILD_[A-Z0-9_]*\)=.*/\1/p' | sort -u | while read -r key; do
     case $key in
@@ -130,7 +138,7 @@ print_user_settings() {
       HOGWILD_MODE | HOGWILD_LOG_LEVEL) ;;
       HOGWILD_NAME | HOGWILD_ADVERTISE | HOGWILD_GOSSIP | HOGWILD_HTTP | HOGWILD_JOIN | HOGWILD_OUT | HOGWILD_STATE | \
         HOGWILD_CONFIG | HOGWILD_LOG_FILE | HOGWILD_HTTP_HOST | HOGWILD_HTTP_TOKEN_FILE | HOGWILD_CA_FILE | HOGWILD_INSECURE | HOGWILD_INIT)
-        printf 'run.sh: %s is decided by manifests/; leave it out, or change the manifests\n' "$key" >&2
+        printf 'run.sh: %s is set by manifests/; unset it, or change the manifests\n' "$key" >&2
         return 2
         ;;
       *) print_setting "$key" "$(printenv "$key")" ;;
@@ -138,7 +146,7 @@ print_user_settings() {
   done
 }
 
-# A form of manifests/secure for this run: mode, number, image, settings and a key.
+# Writes a Kustomize overlay with this run's mode, replica count, image, settings and secrets. Sets $overlay to its path.
 write_overlay() {
   cp -R "$repository/manifests" "$scratch/manifests"
   overlay=$scratch/manifests/this-run
@@ -237,15 +245,15 @@ YAML
   } >"$overlay/kustomization.yaml"
 }
 
-# Data in pods are made up, or files of the volume at /data.
+# Exits unless the pods can read the data, which must be synthetic or on the volume at /data.
 check_data() {
   for data in "${TRAIN:-${HOGWILD_TRAIN:-synth:rcv1}}" "${TEST:-${HOGWILD_TEST:-synth:rcv1}}"; do
     case $data in
       synth:*) ;;
       /data/* | lyrl2004:/data/*)
-        [ -n "${DATA_CLAIM:-}" ] || die 2 "$data: DATA_CLAIM names the PersistentVolumeClaim that pods mount at /data"
+        [ -n "${DATA_CLAIM:-}" ] || die 2 "$data: set DATA_CLAIM to the PersistentVolumeClaim that the pods should mount at /data"
         ;;
-      *) die 2 "$data: pods do not see this machine's files; put it on a volume, name its claim with DATA_CLAIM, and the file as /data/FILE" ;;
+      *) die 2 "$data: pods do not see this machine's files; copy the file to a volume, set DATA_CLAIM to its claim, and use the path /data/FILE" ;;
     esac
   done
   if [ -n "${DATA_CLAIM:-}" ]; then
@@ -255,7 +263,7 @@ check_data() {
 
 # ---- Starting -------------------------------------------------------------------------------------------------------
 
-# Sets $pods to one line per pod.
+# Sets $pods to one line per pod: NAME|WAITING_REASON|EXIT_CODE,LAST_EXIT_CODE|TERMINATION_REASON|MESSAGE
 read_pods() {
   status='.status.containerStatuses[0]'
   pods=$(kube get pods --selector=app.kubernetes.io/name=hogwild --output="jsonpath={range .items[*]}{.metadata.name}|{$status.state.waiting.reason}\
@@ -263,7 +271,7 @@ read_pods() {
 {.status.conditions[?(@.reason=='Unschedulable')].message}{'\n'}{end}" 2>/dev/null) || pods=
 }
 
-# Prints why the pods will never start. Prints nothing if they still can.
+# Prints the permanent failures that keep pods from starting. Prints nothing if all pods can still start.
 print_start_failures() {
   if [ "$(say "$pods" | grep -c '|')" -lt "$replicas" ]; then
     id=$(kube get statefulset hogwild --output='jsonpath={.metadata.uid}')
@@ -285,18 +293,19 @@ print_start_failures() {
 die_if_pods_cannot_start() {
   read_pods
   reason=$(print_start_failures 2>/dev/null | head -n 1)
-  [ -z "$reason" ] || die 1 "$reason ($down_command takes away what was deployed)"
+  [ -z "$reason" ] || die 1 "$reason (to delete the deployment, run: $down_command)"
 }
 
-# A pod that fits on no machine is not an error, because an autoscaler may add one. Each new reason is shown once.
+# Prints why a pod cannot be scheduled, once per reason. This is not an error, because an autoscaler may add a machine.
 show_why_unscheduled() {
   reason=$(say "$pods" | sed -n 's/^[^|]*||,||\(..*\)/\1/p' | sed 's/\. .*//' | head -n 1)
   [ -n "$reason" ] && [ "$reason" != "${shown_reason:-}" ] || return 0
   shown_reason=$reason
-  say "A pod fits on no machine: $reason"
+  say "A pod cannot be scheduled: $reason"
   say "Waiting up to ${ROLLOUT_TIMEOUT:-10m} for that to change. To give up, press Ctrl-C and run: $down_command"
 }
 
+# Waits until all pods are ready. Exits on a permanent failure or after ROLLOUT_TIMEOUT.
 await_pods() {
   kube_in_background rollout status statefulset/hogwild --timeout="${ROLLOUT_TIMEOUT:-10m}"
   while kill -0 "$child" 2>/dev/null; do
@@ -307,15 +316,15 @@ await_pods() {
   if ! await_child; then
     kube get pods --selector=app.kubernetes.io/name=hogwild || :
     kube get events --field-selector=type=Warning || :
-    die 1 "not all pods became ready; what was deployed is still there ($down_command takes it away)"
+    die 1 "not all pods became ready (to delete the deployment, run: $down_command)"
   fi
 }
 
 # ---- Following ------------------------------------------------------------------------------------------------------
 
-# `hogwild watch` runs in a pod. If that pod goes, another one takes over, and what it repeats is not shown again.
+# Prints the output of `hogwild watch`, which runs in a pod. If that pod fails, continues in another and skips repeated lines.
 watch_run() {
-  exec 3>"$scratch/shown" # opened here: a job that creates files could do so while the trap removes them
+  exec 3>"$scratch/shown" # opened here, because a background job could recreate the file while the trap deletes it
   mkfifo "$scratch/lines"
   attempts=0
   while :; do
@@ -332,7 +341,7 @@ watch_run() {
     if cmp -s "$scratch/shown" "$scratch/known"; then attempts=$((attempts + 1)); else attempts=0; fi
     if [ "$attempts" -eq 60 ] || grep -q 'statefulsets.* not found\|forbidden' "$scratch/kube-error"; then
       die_if_pods_cannot_start
-      die 1 "the run cannot be followed any more: $(tail -n 1 "$scratch/kube-error")"
+      die 1 "cannot follow the run any longer: $(tail -n 1 "$scratch/kube-error")"
     fi
     sleep 1
   done
@@ -340,10 +349,11 @@ watch_run() {
 
 refuse_second_deployment() {
   found=$(kube get statefulset,job hogwild --ignore-not-found --output=name) || die 1 "kubectl get failed in namespace $(print_namespace)"
-  [ -z "$found" ] || die 1 "namespace $(print_namespace) has $(say "$found" | tr '\n' ' ')already: $down_command takes away what run.sh deployed; NAMESPACE names another place"
+  [ -z "$found" ] || die 1 "namespace $(print_namespace) already has $(say "$found" | tr '\n' ' ')from an earlier deployment; set NAMESPACE to use another, or run: $down_command"
 }
 
-deploy() { # MODE REPLICAS LEVEL
+# deploy MODE REPLICAS LOGLEVEL: deploys a cluster, and follows its run to the end.
+deploy() {
   mode=$1
   replicas=$2
   level=$3
@@ -355,19 +365,20 @@ deploy() { # MODE REPLICAS LEVEL
   namespace_flag=
   if [ -n "${NAMESPACE:-}" ]; then namespace_flag=" --namespace $NAMESPACE"; fi
   say "Deploying $replicas pods of $IMAGE to context $context, namespace $(print_namespace); upload: $upload"
-  kube apply --kustomize "$overlay" || die 1 "kubectl apply failed; $down_command takes away what it had made"
+  kube apply --kustomize "$overlay" || die 1 "kubectl apply failed (to delete the resources that it created, run: $down_command)"
   rm -rf -- "$overlay"
-  say "Ask them:            kubectl$namespace_flag port-forward service/hogwild-http 7421:7421   and   curl localhost:7421/"
-  say "More pods, or fewer: kubectl$namespace_flag scale statefulset hogwild --replicas=N"
-  say "Take all away:       $down_command"
+  say "Query:  kubectl$namespace_flag port-forward service/hogwild-http 7421:7421   and   curl localhost:7421/"
+  say "Scale:  kubectl$namespace_flag scale statefulset hogwild --replicas=N"
+  say "Delete: $down_command"
   await_pods
   watch_run
-  say "The pods go on serving the result; $down_command takes them away"
+  say "The pods keep serving the result. To delete them, run: $down_command"
 }
 
+# Deletes all resources that deploy created in the namespace.
 undeploy() {
   check_kubectl
-  say "Taking away what run.sh deployed to context $context, namespace $(print_namespace)"
+  say "Deleting the resources that run.sh deployed to context $context, namespace $(print_namespace)"
   kube delete "$deployed_kinds" --selector="$deployed_by" --ignore-not-found --cascade=foreground --timeout=120s ||
     die 1 'kubectl delete failed; run it again'
 }

@@ -1,4 +1,4 @@
-# A run survives the loss of any pod; this keeps a drain of machines from taking many at once.
+# A run survives the loss of any pod. This budget prevents a node drain from evicting many pods at once.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

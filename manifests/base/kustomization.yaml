@@ -1,4 +1,4 @@
-# What every form of a cluster has. Not applied by itself: see ../async, ../sync, ../job, ../secure, ../monitoring.
+# The resources that all overlays share. Apply an overlay instead: ../async, ../sync, ../job, ../secure or ../monitoring.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 labels:

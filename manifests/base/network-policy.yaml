@@ -1,5 +1,5 @@
-# Pods of this cluster talk to each other on every port (deltas use a UDP port that is announced, not fixed); everybody in
-# the namespace may ask over HTTP. Outgoing: each other, names, and the web for uploads.
+# Ingress: any port from other hogwild pods, because the UDP port for deltas is not fixed, and HTTP from the namespace.
+# Egress: other hogwild pods, DNS, and HTTP and HTTPS for uploads.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

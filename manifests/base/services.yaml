@@ -1,4 +1,4 @@
-# Where pods find each other: names of pods, and all their addresses from the first moment.
+# A headless Service for discovery. It resolves to the addresses of all pods, including pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata:
@@ -18,9 +18,9 @@ spec:
       port: 7420
       targetPort: gossip-tcp
 ---
-# The first pod, by a name that is there before any pod is. The name above is not: DNS servers that cache missing names
-# would keep the pods of a new set apart for 30 seconds. It is also that pod's host name, from which the pod knows that it
-# is the first and may begin alone.
+# A name for the first pod that resolves before any pod exists. The headless name does not, and negative DNS caching would
+# keep new pods apart for 30 seconds. This is also the first pod's host name, so that pod recognises itself as a seed and
+# may start the cluster alone.
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,7 +36,7 @@ spec:
       port: 7420
       targetPort: gossip-tcp
 ---
-# Any pod answers for the cluster.
+# The HTTP API. Any pod can respond for the whole cluster.
 apiVersion: v1
 kind: Service
 metadata:

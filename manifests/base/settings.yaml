@@ -1,4 +1,4 @@
-# Options of `hogwild node` as HOGWILD_OPTION; an unknown one ends the pod with exit code 2 and its name.
+# Options of `hogwild node`, as HOGWILD_OPTION variables. An unknown option makes the pod exit with code 2.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,7 +6,7 @@ metadata:
 data:
   HOGWILD_CLUSTER: hogwild
   HOGWILD_MODE: async
-  # The run starts when so many pods are there. It belongs to the run: scaling later changes nothing here.
+  # The run starts when this many pods have joined. You do not need to change it when you scale later.
   HOGWILD_EXPECT: "4"
   HOGWILD_TRAIN: synth:rcv1
   HOGWILD_TEST: synth:rcv1
@@ -17,9 +17,9 @@ data:
   HOGWILD_JOIN: hogwild-gossip:7420,hogwild-0:7420
   HOGWILD_GOSSIP: 0.0.0.0:7420
   HOGWILD_HTTP: 0.0.0.0:7421
-  # Any pod of the namespace that the NetworkPolicy lets through could take part. ../secure seals all traffic instead.
+  # Without a key, any pod that the NetworkPolicy admits can join. ../secure encrypts and authenticates the traffic.
   HOGWILD_INSECURE: "true"
   HOGWILD_OUT: /var/lib/hogwild/out
   HOGWILD_STATE: /var/lib/hogwild/state
-  # For rows that do not fit into memory, and for the share of a pod with HOGWILD_SPLIT.
+  # Holds rows that do not fit into memory, and the pod's shard if HOGWILD_SPLIT is set.
   TMPDIR: /var/lib/hogwild

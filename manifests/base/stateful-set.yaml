@@ -17,9 +17,9 @@ spec:
     spec:
       serviceAccountName: hogwild
       automountServiceAccountToken: false
-      # Variables of Services (HOGWILD_HTTP_PORT=...) would be taken for options.
+      # hogwild would read Service variables such as HOGWILD_HTTP_PORT as options.
       enableServiceLinks: false
-      # TERM makes a node say goodbye and write its report; a few seconds do, an upload takes a minute at most.
+      # On SIGTERM, a node leaves the cluster and writes its report within seconds. An upload can take up to a minute.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -41,13 +41,13 @@ spec:
           image: hogwild
           imagePullPolicy: IfNotPresent
           args: [node]
-          # `kubectl describe pod` shows why it failed.
+          # Lets `kubectl describe pod` show why the container failed.
           terminationMessagePolicy: FallbackToLogsOnError
           envFrom:
             - configMapRef:
                 name: hogwild
           env:
-            # What is set here cannot be changed in the ConfigMap.
+            # These variables override the ConfigMap.
             - name: HOGWILD_NAME
               valueFrom:
                 fieldRef:
@@ -62,7 +62,7 @@ spec:
                   fieldPath: metadata.namespace
             - name: HOGWILD_HTTP_HOST
               value: hogwild-http,hogwild-http.$(POD_NAMESPACE),hogwild-http.$(POD_NAMESPACE).svc,hogwild-http.$(POD_NAMESPACE).svc.cluster.local
-            # A pod without a CPU limit would take each CPU of its machine; it takes what it asked for, rounded up.
+            # Without a CPU limit, hogwild would use every CPU of the machine. Use the CPU request, rounded up.
             - name: HOGWILD_THREADS
               valueFrom:
                 resourceFieldRef:
@@ -78,7 +78,7 @@ spec:
             - name: http
               protocol: TCP
               containerPort: 7421
-          # Data are loaded within ten minutes; longer ones need a larger threshold.
+          # Allows ten minutes for loading the data. Raise failureThreshold for larger data sets.
           startupProbe:
             httpGet:
               path: /startupz

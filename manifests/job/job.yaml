@@ -1,4 +1,4 @@
-# A run that ends. Pods end together with 0 when the run is over; a pod that is lost is replaced and joins again.
+# A run as a batch job. All pods exit with code 0 when the run ends. A lost pod is replaced, and the new pod joins the run.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -8,18 +8,18 @@ spec:
   completions: 4
   parallelism: 4
   backoffLimit: 50
-  # The run has ended for all when it has for one; a pod that is replaced after that would find nobody.
+  # Once one pod succeeds, the run is over for all. A replacement pod would then find no cluster to join.
   successPolicy:
     rules:
       - succeededCount: 1
   podFailurePolicy:
     rules:
-      # A drained or preempted pod is nobody's fault.
+      # Do not count drained or preempted pods as failures.
       - action: Ignore
         onPodConditions:
           - type: DisruptionTarget
             status: "True"
-      # Wrong usage and unusable data stay wrong however often they are tried.
+      # A retry cannot fix invalid options (2) or unusable data (3).
       - action: FailJob
         onExitCodes:
           containerName: hogwild
@@ -32,13 +32,13 @@ spec:
         prometheus.io/port: "7421"
     spec:
       restartPolicy: Never
-      # With the host name of an indexed pod this gives each one a name in the headless Service.
+      # Together with the indexed host name, this gives each pod a DNS name in the headless Service.
       subdomain: hogwild-gossip
       serviceAccountName: hogwild
       automountServiceAccountToken: false
-      # Variables of Services (HOGWILD_HTTP_PORT=...) would be taken for options.
+      # hogwild would read Service variables such as HOGWILD_HTTP_PORT as options.
       enableServiceLinks: false
-      # TERM makes a node say goodbye and write its report; a few seconds do, an upload takes a minute at most.
+      # On SIGTERM, a node leaves the cluster and writes its report within seconds. An upload can take up to a minute.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -60,13 +60,13 @@ spec:
           image: hogwild
           imagePullPolicy: IfNotPresent
           args: [node]
-          # `kubectl describe pod` shows why it failed.
+          # Lets `kubectl describe pod` show why the container failed.
           terminationMessagePolicy: FallbackToLogsOnError
           envFrom:
             - configMapRef:
                 name: hogwild
           env:
-            # What is set here cannot be changed in the ConfigMap.
+            # These variables override the ConfigMap.
             - name: HOGWILD_NAME
               valueFrom:
                 fieldRef:
@@ -81,7 +81,7 @@ spec:
                   fieldPath: metadata.namespace
             - name: HOGWILD_HTTP_HOST
               value: hogwild-http,hogwild-http.$(POD_NAMESPACE),hogwild-http.$(POD_NAMESPACE).svc,hogwild-http.$(POD_NAMESPACE).svc.cluster.local
-            # A pod without a CPU limit would take each CPU of its machine; it takes what it asked for, rounded up.
+            # Without a CPU limit, hogwild would use every CPU of the machine. Use the CPU request, rounded up.
             - name: HOGWILD_THREADS
               valueFrom:
                 resourceFieldRef:
@@ -97,7 +97,7 @@ spec:
             - name: http
               protocol: TCP
               containerPort: 7421
-          # Data are loaded within ten minutes; longer ones need a larger threshold.
+          # Allows ten minutes for loading the data. Raise failureThreshold for larger data sets.
           startupProbe:
             httpGet:
               path: /startupz

@@ -1,5 +1,5 @@
-# A run that ends: an Indexed Job instead of the StatefulSet. What the pods wrote goes with them: name where the report and the
-# model are put with HOGWILD_UPLOAD, or give /var/lib/hogwild a volume that stays.
+# Runs an Indexed Job instead of the StatefulSet. The pods' files are deleted with the pods. To keep the report and the model,
+# set HOGWILD_UPLOAD, or mount a persistent volume at /var/lib/hogwild.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 labels:
@@ -13,7 +13,7 @@ images:
   - name: hogwild
     newTag: latest
 patches:
-  # A budget cannot count the pods of a Job, and would block every drain. Evicted pods are replaced.
+  # The disruption budget cannot count the pods of a Job, and would block every drain. The Job replaces evicted pods.
   - patch: |-
       $patch: delete
       apiVersion: policy/v1

@@ -1,4 +1,4 @@
-# As ../async, with what the Prometheus operator scrapes, alerts, and a dashboard for Grafana.
+# Extends ../async with a PodMonitor and alerts for the Prometheus operator, and a Grafana dashboard.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,5 @@
-# As ../async, with every byte between pods sealed and a token for changes over HTTP. It needs the Secret of docs/kubernetes.md.
+# Extends ../async with encryption between pods, and a token for HTTP requests that change state.
+# Create the Secret first; see docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

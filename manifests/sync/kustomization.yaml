@@ -1,4 +1,4 @@
-# Rounds under a coordinator that the pods elect.
+# Synchronous training, in rounds that an elected coordinator commits.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -27,5 +27,5 @@ patches:
           name: secrets
           secret:
             secretName: hogwild-secrets
-            # For the group of the pod (fsGroup) alone.
+            # Only root and the pod's group (fsGroup) may read the files.
             defaultMode: 0440

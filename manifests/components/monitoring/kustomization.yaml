@@ -1,5 +1,5 @@
-# For the Prometheus operator and a Grafana that collects dashboards by their label. Without the operator, pods carry the
-# annotations prometheus.io/scrape and prometheus.io/port, and rules.yaml holds the groups of a plain rule file below spec.
+# Needs the Prometheus operator, and a Grafana that discovers dashboards by label. Without the operator, scrape the pods by
+# their prometheus.io annotations, and use the `spec` of rules.yaml as a plain rule file.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 labels:

@@ -12,55 +12,55 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: '{{ $labels.instance }} had a fatal error and left the run'
-            description: 'Its log has the reason behind event=failed.'
+            description: 'Search its log for event=failed to find the reason.'
         - alert: HogwildMembersDead
           expr: max without (instance, pod) (hogwild_members{state="dead"}) > 0
           for: 2m
           labels: {severity: warning}
           annotations:
             summary: '{{ $value }} members are dead and were not replaced'
-            description: 'The run goes on without them. /v1/members says since when and who noticed.'
+            description: 'The run continues without them. /v1/members shows when each failed and which node detected it.'
         - alert: HogwildViewsDiffer
           expr: max without (instance, pod) (hogwild_members{state="alive"}) - min without (instance, pod) (hogwild_members{state="alive"}) > 0
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: 'Nodes see different numbers of living members'
-            description: 'A partition, a one-way cut, or a node with another key. Compare /v1/members of both sides.'
+            summary: 'Nodes disagree on the number of live members'
+            description: 'Possible causes are a partition, a one-way link failure, or a node with a different key. Compare /v1/members on both sides.'
         - alert: HogwildStandsStill
           expr: hogwild_training_state{state="training"} == 1 and on (instance) sum without (source) (rate(hogwild_updates_total[2m])) == 0
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.instance }} is in training and nothing is learned anywhere'
-            description: '`hogwild status` shows what the run waits for.'
+            summary: '{{ $labels.instance }} is training, but the run makes no updates'
+            description: 'Run `hogwild status` to see what the run is waiting for.'
         - alert: HogwildReplicaBehind
           expr: hogwild_replica_divergence > 1000
           for: 1m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $labels.instance }} lacks {{ $value }} datagrams that others have'
-            description: 'It cannot keep up: too little CPU, or --bandwidth or --broadcast-interval ask too much of it.'
+            summary: '{{ $labels.instance }} is {{ $value }} deltas behind its peers'
+            description: 'The node cannot keep up. Give it more CPU, lower --bandwidth, or lengthen --broadcast-interval.'
         - alert: HogwildDatagramsDropped
           expr: rate(hogwild_udp_receive_drops_total[5m]) > 100
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $labels.instance }} drops {{ $value }} datagrams a second at its socket'
-            description: 'Raise net.core.rmem_max, give it CPU, or lengthen --broadcast-interval. What is dropped is repaired.'
+            summary: '{{ $labels.instance }} drops {{ $value }} datagrams per second at its socket'
+            description: 'Raise net.core.rmem_max, give the node more CPU, or lengthen --broadcast-interval. Dropped deltas are retransmitted.'
         - alert: HogwildForgedTraffic
           expr: increase(hogwild_messages_refused_total{reason="forged"}[5m]) > 0
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.instance }} got traffic that a key it has did not seal'
-            description: 'Somebody on the network sends what looks like ours. It is dropped.'
+            summary: '{{ $labels.instance }} received messages that failed authentication'
+            description: 'The messages name a key of this cluster, but are forged or corrupt. The node drops them.'
         - alert: HogwildUnhealthy
           expr: hogwild_local_health_score > 3
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $labels.instance }} is slow to answer and knows it'
-            description: 'It has too little CPU or a bad link; it lengthens its own time limits so as not to accuse others.'
+            summary: '{{ $labels.instance }} reports poor local health'
+            description: 'The node has too little CPU or a bad link. It lengthens its own timeouts to avoid suspecting healthy members.'
         - alert: HogwildCoordinatorChanges
           expr: max without (instance, pod) (increase(hogwild_elections_total[10m])) > 5
           labels: {severity: warning}
@@ -68,9 +68,9 @@ spec:
             summary: '{{ $value }} elections in ten minutes'
             description: 'If no node was lost, the coordinator is too busy. Give the nodes more CPU.'
         - alert: HogwildUploadFailed
-          # A run uploads only once, so the alert stays until the node ends.
+          # A run uploads only once, so the alert fires until the node exits.
           expr: hogwild_uploads_total{result="failure"} > 0
           labels: {severity: warning}
           annotations:
-            summary: '{{ $labels.instance }} could not upload'
-            description: 'The files are in its --out directory, and at /v1/report.'
+            summary: '{{ $labels.instance }} could not upload its results'
+            description: 'The files are still in its --out directory, and the report is at /v1/report.'

@@ -1,4 +1,4 @@
-# Prometheus lives in another namespace. Changes over HTTP need a token wherever they come from.
+# Admits HTTP from all namespaces, because Prometheus usually runs in another one. Requests that change state still need a token.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

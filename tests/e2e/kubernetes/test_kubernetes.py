@@ -268,7 +268,7 @@ def test_one_pod_grows_to_two_and_a_bad_update_stops_at_the_first_pod(namespace)
 def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
     start, _build, _push, forward, *requests, down = commands("Try it", free_port())
     follower, output = namespace.start(start, until="accuracy")
-    assert "sh run.sh down takes away" in namespace.shell(start, code=1)  # one run per namespace
+    assert "from an earlier deployment" in namespace.shell(start, code=1)  # one run per namespace
 
     # `leave` ends the container, perhaps before the command returns. Kubernetes restarts it.
     namespace.shell(f"""kubectl exec hogwild-0 -- /hogwild leave || :
@@ -356,9 +356,9 @@ def test_a_start_that_cannot_succeed_shows_the_reason(new_namespace):
     empty = new_namespace()
     for prefix, code, reason in [
         ("TRAIN=/data/x.svm DATA_CLAIM=none", 2, 'DATA_CLAIM=none: .*"none" not found'),
-        ("TRAIN=/data/x.svm", 2, "DATA_CLAIM names the PersistentVolumeClaim"),
+        ("TRAIN=/data/x.svm", 2, "set DATA_CLAIM to the PersistentVolumeClaim"),
         ("TRAIN=x.svm", 2, "x.svm: pods do not see this machine's files"),
-        ("HOGWILD_GOSSIP=x:1", 2, "HOGWILD_GOSSIP is decided by manifests/"),
+        ("HOGWILD_GOSSIP=x:1", 2, "HOGWILD_GOSSIP is set by manifests/"),
         ("KUBECTL='kubectl --as=nobody'", 1, "you may not create a StatefulSet"),
         ("KUBECTL=nokubectl", 1, "nokubectl is not installed"),
     ]:
@@ -376,4 +376,4 @@ def test_a_start_that_cannot_succeed_shows_the_reason(new_namespace):
 
     # An autoscaler could add a node, so run.sh shows the reason and keeps waiting.
     _, output = empty.start(f"HOGWILD_THREADS=9999 {START}", until="Waiting up to")
-    assert re.search("A pod fits on no machine: .* Insufficient cpu", output.read_text())
+    assert re.search("A pod cannot be scheduled: .* Insufficient cpu", output.read_text())
